@@ -73,18 +73,18 @@ async function overCap(requests: readonly Asked[], headers: Record<string, strin
   return [...over];
 }
 
-test("without rights, no route goes over the cap", async () => {
+test("without permissions, no route exceeds the memory cap", async () => {
   const writes = routes
     .filter((row) => isServed(row) && row.method !== "GET")
     .flatMap((row) => samplesOf(row, fixtures).map((sample) => ({ ...sample, method: row.method })));
   assert.deepEqual(await overCap([...reads(), ...writes], {}), []);
 });
 
-test("with rights, no read goes over the cap", async () => {
+test("with permissions, no read exceeds the memory cap", async () => {
   assert.deepEqual(await overCap(reads(), HEADERS), []);
 });
 
-test("no list of a body or a URL goes over the cap when it is just past its limit", async () => {
+test("a list just over its limit in a body or URL does not exceed the memory cap", async () => {
   const zeros = Array.from({ length: 16_385 }, () => 0);
   const long = { list: JSON.stringify(zeros), map: JSON.stringify({ ...zeros }) };
   const query = "tag=a&".repeat(1025);
@@ -101,7 +101,7 @@ test("no list of a body or a URL goes over the cap when it is just past its limi
   assert.deepEqual(await overCap(requests, HEADERS), []);
 });
 
-test("a reply that is held whole in buffers goes over the cap", async (t) => {
+test("a fully buffered reply exceeds the memory cap", async (t) => {
   const handle = agent.running.handle.bind(agent.running);
   t.mock.method(agent.running, "handle", async (request: Parameters<typeof handle>[0]) => {
     const reply = await handle(request);

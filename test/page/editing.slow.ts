@@ -30,7 +30,7 @@ const fail = (Service: string, Node = "outside", Output = "down"): Promise<strin
     Check: { Name: Service, ServiceID: Service, Status: "critical", Output },
   });
 
-test("page: two editors of one key merge, and neither saving nor undoing overwrites", async () => {
+test("page: concurrent edits of one key merge, and neither save nor undo overwrites the other", async () => {
   await put("kv/db.json?flags=18446744073709551615", database(1));
   await using visitor = await open("kv/db.json?edit");
   await using onCall = await open("kv/db.json?edit");
@@ -191,7 +191,7 @@ test("page: stored text is never markup, secrets are hidden, and ?look has no co
   assert.deepEqual(await visitor.page.locator(".head button").allInnerTexts(), ["Copy value"]);
 });
 
-test("page: no row moves under the pointer, and a hidden tab lets go of its one stream", async () => {
+test("page: no row moves under the pointer, and a hidden tab closes its stream", async () => {
   await fail("first");
   await using visitor = await open("now");
   const { page } = visitor;
@@ -276,7 +276,7 @@ test("page: shows locks and their time left, and never lists all of a very large
   );
 });
 
-test("page: draws only the visible ones of 5,000 instances", async () => {
+test("page: renders only the visible rows of 5,000 instances", async () => {
   await fillCatalog(agent, { big: 5000 }, 250);
   await using visitor = await open("services/big");
   await visitor.sees("5,000 instances passing");

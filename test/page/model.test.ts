@@ -40,7 +40,7 @@ function build(...checks: CheckRow[]): CatalogBuilder {
 const summaries = (builder: CatalogBuilder): string[] =>
   problemsOf(builder.read(), () => undefined).map(({ name, summary }) => `${name}: ${summary}`);
 
-test("page: a dead node is one problem, and hides those of its instances until it returns", () => {
+test("page: a dead node is shown as one problem, which hides its instances' problems", () => {
   const builder = build(deadNode, check("C", "web", "critical"));
   assert.deepEqual(summaries(builder), ["c: node does not answer, and takes 2 instances with it: db, web"]);
   builder.change(deadNode, { ...deadNode, Status: "passing" });
@@ -114,7 +114,7 @@ test("page: all terms of a filter must hold for one instance", () => {
   );
 });
 
-test("page: every name survives its address, and Consul's addresses are understood", () => {
+test("page: every name round-trips through its URL, and Consul's URLs are understood", () => {
   for (const view of ["kv", "services"])
     for (const name of [
       "a/b/",
@@ -145,7 +145,7 @@ test("page: every name survives its address, and Consul's addresses are understo
   }
 });
 
-test("page: separate lines merge, and the same line conflicts", () => {
+test("page: edits to different lines merge, and edits to the same line conflict", () => {
   assert.deepEqual(mergeLines("0\na\nb\nc\n", "0\nA\nb\nc\n", "0\na\nb\nC\n").flat(), ["0", "A", "b", "C", ""]);
   assert.deepEqual(mergeLines("a\nb", "a\nx", "a\ny").flat(), ["a", { base: ["b"], mine: ["x"], theirs: ["y"] }]);
   assert.deepEqual(
@@ -166,7 +166,7 @@ test("page: JSON errors have a position, and formatting changes only white space
   assert.equal(formatJson('{"b, {":18446744073709551615,"1":[]}'), '{\n  "b, {": 18446744073709551615,\n  "1": []\n}');
 });
 
-test("page: folders, bytes, batches and commands", () => {
+test("page: helpers for folders, bytes, batches and commands", () => {
   assert.deepEqual(childrenOf(["t/", "t/a", "t/b/1", "t/b/2", "t2/c"], "t/"), [
     { name: "t/b/", keys: 2 },
     { name: "t/a", keys: 1 },
@@ -186,7 +186,7 @@ test("page: folders, bytes, batches and commands", () => {
   assert.equal(shellWord("it's $x"), String.raw`'it'\''s $x'`);
 });
 
-test("page: a dashboard's address has the service's name as text", () => {
+test("page: a dashboard URL contains the service name as plain text", () => {
   assert.equal(
     dashboardUrl("https://g.example/d?s={{ Service.Name }}&dc={{Datacenter}}{{x}}", "a&b#", "dc1"),
     "https://g.example/d?s=a%26b%23&dc=dc1",

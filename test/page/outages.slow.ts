@@ -63,7 +63,7 @@ test("page: follows a new leader, and says when there is no leader or no agent",
   await visitor.sees("Edit", ".head");
 });
 
-test("page: a Worker serves it without the secret, and then asks for it", async (t) => {
+test("page: a Worker serves the page without the secret, and the page then asks for it", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN } });
   t.after(() => worker.stop());
   await using visitor = await Visitor.open(browser, worker.base);

@@ -25,7 +25,7 @@ after(async () => {
 
 const read = (path: string): Promise<string> => send(scene.server, "GET", path);
 
-test("page: axe finds nothing in any view, and no view is wider than a phone", async () => {
+test("page: axe finds no violation in any view, and no view is wider than a phone", async () => {
   const { page } = onCall;
   for (const [path, text] of Object.values(scene.views)) {
     await onCall.goTo(path);
@@ -64,7 +64,7 @@ test("page: each token gets only the controls that it may use", async () => {
   await visitor.sees("To read tokens, sign in");
 });
 
-test("page: the top bar marks a reading token, and keeps counting keys and locks", async () => {
+test("page: the top bar marks a read-only token, and keeps counting keys and locks", async () => {
   const put = (path: string, body?: object) => send(scene.server, "PUT", path, body);
   const reader = JSON.parse(
     await put("acl/token", { Description: "audit", Policies: [{ Name: "builtin/global-read-only" }] }),
@@ -122,20 +122,20 @@ async function find(text: string, expected: string): Promise<void> {
   await onCall.page.keyboard.press("Enter");
 }
 
-task("which instances of web fail, and why", 0, () =>
+task("find which instances of web fail, and why", 0, () =>
   onCall.sees(
     /2 of 12 instances critical.*for \d+ .*db pool exhausted.*web-3.*web-7.*before, config\/web\/database.json was changed/,
     "article",
   ),
 );
-task("what is wrong", 0, () =>
+task("find what is wrong", 0, () =>
   onCall.sees(/^web .*app-17 node does not answer, and takes 4 .*postgres .*search .*reindex/, ".problems"),
 );
-task("who holds a lock", 1, async () => {
+task("find who holds a lock", 1, async () => {
   await onCall.click("link", /^Locks/);
   await onCall.sees(/jobs\/nightly\/leader.*worker-1 on server-1/, "tr");
 });
-task("what has changed", 0, () =>
+task("find what has changed", 0, () =>
   onCall.sees(/app-17 stopped answering.*web-3 passing → critical.*- "max": 128\+ "max": 32/, ".side"),
 );
 task("copy a DNS name", 1, async () => {
@@ -150,7 +150,7 @@ task("change a number in a JSON value", 3, async () => {
   await onCall.sees("Saved config/web/database.json");
   assert.equal(await read("kv/config/web/database.json?raw"), database(64));
 });
-task("which services run on a dead node", 1, async () => {
+task("find the services on a dead node", 1, async () => {
   await onCall.click("link", "app-17");
   await onCall.sees(/cart-1.*ledger-1.*orders-1.*payments-1/, "table");
 });
@@ -171,7 +171,7 @@ task("copy the address of a healthy instance", 2, async () => {
   await onCall.click("button", /^10\./, onCall.page.getByRole("row", { name: /^passing/ }));
   assert.match(await onCall.clipboard(), /^10\.4\.2\.\d+:8080$/);
 });
-task("which instances run a version", 2, async () => {
+task("find the instances that run a version", 2, async () => {
   await onCall.click("link", "checkout");
   await onCall.click("button", "v3.0.2 3");
   assert.deepEqual(await onCall.page.locator("td .name").allInnerTexts(), [
@@ -180,7 +180,7 @@ task("which instances run a version", 2, async () => {
     "checkout-12",
   ]);
 });
-task("who leads", 0, () => onCall.sees("1 server: server-1 leads, none may fail."));
+task("find the leader", 0, () => onCall.sees("1 server: server-1 leads, none may fail."));
 task("copy a folder", 3, async () => {
   await find("staging/web", "config/staging/web/ folder");
   await onCall.click("button", "Copy to…");

@@ -13,7 +13,7 @@ import type { Configuration, ConfigurationChange } from "../../src/raft/types.ts
 import { bytes, configurationOf } from "./group.ts";
 import { printConfiguration } from "./print.ts";
 
-test("servers are sorted by id, and ids differ", () => {
+test("servers are sorted by ID, and IDs must be unique", () => {
   const server = (id: string) => ({ id, address: id, voter: true });
   assert.deepEqual(
     makeConfiguration([server("c"), server("a"), server("b")]).servers.map((one) => one.id),
@@ -23,7 +23,7 @@ test("servers are sorted by id, and ids differ", () => {
   assert.throws(() => makeConfiguration([server("")]), /differ/);
 });
 
-test("a configuration is the same bytes in whatever order its servers came", () => {
+test("a configuration's encoding does not depend on the order of its servers", () => {
   const configuration = configurationOf(["a", "b"], ["__proto__"]);
   const reversed = makeConfiguration([...configuration.servers].reverse());
   assert.deepEqual(encodeConfiguration(reversed), encodeConfiguration(configuration));
@@ -35,16 +35,16 @@ for (const [what, json] of [
   ["no object", "7"],
   ["null", "null"],
   ["no servers", "{}"],
-  ["servers that are no list", '{"servers":{}}'],
+  ["servers that are not a list", '{"servers":{}}'],
   ["no voter", '{"servers":[{"id":"a","address":"a","voter":false}]}'],
   ["an empty list", '{"servers":[]}'],
   ["an id that is a number", '{"servers":[{"id":1,"address":"a","voter":true}]}'],
   ["an empty id", '{"servers":[{"id":"","address":"a","voter":true}]}'],
   ["the same id twice", '{"servers":[{"id":"a","address":"a","voter":true},{"id":"a","address":"b","voter":true}]}'],
-  ["a voter that is neither", '{"servers":[{"id":"a","address":"a","voter":1}]}'],
+  ["a voter flag that is not a boolean", '{"servers":[{"id":"a","address":"a","voter":1}]}'],
   ["a server that is null", '{"servers":[null]}'],
 ] as const) {
-  test(`bytes that hold ${what} are no configuration`, () => {
+  test(`decoding rejects a configuration with ${what}`, () => {
     assert.equal(decodeConfiguration(bytes(json)), null);
   });
 }
@@ -65,13 +65,13 @@ for (const [change, expected] of [
   [{ kind: "remove", id: "c" }, "a b"],
   [{ kind: "remove", id: "x" }, null],
 ] as [ConfigurationChange, string | null][]) {
-  test(`${change.kind} ${change.id || "nobody"} makes of a b (c) ${expected ?? "nothing"}`, () => {
+  test(`${change.kind} ${change.id || "an empty ID"} on "a b (c)" gives ${expected ?? "no change"}`, () => {
     const next = applyChange(three, change);
     assert.equal(next === null ? null : printConfiguration(next), expected);
   });
 }
 
-test("another address is a change, and the vote stays", () => {
+test("changing a server's address keeps its vote", () => {
   const next = applyChange(three, { kind: "add", id: "a", address: "a:9300" })!;
   assert.deepEqual(next.servers[0], { id: "a", address: "a:9300", voter: true });
 });
@@ -82,7 +82,7 @@ test("the last voter can neither leave nor be demoted", () => {
   assert.equal(applyChange(one, { kind: "demote", id: "a" }), null);
 });
 
-test("the configuration in force is the last appended, and truncation rolls back to the one before", () => {
+test("the last appended configuration applies, and truncation restores the previous one", () => {
   const configurations = ["a", "b", "c"].map((id): Configuration => configurationOf([id]));
   const history = new ConfigurationHistory({ configuration: NO_SERVERS, index: 0 });
   assert.deepEqual(history.voters, []);
@@ -97,7 +97,7 @@ test("the configuration in force is the last appended, and truncation rolls back
   assert.throws(() => history.append(NO_SERVERS, 0), /order/);
 });
 
-test("the configuration as of an index is found, also after what was superseded is forgotten", () => {
+test("the configuration at an index is found, even after older ones are discarded", () => {
   const history = new ConfigurationHistory({ configuration: NO_SERVERS, index: 0 });
   ["a", "b", "c"].forEach((id, i) => history.append(configurationOf([id]), 10 * (i + 1)));
   const at = (index: number): number => history.at(index).index;

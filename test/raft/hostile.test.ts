@@ -28,23 +28,23 @@ const malformed: [string, Message][] = [
   ["a lease of a day", append({ leaseMs: 86_400_000 })],
   ["a lease that is no number", append({ leaseMs: NaN })],
   ["term 0", append({ term: 0 })],
-  ["the last of all terms", append({ term: Number.MAX_SAFE_INTEGER })],
+  ["the maximum term", append({ term: Number.MAX_SAFE_INTEGER })],
   ["a previous entry of a later term", append({ prevTerm: 3 })],
   ["index 0 with a term", append({ prevIndex: 0, prevTerm: 1 })],
   ["an index without a term", append({ prevIndex: 1, prevTerm: 0 })],
   ["a gap before the entries", append({ entries: commands(3, 2) })],
   ["a gap in the entries", append({ entries: [...commands(2, 2), ...commands(4, 2)] })],
-  ["terms that fall", append({ entries: commands(2, 2, 1) })],
+  ["decreasing terms", append({ entries: commands(2, 2, 1) })],
   ["an entry of a later term", append({ entries: commands(2, 3) })],
   ["an entry of term 0", append({ prevIndex: 0, prevTerm: 0, entries: commands(1, 0) })],
   ["an entry of an unknown kind", append({ entries: [{ ...entry!, kind: "evil" as "noop" }] })],
   ["an unreadable configuration", append({ entries: [{ ...entry!, kind: "config" }] })],
   ["a candidate with a log of a later term", { ...vote, lastTerm: 3 }],
-  ["a hint beyond what was refused", ok(1, { success: false, hintIndex: 5 })],
+  ["a hint beyond the rejected index", ok(1, { success: false, hintIndex: 5 })],
   ["an unknown type", { type: "evil", term: 2 } as unknown as Message],
 ];
 for (const [what, message] of malformed) {
-  test(`a message with ${what} is thrown away`, () => {
+  test(`a message with ${what} is dropped`, () => {
     const machine = new Machine();
     const effects = machine.from("b", message);
     assert.deepEqual(
@@ -58,10 +58,10 @@ for (const [what, message] of malformed) {
 
 const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ["malformed", "from itself", (machine) => machine.from("a", append({}))],
-  ["malformed", "from nobody", (machine) => machine.from("", append({}))],
+  ["malformed", "without a sender", (machine) => machine.from("", append({}))],
   [
     "conflict",
-    "of a second leader in a term",
+    "from a second leader in a term",
     (machine) => {
       machine.from("b", append({}));
       machine.from("c", append({}));
@@ -69,7 +69,7 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
   [
     "conflict",
-    "of another leader in the term that this one leads",
+    "from a rival leader in this leader's term",
     (machine) => {
       machine.lead("b");
       machine.from("c", append({}));
@@ -77,7 +77,7 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
   [
     "unknown-peer",
-    "of a server outside the group",
+    "from a server outside the group",
     (machine) => {
       machine.lead("b");
       machine.from("x", ok(2));
@@ -85,7 +85,7 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
   [
     "malformed",
-    "that acknowledges more than there is",
+    "that acknowledges entries beyond the log",
     (machine) => {
       machine.lead("b");
       machine.from("b", ok(3));
@@ -93,7 +93,7 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
   [
     "malformed",
-    "that answers a round that never was",
+    "that answers an unknown round",
     (machine) => {
       machine.lead("b");
       machine.from("b", ok(2, { round: 9 }));
@@ -102,27 +102,23 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ["stale", "that acknowledges entries to a follower", (machine) => machine.from("b", ok(1, { term: 1 }))],
   [
     "stale",
-    "that grants a vote that nobody asked for",
+    "that grants an unrequested vote",
     (machine) => {
       machine.from("b", { type: "vote-response", term: 1, preVote: false, granted: true });
     },
   ],
-  ["unexpected", "that confirms a write that never was", (machine) => machine.step({ type: "persisted", token: 99 })],
+  ["unexpected", "that confirms an unknown write", (machine) => machine.step({ type: "persisted", token: 99 })],
+  ["unexpected", "that refuses an unknown write", (machine) => machine.step({ type: "persist-refused", token: 99 })],
   [
     "unexpected",
-    "that refuses a write that never was",
-    (machine) => machine.step({ type: "persist-refused", token: 99 }),
-  ],
-  [
-    "unexpected",
-    "that bootstraps a server that holds something",
+    "that bootstraps a non-empty server",
     (machine) => {
       machine.step({ type: "bootstrap", configuration: configurationOf(["a"]) });
     },
   ],
   [
     "malformed",
-    "with a snapshot of nobody",
+    "with a snapshot that lists no servers",
     (machine) => {
       const snapshot = { index: 5, term: 1, configuration: { servers: [] }, configurationIndex: 1 };
       machine.step({ type: "snapshot-received", from: "b", term: 1, snapshot });
@@ -130,14 +126,14 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
 ];
 for (const [reason, what, act] of dropped) {
-  test(`an input ${what} is thrown away`, () => {
+  test(`an input ${what} is dropped`, () => {
     const machine = new Machine();
     act(machine);
     assert.equal(machine.raft.dropped[reason], 1);
   });
 }
 
-test("any input of the right type, in any state, neither throws nor takes back what is committed", () => {
+test("no well-typed input throws or undoes a commit, in any state", () => {
   const random = new Random(11);
   const small = (): number => random.below(6);
   const pick = <T>(...from: T[]): T => from[random.below(from.length)]!;

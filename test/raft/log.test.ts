@@ -22,7 +22,7 @@ test("an empty log ends at its base", () => {
   assert.deepEqual([log.lastIndex, log.lastTerm, log.termAt(7), log.termAt(6), log.termAt(8)], [7, 3, 3, null, null]);
 });
 
-test("terms are known from the base to the end", () => {
+test("the log knows the term of each index from its base to its end", () => {
   const log = logOf({ index: 5, term: 2 }, [2, 3, 3]);
   assert.deepEqual(
     [0, 4, 5, 6, 7, 8, 9].map((index) => log.termAt(index)),
@@ -38,12 +38,12 @@ for (const [lastIndex, lastTerm, expected] of [
   [1, 3, true],
   [9, 1, false],
 ] as const) {
-  test(`a log that ends with ${lastIndex}@${lastTerm} is ${expected ? "" : "not "}up to date with one that ends with 3@2`, () => {
+  test(`a log at ${lastIndex}@${lastTerm} is ${expected ? "" : "not "}as up to date as one at 3@2`, () => {
     assert.equal(logOf(start, [1, 2, 2]).isUpToDate(lastIndex, lastTerm), expected);
   });
 }
 
-test("entries follow each other", () => {
+test("append rejects a gap, a repeated index and a lower term", () => {
   const log = logOf(start, [1, 2]);
   const entry = (index: number, term: number): Entry => ({ index, term, kind: "command", data: new Uint8Array() });
   assert.throws(() => log.append(entry(4, 2)), /does not follow/);
@@ -53,7 +53,7 @@ test("entries follow each other", () => {
   assert.equal(log.lastTerm, 5);
 });
 
-test("truncation takes the tail, and never the base", () => {
+test("truncation removes the tail, but never the base", () => {
   const log = logOf({ index: 2, term: 1 }, [1, 2, 3]);
   log.truncate(6);
   assert.equal(log.lastIndex, 5);
@@ -71,7 +71,7 @@ for (const [from, entriesMax, bytesMax, last] of [
   [5, 100, 5, 5],
   [4, 1, 1000, 4],
 ] as const) {
-  test(`a message from ${from}, of at most ${entriesMax} entries and ${bytesMax} bytes, ends at ${last}`, () => {
+  test(`a message from index ${from}, limited to ${entriesMax} entries and ${bytesMax} bytes, ends at ${last}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 1, 1]).lastWithin(from, entriesMax, bytesMax), last);
   });
 }
@@ -88,12 +88,12 @@ for (const [index, term, found] of [
   [9, 0, 0],
   [2, 9, 2],
 ] as const) {
-  test(`the last entry up to ${index} with a term not above ${term} is ${found}`, () => {
+  test(`the last entry up to index ${index} with a term of at most ${term} is ${found}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 4, 4, 5, 5, 6, 6]).lastNotAbove(index, term), found);
   });
 }
 
-test("below the base nothing is known, so the question is passed on", () => {
+test("a search below the base returns the index that it was given", () => {
   const log = logOf({ index: 10, term: 4 }, [5]);
   assert.equal(log.lastNotAbove(6, 2), 6);
   assert.equal(log.lastNotAbove(11, 3), 9);
@@ -109,12 +109,12 @@ for (const [entriesMax, bytesMax, index] of [
   [2, 30, 4],
   [100, 0, 6],
 ] as const) {
-  test(`compaction at 6 that keeps ${entriesMax} entries and ${bytesMax} bytes goes to ${index}`, () => {
+  test(`compaction at 6, keeping ${entriesMax} entries and ${bytesMax} bytes, stops at ${index}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 1, 1, 1, 1, 1]).trailing(6, entriesMax, bytesMax), index);
   });
 }
 
-test("compaction keeps what is after, and reset nothing", () => {
+test("compaction keeps later entries, and a reset keeps none", () => {
   const log = logOf(start, [1, 2, 2, 3]);
   log.compact(3);
   assert.deepEqual([log.baseIndex, log.lastIndex, ...termsOf(log)], [3, 4, 2, 3]);

@@ -9,7 +9,7 @@ import { append, commands, committed, Machine, ok, only, sent } from "./machine.
 const voteFor = (term: number, transfer = false) =>
   ({ type: "request-vote", term, preVote: false, transfer, lastIndex: 99, lastTerm: term - 1 }) as const;
 
-test("durability before words (etcd #14370): a sole voter commits nothing that its disk has not got", () => {
+test("durability (etcd #14370): a sole voter commits only entries that are on its disk", () => {
   const machine = new Machine({ configuration: configurationOf(["a"]) });
   machine.writes = false;
   assert.deepEqual(committed(machine.propose("x")), []);
@@ -17,7 +17,7 @@ test("durability before words (etcd #14370): a sole voter commits nothing that i
   assert.deepEqual(committed(machine.write()), [3]);
 });
 
-test("durability before words: a sole voter with non-voters tells nobody of a term that could come again", () => {
+test("durability: a sole voter sends nothing to non-voters until its term is on disk", () => {
   const group = new Group();
   const member = group.add("a");
   member.step({ type: "bootstrap", configuration: configurationOf(["a"], ["b"]) });
@@ -27,7 +27,7 @@ test("durability before words: a sole voter with non-voters tells nobody of a te
   assert.deepEqual([member.raft.role, group.member("b").applied], ["leader", 2]);
 });
 
-test("durability before words: the own vote counts when it is on disk, not when an earlier write is", () => {
+test("durability: a candidate's own vote counts only once that vote is on disk", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["b"]), timings: { electionTimeoutMs: 60 } });
   const { raft } = machine;
   machine.writes = false;
@@ -41,14 +41,14 @@ test("durability before words: the own vote counts when it is on disk, not when 
   assert.equal(raft.role, "leader");
 });
 
-test("durability before words: a vote in a term that is known already is written too", () => {
+test("durability: a vote in the current term is also persisted", () => {
   const machine = new Machine({ hardState: { term: 2, vote: null } });
   machine.now += 100;
   const effects = machine.from("b", voteFor(2));
   assert.deepEqual(only(effects, "persist")[0]?.hardState, { term: 2, vote: "b" });
 });
 
-test("a full disk: what a sole voter has sent to others it does not take back, but leads another term", () => {
+test("full disk: a sole voter keeps entries that it has sent, and leads a new term", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["b"]) });
   const { raft } = machine;
   machine.from("b", ok(2, { term: raft.term }));
@@ -64,7 +64,7 @@ test("a full disk: what a sole voter has sent to others it does not take back, b
   assert.deepEqual([raft.role, raft.term > term, raft.termAt(3)], ["leader", true, term]);
 });
 
-test("one thread of control (hashicorp/raft #695): an acknowledgement names the term in which the entries were taken", () => {
+test("hashicorp/raft #695: an acknowledgement carries the term in which the entries were accepted", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b", "c", "d", "e"]) });
   machine.writes = false;
   machine.from("b", append({ term: 2, entries: commands(2, 2) }));
@@ -83,7 +83,7 @@ test("one thread of control (hashicorp/raft #695): an acknowledgement names the 
   assert.equal(machine.raft.stableIndex, 2);
 });
 
-test("stickiness (liveness under partial partitions): who hears a leader neither votes nor takes over a candidate's term", () => {
+test("stickiness: a server that hears a leader ignores a candidate's request and term", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.now += 49;
@@ -93,7 +93,7 @@ test("stickiness (liveness under partial partitions): who hears a leader neither
   assert.equal(sent(machine.from("c", voteFor(9))).length, 1);
 });
 
-test("stickiness: a leader that hears a majority does not either; one that does not, does", () => {
+test("stickiness: a leader ignores candidates only while it hears a majority", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -104,14 +104,14 @@ test("stickiness: a leader that hears a majority does not either; one that does 
   assert.deepEqual([machine.raft.role, machine.raft.term], ["follower", 9]);
 });
 
-test("stickiness ends where the leader itself hands over", () => {
+test("stickiness does not apply to a leadership transfer", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   assert.equal(sent(machine.from("c", voteFor(3, true))).length, 1);
   assert.equal(machine.raft.term, 3);
 });
 
-test("a lease that is longer than this server's own election timeout is kept all the same", () => {
+test("a follower honours a lease that is longer than its own election timeout", () => {
   const machine = new Machine();
   machine.from("b", append({ leaseMs: 180 }));
   machine.now += 199;
@@ -124,7 +124,7 @@ test("a lease that is longer than this server's own election timeout is kept all
   assert.equal(machine.raft.term, 9);
 });
 
-test("the lease counts from the beginning of the round, and only as long as a majority answers", () => {
+test("a lease starts with its heartbeat round, and lasts only while a majority responds", () => {
   const machine = new Machine();
   machine.lead("b");
   const electedMs = machine.now;
@@ -141,7 +141,7 @@ test("the lease counts from the beginning of the round, and only as long as a ma
   assert.equal(machine.raft.canReadLocally(electedMs + 50), false);
 });
 
-test("a lease of 0 is no lease: reads ask a majority", () => {
+test("with a lease of 0, every read needs a majority", () => {
   const machine = new Machine({ timings: { leaseMs: 0 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -150,7 +150,7 @@ test("a lease of 0 is no lease: reads ask a majority", () => {
   assert.equal(only(machine.from("b", ok(2, { round: 2 })), "read-ready").length, 1);
 });
 
-test("a new leader waits for what it promised the last one, unless that has handed over", () => {
+test("a new leader waits for the old leader's lease to expire, except after a transfer", () => {
   // A normal election already outlasts the promise. Here the clock stops exactly when the promise expires.
   const machine = new Machine();
   machine.from("b", append({ leaseMs: 90 }));
@@ -173,7 +173,7 @@ test("a new leader waits for what it promised the last one, unless that has hand
   assert.equal(heir.raft.canReadLocally(heir.now), true);
 });
 
-test("read index (etcd #20418): an answer to an earlier round confirms no later read", () => {
+test("read index (etcd #20418): a response to an earlier round does not confirm a later read", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -193,7 +193,7 @@ test("read index (etcd #20418): an answer to an earlier round confirms no later 
   );
 });
 
-test("read index (etcd #20418): every attempt has a context of its own, in every life of the server", () => {
+test("read index (etcd #20418): every attempt has a unique context, even across restarts", () => {
   const contexts = new Set<number>();
   for (let seed = 1; seed <= 50; seed += 1) {
     const machine = new Machine({ seed });
@@ -208,7 +208,7 @@ test("read index (etcd #20418): every attempt has a context of its own, in every
   assert.equal(contexts.size, 250);
 });
 
-test("read index: an answer with another context, from another server or of another term is none", () => {
+test("read index: a response with the wrong context, server or term is ignored", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   const [message] = sent(machine.step({ type: "read-index", ref: 1 }));
@@ -224,7 +224,7 @@ test("read index: an answer with another context, from another server or of anot
   assert.deepEqual(machine.from("b", answer), [{ type: "read-ready", refs: [1], index: 1 }]);
 });
 
-test("read index: reads asked of a leader fail when it is no longer that", () => {
+test("read index: pending reads fail when the leader loses leadership", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.step({ type: "read-index", ref: 1 });
@@ -233,7 +233,7 @@ test("read index: reads asked of a leader fail when it is no longer that", () =>
   assert.deepEqual(only(effects, "read-failed"), [{ type: "read-failed", refs: [1, 2], leader: "c" }]);
 });
 
-test("changes of membership: not before the leader has committed in its term, and not two at once", () => {
+test("membership changes run one at a time, and only after the leader commits in its term", () => {
   const machine = new Machine();
   machine.lead("b");
   const add = { type: "change", ref: 1, change: { kind: "add", id: "d", address: "d" } } as const;
@@ -246,7 +246,7 @@ test("changes of membership: not before the leader has committed in its term, an
   assert.deepEqual(only(machine.step(remove), "accepted").length, 1);
 });
 
-test("transfer: a target that is behind is not told before it has caught up, and nothing is proposed meanwhile", () => {
+test("transfer: proposals pause, and TimeoutNow is sent only once the target has caught up", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -261,7 +261,7 @@ test("transfer: a target that is behind is not told before it has caught up, and
   assert.equal(machine.raft.canReadLocally(machine.now), false);
 });
 
-test("transfer: TimeoutNow counts from the leader of the term alone", () => {
+test("transfer: TimeoutNow is accepted only from the current leader", () => {
   for (const [from, term] of [
     ["c", 2],
     ["b", 1],
@@ -274,7 +274,7 @@ test("transfer: TimeoutNow counts from the leader of the term alone", () => {
   }
 });
 
-test("snapshots: entries that are not durable here are not compacted, for they may have to be written again", () => {
+test("snapshots: entries are not compacted until they are durable locally", () => {
   const machine = new Machine({ limits: { trailingEntries: 0 } });
   machine.from("b", append({}));
   machine.writes = false;
@@ -291,14 +291,14 @@ test("snapshots: entries that are not durable here are not compacted, for they m
   );
 });
 
-test("amnesia: a server that holds nothing votes for nobody and learns no term from candidates", () => {
+test("data loss: an empty server neither votes nor adopts a candidate's term", () => {
   const machine = new Machine({ terms: [] });
   assert.deepEqual(machine.from("b", voteFor(3)), []);
   assert.deepEqual(machine.from("b", { ...voteFor(3), preVote: true }), []);
   assert.deepEqual([machine.raft.term, machine.raft.dropped["empty-log"]], [0, 2]);
 });
 
-test("amnesia: what a voter has lost counts no more for the commit", () => {
+test("data loss: entries that a voter has lost no longer count toward a commit", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -319,7 +319,7 @@ test("amnesia: what a voter has lost counts no more for the commit", () => {
   );
 });
 
-test("amnesia: a late refusal from before the confirmation proves nothing", () => {
+test("data loss: a delayed rejection from before an acknowledgement is ignored", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -327,7 +327,7 @@ test("amnesia: a late refusal from before the confirmation proves nothing", () =
   assert.equal(machine.raft.progress[0]!.state, "replicate");
 });
 
-test("amnesia: a non-voter that lost its data is given it again", () => {
+test("data loss: a non-voter that lost its log gets it again", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["d"]) });
   machine.from("d", ok(2, { term: machine.raft.term }));
   machine.after(10);
@@ -337,7 +337,7 @@ test("amnesia: a non-voter that lost its data is given it again", () => {
   assert.deepEqual([again.prevIndex, again.entries.length], [0, 2]);
 });
 
-test("overload: proposals are rejected when too much waits for commit, but one batch is always let in", () => {
+test("overload: proposals are rejected above the uncommitted limit, but one batch always fits", () => {
   const machine = new Machine({ limits: { maxUncommittedBytes: 10 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -352,7 +352,7 @@ test("overload: proposals are rejected when too much waits for commit, but one b
   assert.equal(only(machine.propose("a text of more than ten bytes"), "rejected")[0]?.reason, "overloaded");
 });
 
-test("overload: a change of the group is counted when it comes, as it is when it is committed", () => {
+test("overload: a committed membership change does not skew the count of uncommitted bytes", () => {
   const machine = new Machine({ limits: { maxUncommittedBytes: 10 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -363,7 +363,7 @@ test("overload: a change of the group is counted when it comes, as it is when it
   assert.equal(only(machine.propose("x"), "rejected")[0]?.reason, "overloaded");
 });
 
-test("a stalled process lets waiting messages in before it gives up on others", () => {
+test("a stalled follower handles queued messages before it starts an election", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.now = machine.raft.deadline! + 500;
@@ -379,7 +379,7 @@ test("a stalled process lets waiting messages in before it gives up on others", 
   assert.equal(machine.raft.role, "pre-candidate");
 });
 
-test("time that runs back is no time", () => {
+test("a clock that goes backwards counts as no elapsed time", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   const { deadline } = machine.raft;
@@ -388,7 +388,7 @@ test("time that runs back is no time", () => {
   assert.equal(machine.raft.deadline, deadline);
 });
 
-test("contact: how long ago a leader was heard", () => {
+test("last contact is the time since the leader was last heard", () => {
   const machine = new Machine();
   assert.equal(machine.raft.lastContact(machine.now), Infinity);
   machine.from("b", append({}));
@@ -398,7 +398,7 @@ test("contact: how long ago a leader was heard", () => {
   assert.equal(leader.raft.lastContact(leader.now + 7), 0);
 });
 
-test("a sole voter whose disk is slower than its timers opens one term, and leads in it", () => {
+test("a sole voter with a disk slower than its timers becomes leader in one term", () => {
   const a = new Machine({ configuration: configurationOf(["a"], ["b"]), terms: [1, 2] });
   const slow = new Machine({ configuration: configurationOf(["a"], ["b"]), terms: [1, 2], writes: false });
   assert.equal(a.raft.role, "leader");
@@ -411,7 +411,7 @@ test("a sole voter whose disk is slower than its timers opens one term, and lead
   assert.equal(slow.raft.role, "leader");
 });
 
-test("a long log is delivered in portions, and the lease answers no read before the last: others may have shown what it holds", () => {
+test("a long log is applied in batches, and lease reads wait for the last batch", () => {
   const machine = new Machine({ terms: [1, 1, 1, 1, 1], limits: { maxEntriesPerCommit: 2 } });
   machine.lead("b");
   const indexes = (effects: RaftEffect[]): number[] =>

@@ -17,7 +17,7 @@ const snapshotAt = (index: number, term: number): SnapshotPoint => ({
   configurationIndex: 1,
 });
 
-test("a log that leads up to the snapshot stays as it is", () => {
+test("a log that matches the snapshot is kept", () => {
   const stored = { base: { index: 0, term: 0 }, entries };
   for (const snapshot of [null, snapshotAt(2, 1), snapshotAt(5, 3)]) {
     assert.deepEqual(reconcileLog({ hardState, ...stored }, snapshot), { ...stored, reset: false });
@@ -26,7 +26,7 @@ test("a log that leads up to the snapshot stays as it is", () => {
   assert.deepEqual(reconcileLog({ hardState, ...compacted }, snapshotAt(2, 1)), { ...compacted, reset: false });
 });
 
-test("a crash between the two writes of an installation leaves a snapshot that the log does not lead to", () => {
+test("a log that does not match the snapshot is reset, as after a crash during an install", () => {
   const stored = { base: { index: 0, term: 0 }, entries };
   for (const snapshot of [snapshotAt(9, 3), snapshotAt(4, 3)]) {
     const { index, term } = snapshot;
@@ -38,14 +38,14 @@ test("a crash between the two writes of an installation leaves a snapshot that t
   }
 });
 
-test("a log that begins after the snapshot lacks entries", () => {
+test("a gap between the snapshot and the log is an error", () => {
   const stored = { base: { index: 3, term: 2 }, entries: entries.slice(3) };
   const isRefused = (error: unknown): boolean => error instanceof OperationalError && error.code === "storage-failed";
   assert.throws(() => reconcileLog({ hardState, ...stored }, snapshotAt(2, 1)), isRefused);
   assert.throws(() => reconcileLog({ hardState, ...stored }, null), isRefused);
 });
 
-test("a snapshot of a term that the log never heard of was left by a log that is gone", () => {
+test("a snapshot without its Raft log is an error", () => {
   const stored = { hardState: null, base: { index: 0, term: 0 }, entries: [] };
   assert.throws(
     () => reconcileLog(stored, snapshotAt(4, 2)),
@@ -64,7 +64,7 @@ const good: RaftOptions = {
   ...RAFT_DEFAULTS,
 };
 
-test("options that fit make a machine", () => {
+test("valid options create a Raft machine", () => {
   const raft = new Raft(good);
   assert.deepEqual([raft.term, raft.commitIndex, raft.lastIndex, raft.snapshotIndex], [3, 2, 5, 2]);
   assert.deepEqual(raft.configuration, configuration);
@@ -79,14 +79,14 @@ for (const [what, why, changed] of [
     "at least two heartbeats",
     { timings: { ...timings, electionTimeoutMs: 150, leaseMs: 0 } },
   ],
-  ["a lease that ends before it begins", "leaseMs must not be negative", { timings: { ...timings, leaseMs: -1 } }],
+  ["a negative lease", "leaseMs must not be negative", { timings: { ...timings, leaseMs: -1 } }],
   ["a lease without a margin", "must leave a margin", { timings: { ...timings, leaseMs: 460 } }],
-  ["a commit told before it is", "commitNotifyMs must not", { timings: { ...timings, commitNotifyMs: -1 } }],
-  ["messages of no entry", "limits must be positive", { limits: { ...limits, maxEntriesPerMessage: 0 } }],
-  ["a window for no message", "limits must be positive", { limits: { ...limits, maxInflight: 0 } }],
-  ["commits of no entry", "limits must be positive", { limits: { ...limits, maxEntriesPerCommit: 0 } }],
-  ["less than no trailing entry", "trailing limits", { limits: { ...limits, trailingEntries: -1 } }],
-  ["less than no trailing byte", "trailing limits", { limits: { ...limits, trailingBytes: -1 } }],
+  ["a negative commitNotifyMs", "commitNotifyMs must not", { timings: { ...timings, commitNotifyMs: -1 } }],
+  ["a limit of 0 entries per message", "limits must be positive", { limits: { ...limits, maxEntriesPerMessage: 0 } }],
+  ["a limit of 0 messages in flight", "limits must be positive", { limits: { ...limits, maxInflight: 0 } }],
+  ["a limit of 0 entries per commit", "limits must be positive", { limits: { ...limits, maxEntriesPerCommit: 0 } }],
+  ["a negative number of trailing entries", "trailing limits", { limits: { ...limits, trailingEntries: -1 } }],
+  ["a negative number of trailing bytes", "trailing limits", { limits: { ...limits, trailingBytes: -1 } }],
   [
     "a base without a term",
     "must both be zero or both be non-zero",
@@ -95,28 +95,28 @@ for (const [what, why, changed] of [
   ["a gap in the log", "entry 3 follows entry 1", { entries: [entries[0]!, entries[2]!] }],
   ["a log that does not begin after its base", "entry 2 follows entry 0", { entries: entries.slice(1) }],
   [
-    "terms that fall",
+    "decreasing terms",
     "term 2 at 3 follows term 3",
     { entries: [entries[0]!, { ...entries[1]!, term: 3 }, entries[2]!] },
   ],
   ["an entry without a term", "term 0 at 1", { entries: [{ ...entries[0]!, term: 0 }], snapshot: null, applied: 0 }],
   ["a hard state behind the log", "the hard state 2", { hardState: { term: 2, vote: null } }],
-  ["no hard state but a log", "the hard state 0", { hardState: null }],
+  ["a log without a hard state", "the hard state 0", { hardState: null }],
   [
     "a base beyond the snapshot",
     "begins after the snapshot",
     { base: { index: 3, term: 2 }, entries: entries.slice(3) },
   ],
   ["a snapshot beyond the log", "beyond the log", { snapshot: snapshotAt(6, 3), applied: 6 }],
-  ["a state behind the snapshot", "applied 1 is outside", { applied: 1 }],
-  ["a state beyond the log", "applied 6 is outside", { applied: 6 }],
+  ["an applied index behind the snapshot", "applied 1 is outside", { applied: 1 }],
+  ["an applied index beyond the log", "applied 6 is outside", { applied: 6 }],
   [
     "an unreadable configuration",
     "is unreadable",
     { entries: [{ ...entries[0]!, data: new Uint8Array([1]) }], snapshot: null, applied: 0 },
   ],
 ] as [string, string, Partial<RaftOptions>][]) {
-  test(`${what} makes no machine`, () => {
+  test(`the constructor rejects ${what}`, () => {
     assert.throws(
       () => new Raft({ ...good, ...changed }),
       (error) => error instanceof AssertionError && error.message.includes(why),
@@ -124,7 +124,7 @@ for (const [what, why, changed] of [
   });
 }
 
-test("nothing happens before start, and start comes once", () => {
+test("start must come first, and only once", () => {
   const raft = new Raft(good);
   assert.deepEqual(raft.step(0, { type: "campaign" }), []);
   assert.equal(raft.dropped.unexpected, 1);

@@ -9,7 +9,7 @@ const five = configurationOf(["a", "b", "c", "d", "e"]);
 
 // ------------------------------------------------------------------------------------------- §3.3 Raft basics
 
-test("§3.3: a server takes over a later term that it hears of, and follows", () => {
+test("§3.3: a server that sees a later term adopts it and becomes a follower", () => {
   for (const role of ["follower", "candidate", "leader"] as const) {
     const machine = new Machine({ configuration: five });
     if (role === "candidate") {
@@ -25,7 +25,7 @@ test("§3.3: a server takes over a later term that it hears of, and follows", ()
   }
 });
 
-test("§3.3: a server refuses requests of an earlier term, and names its own", () => {
+test("§3.3: a server rejects requests from an earlier term, and replies with its own term", () => {
   const machine = new Machine({ hardState: { term: 5, vote: null } });
   const vote = { type: "request-vote", term: 4, preVote: false, transfer: false, lastIndex: 9, lastTerm: 4 } as const;
   assert.deepEqual(sent(machine.from("b", vote)), [{ type: "vote-response", term: 5, preVote: false, granted: false }]);
@@ -34,7 +34,7 @@ test("§3.3: a server refuses requests of an earlier term, and names its own", (
   assert.deepEqual([machine.raft.term, machine.raft.leader], [5, null]);
 });
 
-test("§3.3: responses of an earlier term are thrown away", () => {
+test("§3.3: responses from an earlier term are dropped", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2, { term: 1 }));
@@ -45,7 +45,7 @@ test("§3.3: responses of an earlier term are thrown away", () => {
 
 // ------------------------------------------------------------------------------------------- §3.4 Leader election
 
-test("§3.4: a follower that hears no leader for an election timeout campaigns; one that does, does not", () => {
+test("§3.4: a follower campaigns only after an election timeout without a leader", () => {
   const machine = new Machine();
   for (let i = 0; i < 20; i += 1) machine.after(30, { type: "message", from: "b", message: append({ round: i + 1 }) });
   assert.equal(machine.raft.role, "follower");
@@ -57,7 +57,7 @@ test("§3.4: a follower that hears no leader for an election timeout campaigns; 
   assert.equal(machine.raft.role, "pre-candidate");
 });
 
-test("§3.4: election timeouts are random in [T, 2T), and drawn anew whenever a leader is heard of", () => {
+test("§3.4: election timeouts are random in [T, 2T), and are redrawn on contact with a leader", () => {
   const seen = new Set<number>();
   for (let seed = 1; seed <= 200; seed += 1) {
     const machine = new Machine({ seed });
@@ -72,7 +72,7 @@ test("§3.4: election timeouts are random in [T, 2T), and drawn anew whenever a 
   assert.equal(seen.size, 50);
 });
 
-test("§3.4: a campaign that comes to nothing is soon followed by the next, then ever later, up to [T, 2T)", () => {
+test("§3.4: failed elections are retried with a backoff that grows to [T, 2T)", () => {
   const bounds = [
     [12, 26],
     [25, 51],
@@ -99,7 +99,7 @@ test("§3.4: a campaign that comes to nothing is soon followed by the next, then
   }
 });
 
-test("§3.4: a candidate raises its term, votes for itself and asks all other voters, once that is durable", () => {
+test("§3.4: a candidate persists its new term and its own vote before it requests votes", () => {
   const machine = new Machine({ configuration: five });
   machine.writes = false;
   machine.after(50, { type: "campaign" });
@@ -114,7 +114,7 @@ test("§3.4: a candidate raises its term, votes for itself and asks all other vo
   assert.deepEqual([machine.raft.role, machine.raft.term], ["candidate", 2]);
 });
 
-test("§3.4: a candidate wins with the votes of a majority, its own among them", () => {
+test("§3.4: a candidate wins with a majority of votes, including its own", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   assert.equal(machine.raft.role, "leader");
@@ -125,7 +125,7 @@ test("§3.4: a candidate wins with the votes of a majority, its own among them",
   assert.notEqual(other.raft.role, "leader");
 });
 
-test("§3.4: a candidate that a majority refuses follows again", () => {
+test("§3.4: a candidate that a majority rejects becomes a follower", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -134,7 +134,7 @@ test("§3.4: a candidate that a majority refuses follows again", () => {
   assert.deepEqual([machine.raft.role, machine.raft.term], ["follower", 2]);
 });
 
-test("§3.4: an answer to an earlier election does not count", () => {
+test("§3.4: a vote from an earlier election does not count", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -143,7 +143,7 @@ test("§3.4: an answer to an earlier election does not count", () => {
   assert.equal(machine.raft.role, "candidate");
 });
 
-test("§3.4: a candidate that hears a leader of its term follows it", () => {
+test("§3.4: a candidate that hears a leader of its term becomes a follower", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -151,7 +151,7 @@ test("§3.4: a candidate that hears a leader of its term follows it", () => {
   assert.deepEqual([machine.raft.role, machine.raft.leader], ["follower", "c"]);
 });
 
-test("§3.4: a server votes once in a term, for the first who asks, and again for the same", () => {
+test("§3.4: a server votes for only the first candidate in a term, and may repeat that vote", () => {
   const machine = new Machine();
   const ask = { type: "request-vote", term: 2, preVote: false, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
   const granted = (from: string): boolean => {
@@ -161,7 +161,7 @@ test("§3.4: a server votes once in a term, for the first who asks, and again fo
   assert.deepEqual([granted("b"), granted("c"), granted("b")], [true, false, true]);
 });
 
-test("§3.4: there is no vote for a candidate when the term's leader is known", () => {
+test("§3.4: a server that knows the term's leader grants no vote in that term", () => {
   const machine = new Machine();
   machine.from("b", append({ term: 2 }));
   machine.now += 50;
@@ -169,7 +169,7 @@ test("§3.4: there is no vote for a candidate when the term's leader is known", 
   assert.deepEqual(sent(machine.from("c", ask)), [{ type: "vote-response", term: 2, preVote: false, granted: false }]);
 });
 
-test("§3.4: a vote that was given puts the next campaign off; a later term that was heard of does not", () => {
+test("§3.4: granting a vote resets the election timer, but seeing a later term does not", () => {
   const machine = new Machine();
   const before = machine.raft.deadline!;
   machine.now += 40;
@@ -182,7 +182,7 @@ test("§3.4: a vote that was given puts the next campaign off; a later term that
 
 // ------------------------------------------------------------------------------------------- §3.5 Log replication
 
-test("§3.5: the leader appends a command and sends it to all, its own disk working meanwhile", () => {
+test("§3.5: the leader replicates a command while it writes it to its own disk", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -197,7 +197,7 @@ test("§3.5: the leader appends a command and sends it to all, its own disk work
   }
 });
 
-test("§3.5: followers at the same place are sent the same object", () => {
+test("§3.5: followers at the same index share one message object", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   for (const id of ["b", "c", "d", "e"]) machine.from(id, ok(2));
@@ -206,7 +206,7 @@ test("§3.5: followers at the same place are sent the same object", () => {
   assert.equal(new Set(messages).size, 1);
 });
 
-test("§3.5: an entry is committed when a majority holds it, and so is all before it", () => {
+test("§3.5: an entry on a majority is committed, along with all earlier entries", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   machine.propose("x", "y");
@@ -216,7 +216,7 @@ test("§3.5: an entry is committed when a majority holds it, and so is all befor
   assert.deepEqual(committed(machine.from("d", ok(4))), []);
 });
 
-test("§3.5: a follower commits what the leader says is committed, as far as it knows to hold the same", () => {
+test("§3.5: a follower commits up to the leader's commit index, as far as their logs match", () => {
   const machine = new Machine();
   const effects = machine.from("b", append({ commit: 9, entries: commands(2, 2, 2) }));
   assert.deepEqual(committed(effects), [1, 2, 3]);
@@ -226,15 +226,15 @@ test("§3.5: a follower commits what the leader says is committed, as far as it 
 });
 
 for (const [what, terms, prev, entries, after] of [
-  ["an entry after the end", [1, 1], [2, 1], commands(3, 2), [1, 1, 2]],
-  ["entries that it has", [1, 1, 1], [1, 1], commands(2, 1, 1), [1, 1, 1]],
+  ["a new entry at the end", [1, 1], [2, 1], commands(3, 2), [1, 1, 2]],
+  ["entries that it already has", [1, 1, 1], [1, 1], commands(2, 1, 1), [1, 1, 1]],
   ["fewer entries than it has", [1, 1, 1], [1, 1], commands(2, 1), [1, 1, 1]],
-  ["an entry against one of its own", [1, 1, 1], [1, 1], commands(2, 2), [1, 2]],
-  ["one that it has and one against", [1, 1, 1], [1, 1], commands(2, 1, 2), [1, 1, 2]],
-  ["entries after a gap", [1], [2, 1], commands(3, 2), [1]],
-  ["entries after another entry", [1, 1], [2, 2], commands(3, 2), [1, 1]],
+  ["a conflicting entry", [1, 1, 1], [1, 1], commands(2, 2), [1, 2]],
+  ["a known entry and a conflicting one", [1, 1, 1], [1, 1], commands(2, 1, 2), [1, 1, 2]],
+  ["entries that leave a gap", [1], [2, 1], commands(3, 2), [1]],
+  ["entries whose previous entry does not match", [1, 1], [2, 2], commands(3, 2), [1, 1]],
 ] as const) {
-  test(`§3.5: a follower of terms ${terms.join(" ")} that is sent ${what} holds ${after.join(" ")}`, () => {
+  test(`§3.5: a follower with terms ${terms.join(" ")} ends with ${after.join(" ")} after ${what}`, () => {
     const machine = new Machine({ terms });
     const message = append({ prevIndex: prev[0], prevTerm: prev[1], entries });
     const [answer] = sent(machine.from("b", message));
@@ -249,7 +249,7 @@ for (const [what, terms, prev, entries, after] of [
   });
 }
 
-test("§3.5: a refused leader goes back to where the logs may meet, and no further than the hint says", () => {
+test("§3.5: after a rejection, the leader uses the hint to find where the logs may match", () => {
   const machine = new Machine({ terms: [1, 1, 1, 3, 3] });
   machine.lead("b");
   const refusal = ok(5, { term: machine.raft.term, success: false, hintIndex: 5, hintTerm: 2, lastIndex: 5 });
@@ -260,7 +260,7 @@ test("§3.5: a refused leader goes back to where the logs may meet, and no furth
 
 // ------------------------------------------------------------------------------------------- §3.6 Safety
 
-test("§3.6.1: nobody votes for a candidate whose log is less complete", () => {
+test("§3.6.1: a server does not vote for a candidate whose log is behind its own", () => {
   for (const [lastIndex, lastTerm, granted] of [
     [3, 2, true],
     [4, 2, true],
@@ -281,7 +281,7 @@ test("§3.6.1: nobody votes for a candidate whose log is less complete", () => {
   }
 });
 
-test("§3.6.2: an entry of an earlier term is not committed by counting (Figure 3.7)", () => {
+test("§3.6.2: an entry from an earlier term is not committed by counting replicas (Figure 3.7)", () => {
   const machine = new Machine({ terms: [1, 2], configuration: five, hardState: { term: 3, vote: null } });
   machine.lead("b", "c");
   for (const id of ["b", "c", "d"]) {
@@ -291,7 +291,7 @@ test("§3.6.2: an entry of an earlier term is not committed by counting (Figure 
   assert.deepEqual(committed(machine.from("c", ok(3, { term: 4 }))), [1, 2, 3]);
 });
 
-test("§3.6.3: what is committed is never replaced, whoever asks for it", () => {
+test("§3.6.3: a committed entry is never overwritten", () => {
   const machine = new Machine();
   machine.from("b", append({ commit: 3, entries: commands(2, 2, 2) }));
   const evil = append({ term: 5, prevIndex: 1, prevTerm: 1, entries: commands(2, 5) });
@@ -303,7 +303,7 @@ test("§3.6.3: what is committed is never replaced, whoever asks for it", () => 
 
 // ------------------------------------------------------------------------------------------- §3.8 Persistence
 
-test("§3.8: a vote leaves when term and vote are durable, in one record", () => {
+test("§3.8: a vote is sent only after term and vote are durable in one record", () => {
   const machine = new Machine();
   machine.writes = false;
   const ask = { type: "request-vote", term: 2, preVote: false, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
@@ -317,7 +317,7 @@ test("§3.8: a vote leaves when term and vote are durable, in one record", () =>
   assert.equal(sent(machine.write()).length, 2);
 });
 
-test("§3.8: entries are confirmed when they are durable", () => {
+test("§3.8: entries are acknowledged only once they are durable", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.writes = false;
@@ -332,14 +332,14 @@ test("§3.8: entries are confirmed when they are durable", () => {
   );
 });
 
-test("§3.8: even a heartbeat is not answered in a term that a crash could take back", () => {
+test("§3.8: even a heartbeat response waits until its term is durable", () => {
   const machine = new Machine();
   machine.writes = false;
   assert.deepEqual(sent(machine.from("b", append({ term: 7 }))), []);
   assert.equal(sent(machine.write()).length, 1);
 });
 
-test("§10.2.1: the leader counts itself when its own disk is done, and can do without", () => {
+test("§10.2.1: the leader counts itself only after its own write, and can commit without it", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -354,7 +354,7 @@ test("§10.2.1: the leader counts itself when its own disk is done, and can do w
 
 // ------------------------------------------------------------------------------------------- chapters 4 and 5
 
-test("§4.1: a server takes the newest configuration of its log, committed or not, and rolls it back", () => {
+test("§4.1: a server uses its log's latest configuration, even uncommitted, and can roll it back", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b"]) });
   const entry = {
     ...commands(2, 2)[0]!,
@@ -368,7 +368,7 @@ test("§4.1: a server takes the newest configuration of its log, committed or no
   assert.deepEqual(machine.raft.configuration, configurationOf(["a", "b"]));
 });
 
-test("§4.1: requests of servers outside the configuration are answered all the same", () => {
+test("§4.1: requests from servers outside the configuration are still answered", () => {
   const machine = new Machine();
   machine.now += 50;
   const ask = { type: "request-vote", term: 2, preVote: false, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
@@ -379,7 +379,7 @@ test("§4.1: requests of servers outside the configuration are answered all the 
 
 const snapshot = { index: 3, term: 1, configuration: five, configurationIndex: 1 };
 
-test("§5.3: a snapshot takes the place of a log that does not lead up to it, with the configuration it carries", () => {
+test("§5.3: a snapshot replaces a log that does not match it, and brings its configuration", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b"]), terms: [1, 1] });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 4, snapshot });
   assert.deepEqual(only(effects, "install-snapshot").length, 1);
@@ -395,7 +395,7 @@ test("§5.3: a snapshot takes the place of a log that does not lead up to it, wi
   assert.deepEqual(committed(next), [4]);
 });
 
-test("§5.3: a log that leads up to the snapshot stays; the snapshot only tells what is committed", () => {
+test("§5.3: a snapshot that matches the log only advances the commit index", () => {
   const machine = new Machine({ configuration: five, terms: [1, 1, 1, 1, 1] });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 1, snapshot });
   assert.deepEqual(only(effects, "install-snapshot"), []);
@@ -404,13 +404,13 @@ test("§5.3: a log that leads up to the snapshot stays; the snapshot only tells 
   assert.equal(machine.raft.lastIndex, 5);
 });
 
-test("§5.3: a tail that contradicts the snapshot goes with it", () => {
+test("§5.3: a log tail that conflicts with the snapshot is discarded", () => {
   const machine = new Machine({ configuration: five, terms: [1, 1, 2, 2, 2] });
   machine.step({ type: "snapshot-received", from: "b", term: 3, snapshot: { ...snapshot, term: 3 } });
   assert.deepEqual([machine.raft.lastIndex, machine.raft.lastTerm], [3, 3]);
 });
 
-test("§5.3: a candidate whose log is replaced campaigns no more", () => {
+test("§5.3: a candidate stops campaigning when a snapshot replaces its log", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b", "c"]), terms: [1, 1, 2, 2, 2] });
   machine.after(100, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 3, preVote: true, granted: true });
@@ -420,7 +420,7 @@ test("§5.3: a candidate whose log is replaced campaigns no more", () => {
   assert.deepEqual([machine.raft.role, machine.raft.lastIndex], ["follower", 7]);
 });
 
-test("§5.3, differently: a snapshot is of use whoever sent it, for what it holds is committed", () => {
+test("unlike §5.3: a snapshot is installed even if its sender's term is stale", () => {
   const machine = new Machine({ configuration: five, hardState: { term: 9, vote: null } });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 4, snapshot });
   assert.deepEqual(only(effects, "install-snapshot").length, 1);
@@ -429,7 +429,7 @@ test("§5.3, differently: a snapshot is of use whoever sent it, for what it hold
 
 // ------------------------------------------------------------------------------------------- chapter 6 and §9.6
 
-test("§6.4: a leader leads no read before it has committed in its term", () => {
+test("§6.4: a leader serves no read until it has committed in its term", () => {
   const machine = new Machine();
   machine.lead("b");
   assert.deepEqual(only(machine.step({ type: "read-index", ref: 1 }), "read-ready"), []);
@@ -441,14 +441,14 @@ test("§6.4: a leader leads no read before it has committed in its term", () => 
   ]);
 });
 
-test("§6.4: what a follower hears of its leader's commits is not enough for a read of its own", () => {
+test("§6.4: a follower cannot serve a read from the leader's commit index alone", () => {
   const machine = new Machine();
   machine.from("b", append({ commit: 1 }));
   assert.equal(machine.raft.canReadLocally(machine.now), false);
   assert.deepEqual(sent(machine.step({ type: "read-index", ref: 1 })).length, 1);
 });
 
-test("§9.6: a pre-vote changes nothing at the server that gives it", () => {
+test("§9.6: granting a pre-vote does not change a server's state", () => {
   const machine = new Machine();
   const ask = { type: "request-vote", term: 2, preVote: true, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
   const before = machine.raft.deadline;
@@ -460,7 +460,7 @@ test("§9.6: a pre-vote changes nothing at the server that gives it", () => {
   assert.equal(sent(machine.from("c", ask)).length, 1);
 });
 
-test("§9.6: a refused pre-candidate that is behind takes over the term and does not campaign in it", () => {
+test("§9.6: a rejected pre-candidate adopts the later term and does not campaign in it", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 7, preVote: true, granted: false });

@@ -33,7 +33,7 @@ for (const [index, isNews, match, next] of [
   [9, true, 9, 10],
   [12, true, 12, 13],
 ] as const) {
-  test(`with 7 known and 9 sent, an acknowledgement of ${index} leaves match ${match} and next ${next}`, () => {
+  test(`with match 7 and 9 sent, acknowledging ${index} gives match ${match} and next ${next}`, () => {
     const progress = new Progress("b", 8, 0, limits);
     progress.acknowledge(7, 1);
     progress.becomeReplicate();
@@ -57,7 +57,7 @@ test("a change of state empties the window", () => {
   assert.throws(() => progress.becomeProbe(7), /after the match index/);
 });
 
-test("the window is full of messages or of bytes", () => {
+test("the window is limited by both message count and bytes", () => {
   const inflights = new Inflights(3, 100);
   inflights.add(5, 60);
   assert.equal(inflights.isFull, false);
@@ -74,7 +74,7 @@ test("the window is full of messages or of bytes", () => {
   assert.deepEqual([inflights.count, inflights.isFull], [0, false]);
 });
 
-test("rounds remember when they began, for a while", () => {
+test("the start times of recent heartbeat rounds are kept", () => {
   const rounds = new Rounds();
   for (let round = 1; round <= 300; round += 1) assert.equal(rounds.begin(round * 10), round);
   assert.deepEqual(

@@ -27,7 +27,7 @@ for (const [values, reached] of [
   });
 }
 
-test("what a majority has reached agrees with its definition, for every five values up to four", () => {
+test("the quorum value matches its definition for all sets of five values up to 4", () => {
   for (let code = 0; code < 5 ** 5; code += 1) {
     const values = [0, 1, 2, 3, 4].map((place) => Math.floor(code / 5 ** place) % 5);
     const reached = reachedByMajority([...values]);
@@ -55,7 +55,7 @@ for (const [granted, refused, result] of [
   });
 }
 
-test("a server's first vote counts", () => {
+test("only a server's first vote counts", () => {
   const tally = new VoteTally();
   tally.record("a", true);
   tally.record("a", false);

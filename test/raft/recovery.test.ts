@@ -10,7 +10,7 @@ const recover = (term: number, ids: readonly string[] = ["a"]): RaftInput => ({
   term,
 });
 
-test("recovery: the survivor leads alone, in a term that nobody used, and all of its log is committed", () => {
+test("recovery: the survivor leads alone in a new term, and commits its whole log", () => {
   const a = new Machine({ terms: [1, 2, 2, 3] });
   a.now += 1000;
   const effects = a.step(recover(7));
@@ -29,7 +29,7 @@ test("recovery: the survivor leads alone, in a term that nobody used, and all of
   assert.equal(done?.entries[0]?.index, 7);
 });
 
-test("recovery: one write holds the new configuration, the term and the first entry of it, or none of them", () => {
+test("recovery: the new configuration, term and first entry are written atomically", () => {
   const a = new Machine({ terms: [1, 2] });
   a.now += 1000;
   a.writes = false;
@@ -40,7 +40,7 @@ test("recovery: one write holds the new configuration, the term and the first en
   assert.equal(persist.type === "persist" && persist.entries.length, 2);
 });
 
-test("recovery: entries that the lost servers committed beyond this log do not hold it up", () => {
+test("recovery: it is not blocked by committed entries that only the lost servers had", () => {
   const a = new Machine({ terms: [1] });
   a.from("b", {
     type: "append-entries",
@@ -58,7 +58,7 @@ test("recovery: entries that the lost servers committed beyond this log do not h
   assert.equal(a.raft.role, "leader");
 });
 
-test("recovery: is refused by a leader of others, by an empty server, and for anything but this server alone", () => {
+test("recovery: it is refused on a group's leader, on an empty server and with other servers listed", () => {
   const leader = new Machine();
   leader.lead("b", "c");
   const empty = new Machine({ terms: [] });
@@ -79,7 +79,7 @@ test("recovery: is refused by a leader of others, by an empty server, and for an
   }
 });
 
-test("recovery: a server alone takes another address by it", () => {
+test("recovery: a single server can use it to change its address", () => {
   const a = new Machine({ configuration: configurationOf(["a"]) });
   assert.equal(a.raft.role, "leader");
   a.step({

@@ -36,21 +36,21 @@ function heartbeat(a: Machine, isThere: boolean, index = a.raft.lastIndex): Retu
   return sent(effects, "w");
 }
 
-test("a witness that hears nobody does nothing: it has no election timer", () => {
+test("a witness has no election timer", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
   assert.equal(w.raft.deadline, null);
   assert.deepEqual(w.after(100 * T), []);
   assert.equal(w.raft.role, "follower");
 });
 
-test("it votes at once after a start, since no lease rests on its promise", () => {
+test("a witness can vote right after a start, since no lease depends on it", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
   const [answer] = sent(w.from("b", asked({ preVote: false, lastIndex: 2, lastTerm: 2 })), "b");
   assert.deepEqual(answer, { type: "vote-response", term: 3, preVote: false, granted: true });
   assert.equal(w.raft.deadline, null);
 });
 
-test("it gives no vote while it hears a leader", () => {
+test("a witness does not vote while it hears a leader", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
   w.from("a", append({ prevIndex: 2, prevTerm: 2 }));
   w.now += T - 1;
@@ -59,7 +59,7 @@ test("it gives no vote while it hears a leader", () => {
   assert.equal(sent(w.from("b", asked({ lastIndex: 2, lastTerm: 2 })), "b").length, 1);
 });
 
-test("who asks for its vote with an older log has it campaign, with a pre-vote first", () => {
+test("a witness starts a pre-vote when a candidate's log is older than its own", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2, 2] });
   const said = sent(w.from("b", asked({})), "b");
   assert.deepEqual(said, [
@@ -73,7 +73,7 @@ test("who asks for its vote with an older log has it campaign, with a pre-vote f
   assert.equal(w.raft.deadline, null);
 });
 
-test("what the leader committed with the witness alone survives it, and the other server leads", () => {
+test("entries committed with only the witness survive the leader, and the other server leads", () => {
   const group = new Group();
   group.add("a", diskOf(configuration, [1, 2, 2, 2], { term: 2, vote: "a" }));
   group.add("w", diskOf(configuration, [1, 2, 2, 2], { term: 2, vote: "a" }));
@@ -88,7 +88,7 @@ test("what the leader committed with the witness alone survives it, and the othe
   assert.equal(group.member("w").raft.role, "follower");
 });
 
-test("a server that knows that it is behind asks witnesses all the same, also one that it knows of without a vote", () => {
+test("a server that knows it is behind still asks witnesses for a vote, even non-voting ones", () => {
   const b = new Machine({ id: "b", configuration: configurationOf(["a", "b"], ["w"]) });
   b.from("a", append({ prevIndex: 9, prevTerm: 2, commit: 9 }));
   let said: ReturnType<typeof sent> = [];
@@ -100,7 +100,7 @@ test("a server that knows that it is behind asks witnesses all the same, also on
   assert.equal(b.raft.role, "follower");
 });
 
-test("a witness that leads takes no proposals, no changes, and answers no read from its own lease", () => {
+test("a witness that leads refuses proposals, membership changes and lease reads", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2, 2] });
   w.lead("b");
   assert.equal(w.raft.role, "leader");
@@ -112,7 +112,7 @@ test("a witness that leads takes no proposals, no changes, and answers no read f
   assert.equal(w.raft.canReadLocally(w.now), false);
 });
 
-test("it hands over to whoever holds its log, and says so again with every answer", () => {
+test("a witness that leads sends TimeoutNow on every response from a caught-up server", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2, 2] });
   w.lead("b");
   assert.deepEqual(
@@ -125,7 +125,7 @@ test("it hands over to whoever holds its log, and says so again with every answe
     assert.deepEqual(sent(w.from("b", ok(4, { term: 3 })), "b").at(-1), { type: "timeout-now", term: 3 });
 });
 
-test("nobody hands over to a witness", () => {
+test("leadership is never transferred to a witness", () => {
   const a = leader();
   assert.equal(only(a.step({ type: "transfer", ref: 1, to: "w" }), "rejected")[0]?.reason, "invalid");
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
@@ -133,7 +133,7 @@ test("nobody hands over to a witness", () => {
   assert.deepEqual(w.from("a", { type: "timeout-now", term: 2 }), []);
 });
 
-test("a leader whose other servers answer leaves the witness in peace, but for what is new once a second", () => {
+test("while all servers respond, the leader rarely contacts the witness", () => {
   const a = leader();
   for (let i = 0; i < 20; i += 1) assert.deepEqual(heartbeat(a, true), []);
   const first = a.propose("x");
@@ -149,7 +149,7 @@ test("a leader whose other servers answer leaves the witness in peace, but for w
   assert.equal(told, 1);
 });
 
-test("a silent server makes the witness needed before the leader has to step down", () => {
+test("the leader turns to the witness before a silent server forces it to step down", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   let beats = 1;
@@ -159,7 +159,7 @@ test("a silent server makes the witness needed before the leader has to step dow
   assert.deepEqual(sent(a.propose("x"), "w").length, 1);
 });
 
-test("a server that answers, but is behind, makes the witness needed too", () => {
+test("the leader also turns to the witness when a server responds but lags", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   a.propose("x");
@@ -170,7 +170,7 @@ test("a server that answers, but is behind, makes the witness needed too", () =>
   assert.equal(a.raft.commitIndex, 3);
 });
 
-test("no lease rests on the answers of a witness; a read index does", () => {
+test("a witness's responses count for a read index, but not for a lease", () => {
   const a = leader();
   a.now += 10 * T;
   const round = (sent(a.step({ type: "read-index", ref: 7 }), "b")[0] as { round: number }).round;
@@ -180,7 +180,7 @@ test("no lease rests on the answers of a witness; a read index does", () => {
   assert.equal(a.raft.canReadLocally(a.now), true);
 });
 
-test("a witness alone is no group, and stays what it is", () => {
+test("a witness cannot be the only voter, and stays a witness when its address changes", () => {
   const two = configurationOf(["a", "w"]);
   assert.equal(applyChange(two, { kind: "remove", id: "a" }), null);
   assert.equal(applyChange(two, { kind: "demote", id: "a" }), null);
@@ -191,7 +191,7 @@ test("a witness alone is no group, and stays what it is", () => {
   assert.deepEqual(added?.servers[2], { id: "v", address: "v", voter: false, witness: true });
 });
 
-test("entries reach a witness that was away, all of them, once it answers again", () => {
+test("a witness that was offline catches up on all entries", () => {
   const group = new Group({ limits: { maxInflight: 1, maxEntriesPerMessage: 2 } });
   group.bootstrap(["a", "b", "w"]);
   const one = group.elect();

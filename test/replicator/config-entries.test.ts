@@ -20,25 +20,20 @@ const said = (batch: EntriesBatch | null): string[] =>
   );
 
 const TABLE: readonly (readonly [string, ConfigEntry[], ConfigEntry[], string[]])[] = [
-  ["both empty", [], [], []],
-  ["the same, at other indexes", [entry("a", "http", 9)], [entry("a")], []],
-  ["one more there", [entry("a"), entry("b")], [entry("a")], ["set b http"]],
-  ["one more here", [entry("a")], [entry("a"), entry("b")], ["delete b"]],
-  ["another content", [entry("a", "grpc")], [entry("a")], ["set a grpc"]],
+  ["two empty sides need no change", [], [], []],
+  ["equal entries at different indexes need no change", [entry("a", "http", 9)], [entry("a")], []],
+  ["an entry that only the primary has is set", [entry("a"), entry("b")], [entry("a")], ["set b http"]],
+  ["an entry that only the secondary has is deleted", [entry("a")], [entry("a"), entry("b")], ["delete b"]],
+  ["an entry with different content is set", [entry("a", "grpc")], [entry("a")], ["set a grpc"]],
   ["a name in another case is the same entry", [entry("A", "grpc")], [entry("a")], ["set A grpc"]],
-  [
-    "of other letters than A to Z the case matters, as in the store",
-    [entry("Ä"), entry("ä")],
-    [entry("Ä"), entry("ä")],
-    [],
-  ],
+  ["case matters for non-ASCII letters, as in the store", [entry("Ä"), entry("ä")], [entry("Ä"), entry("ä")], []],
   ["sets come before deletions", [entry("z")], [entry("a")], ["set z http", "delete a"]],
 ];
 
 for (const [title, remote, local, expected] of TABLE)
   test(`config entries: ${title}`, () => assert.deepEqual(said(entriesBatch(remote, local)), expected));
 
-test("config entries: what gives way is named with its content", () => {
+test("config entries: an overwritten local entry is reported with its content", () => {
   const batch = entriesBatch([entry("a", "grpc")], [entry("a"), entry("b")]);
   assert.deepEqual(
     batch?.replaced.map(({ Name, Protocol }) => [Name, Protocol]),
@@ -49,7 +44,7 @@ test("config entries: what gives way is named with its content", () => {
   );
 });
 
-test("config entries: a batch is bounded in number and in size, and the batches together are the difference", () => {
+test("config entries: batches are limited in count and size, and together cover the whole diff", () => {
   const remote = Array.from({ length: 150 }, (_, i) => entry(`n${i}`));
   let local: ConfigEntry[] = [entry("gone")];
   const sizes: number[] = [];

@@ -23,10 +23,10 @@ interface Row {
 }
 
 const TABLE: readonly Row[] = [
-  { title: "nothing is said", here: "dc3", known: primary("dc1", 0), from: "dc1", told: null, does: "nothing" },
+  { title: "an empty one is ignored", here: "dc3", known: primary("dc1", 0), from: "dc1", told: null, does: "nothing" },
   { title: "a move", here: "dc3", known: primary("dc1", 0), from: "dc1", told: primary("dc2", 1), does: "follow dc2" },
   {
-    title: "by way of a third",
+    title: "a move that a third datacenter reports is followed",
     here: "dc3",
     known: primary("dc1", 0),
     from: "dc2",
@@ -34,7 +34,7 @@ const TABLE: readonly Row[] = [
     does: "follow dc2",
   },
   {
-    title: "an older one",
+    title: "an older epoch is ignored",
     here: "dc3",
     known: primary("dc2", 2),
     from: "dc1",
@@ -42,7 +42,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "the same one",
+    title: "the known primary changes nothing",
     here: "dc3",
     known: primary("dc2", 1),
     from: "dc1",
@@ -50,7 +50,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "one of equal epoch and a greater name",
+    title: "a greater name wins at an equal epoch",
     here: "dc1",
     known: primary("dc2", 1),
     from: "dc3",
@@ -58,7 +58,7 @@ const TABLE: readonly Row[] = [
     does: "follow dc3",
   },
   {
-    title: "one of equal epoch and a lesser name",
+    title: "a lesser name loses at an equal epoch",
     here: "dc3",
     known: primary("dc3", 1),
     from: "dc2",
@@ -66,7 +66,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "the old primary names this one",
+    title: "a datacenter takes over when the old primary names it",
     here: "dc2",
     known: primary("dc1", 0),
     from: "dc1",
@@ -74,7 +74,7 @@ const TABLE: readonly Row[] = [
     does: "take over from dc1",
   },
   {
-    title: "a third says that this one is named",
+    title: "a datacenter does not take over on a third datacenter's word",
     here: "dc2",
     known: primary("dc1", 0),
     from: "dc3",
@@ -82,7 +82,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "a datacenter that is not known here to be the primary steps down in favour of this one",
+    title: "a datacenter takes over from a newer primary that it had not heard of",
     here: "dc2",
     known: primary("dc1", 1),
     from: "dc3",
@@ -90,7 +90,7 @@ const TABLE: readonly Row[] = [
     does: "take over from dc3",
   },
   {
-    title: "the primary was taken by force meanwhile",
+    title: "the old primary follows one that took over by force",
     here: "dc1",
     known: primary("dc1", 0),
     from: "dc2",
@@ -98,7 +98,7 @@ const TABLE: readonly Row[] = [
     does: "follow dc2",
   },
   {
-    title: "a stranger's family",
+    title: "one from another federation is ignored",
     here: "dc3",
     known: primary("dc3", 0, "dc3"),
     from: "dc1",
@@ -106,7 +106,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "a stranger's family, said by who is the primary here",
+    title: "one from another federation is followed if our own primary sends it",
     here: "dc4",
     known: primary("dc2", 0, "dc2"),
     from: "dc2",
@@ -116,7 +116,7 @@ const TABLE: readonly Row[] = [
 ];
 
 for (const { title, here, known, from, told, does } of TABLE)
-  test(`the word about the primary: ${title}`, () => {
+  test(`primary announcement: ${title}`, () => {
     const batch = primaryBatch({ datacenter: here, primary: () => known }, from, told);
     const done =
       batch === null

@@ -70,7 +70,7 @@ class Play {
   }
 }
 
-test("a replicator: writes an answer in bounded parts, then waits for what changes", () => {
+test("replicator: an answer is written in bounded batches, then it waits for changes", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
   assert.deepEqual(play.take(), ["ask from 0", "write 1 2"]);
   assert.equal(play.machine.status.isCaughtUp, false);
@@ -86,7 +86,7 @@ test("a replicator: writes an answer in bounded parts, then waits for what chang
   );
 });
 
-test("a replicator: does not ask faster than its pace when answers come at once and say nothing", () => {
+test("replicator: queries are rate-limited when empty answers return at once", () => {
   const play = new Play().step({ type: "start" }).answer();
   assert.deepEqual(play.take(), ["ask from 0"]);
   assert.equal(play.machine.deadline, 50);
@@ -94,7 +94,7 @@ test("a replicator: does not ask faster than its pace when answers come at once 
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("a replicator: a failure is told once and tried again after delays that double up to a bound, jittered", () => {
+test("replicator: a failure is reported once, and retried with capped, jittered backoff", () => {
   const play = new Play().step({ type: "start" });
   const delays: number[] = [];
   for (let i = 0; i < 7; i += 1) {
@@ -119,14 +119,14 @@ test("a replicator: a failure is told once and tried again after delays that dou
   assert.equal(play.machine.status.lastError, "no way");
 });
 
-test("a replicator: never stops by itself: what goes on failing is told again and again", () => {
+test("replicator: it never gives up, and keeps reporting a lasting failure", () => {
   const play = new Play().step({ type: "start" });
   for (let i = 0; i < 40; i += 1) play.fail("down").wait();
   assert.equal(play.take().filter((line) => line.startsWith("warn")).length, 3);
   assert.notEqual(play.machine.deadline, null);
 });
 
-test("a replicator: an answer that never comes counts as a failure, and is dropped when it comes late", () => {
+test("replicator: an unanswered query times out, and its late answer is dropped", () => {
   const play = new Play().step({ type: "start" });
   const late = play.call;
   play.wait();
@@ -138,7 +138,7 @@ test("a replicator: an answer that never comes counts as a failure, and is dropp
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("a replicator: a write that fails has it read anew where it stands", () => {
+test("replicator: after a failed write, it reads its position again", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
   // The write succeeded, but its acknowledgement was lost.
   play.kind.here.push(1, 2);
@@ -152,12 +152,12 @@ test("a replicator: a write that fails has it read anew where it stands", () => 
   ]);
 });
 
-test("a replicator: an answer that it can do nothing about is a failure with its reason", () => {
+test("replicator: an unusable answer is reported as a failure with its reason", () => {
   const play = new Play().step({ type: "start" }).answer(-1);
   assert.deepEqual(play.take(), ["ask from 0", "warn: replication failed (the source is odd)"]);
 });
 
-test("a replicator: hurry ends a wait and nothing else; stop ends all, start begins anew", () => {
+test("replicator: hurry only ends a wait, stop ends everything, and start begins again", () => {
   const play = new Play().step({ type: "start" }).step({ type: "hurry" }).fail("down");
   play.take();
   play.step({ type: "hurry" });
@@ -171,7 +171,7 @@ test("a replicator: hurry ends a wait and nothing else; stop ends all, start beg
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("one that rests asks again only when it is hurried, or after a failure; what a former one had lets it rest at once", () => {
+test("replicator: in resting mode, it queries again only when hurried or after a failure", () => {
   const play = new Play({ ...TIMINGS, rests: true });
   play.step({ type: "start" }).answer(1, 2).written([1, 2]).answer(1, 2);
   assert.equal(play.machine.deadline, null);

@@ -74,14 +74,14 @@ class Setting {
 
 const gone = new OperationalError("unreachable", "nobody listens there");
 
-test("answer cache: one question of many askers is one to the servers, and one that waits for changes", async () => {
+test("answer cache: identical queries share one request and one blocking query", async () => {
   const setting = new Setting();
   await Promise.all([setting.ask("a"), setting.ask("a"), setting.ask("a")]);
   assert.equal(await setting.told("a"), 0);
   assert.deepEqual(setting.asked, ["a 0", "a 7"]);
 });
 
-test("answer cache: an answer is as old as the agent has lost the servers for, and true again when they are back", async () => {
+test("answer cache: an answer ages while the servers are unreachable, and is fresh when they return", async () => {
   const setting = new Setting();
   await setting.ask("a");
   await setting.time.advance(60_000);
@@ -94,7 +94,7 @@ test("answer cache: an answer is as old as the agent has lost the servers for, a
   assert.equal(await setting.told("a"), 0);
 });
 
-test("answer cache: who waits for a change is answered when his time is over, when his index is none of this answer's, and at the end", async () => {
+test("answer cache: a blocking query returns on timeout, on an unknown index and on stop", async () => {
   const setting = new Setting();
   await setting.ask("a");
   const waits = (index: number): { ms: number | null } => {
@@ -114,7 +114,7 @@ test("answer cache: who waits for a change is answered when his time is over, wh
   assert.equal(last.ms, 5000);
 });
 
-test("answer cache: a datacenter that sleeps is asked each time, and nothing waits there but the asker himself", async () => {
+test("answer cache: a datacenter that sleeps is queried each time, with no background watch", async () => {
   const setting = new Setting(false);
   assert.deepEqual([await setting.told("a"), await setting.told("a")], ["new", "new"]);
   void setting.ask("a", { index: 7, waitMs: 1000 });
@@ -122,7 +122,7 @@ test("answer cache: a datacenter that sleeps is asked each time, and nothing wai
   assert.deepEqual(setting.asked, ["a 0", "a 0", "a 7"]);
 });
 
-test("answer cache: what nobody asks for any more is not followed, and goes after three days", async () => {
+test("answer cache: an unused answer is no longer refreshed, and expires after three days", async () => {
   const setting = new Setting();
   await setting.ask("a");
   await setting.time.advance(HOUR_MS);
@@ -140,7 +140,7 @@ test("answer cache: what nobody asks for any more is not followed, and goes afte
   assert.equal(await setting.told("a"), "unreachable");
 });
 
-test("answer cache: it is bounded by what the answers weigh, and the least recently used go first", async () => {
+test("answer cache: total size is limited, and the least recently used answers are evicted", async () => {
   for (const [records, questions, most] of [
     [1, 2300, 2048],
     [1600, 100, 21],
@@ -161,7 +161,7 @@ test("answer cache: it is bounded by what the answers weigh, and the least recen
   }
 });
 
-test("answer cache: answers that grow while they are kept count for what they are now", async () => {
+test("answer cache: a cached answer that grows counts at its new size", async () => {
   const setting = new Setting();
   for (let at = 0; at < 100; at += 1) await setting.ask(`q${at}`);
   setting.records = 1600;
@@ -169,7 +169,7 @@ test("answer cache: answers that grow while they are kept count for what they ar
   assert.ok(setting.cache.size <= 21, `${setting.cache.size}`);
 });
 
-test("answer cache: servers that take long have until the resolver's patience ends; what they refuse is forgotten", async () => {
+test("answer cache: a cached answer is served when the servers are slow, and dropped when they refuse", async () => {
   const setting = new Setting(false);
   await setting.ask("a");
   setting.slownessMs = 20_000;
@@ -195,7 +195,7 @@ test("answer cache: servers that take long have until the resolver's patience en
   assert.equal(await setting.told("a"), "unreachable");
 });
 
-test("answer cache: of a simple answer the asker says how old it may be, and how old when there is no other", async () => {
+test("answer cache: max-age and stale-if-error limit the age of a simple answer", async () => {
   const setting = new Setting();
   const told = (maxAge: number, staleIfError = -1): Promise<string | number> =>
     setting.told("a", { maxAgeMs: maxAge * 1000, staleIfErrorMs: staleIfError * 1000 }, true);

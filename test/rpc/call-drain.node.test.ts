@@ -29,7 +29,7 @@ async function repliesDuringStop(cluster: Cluster, caller: Node): Promise<string
 
 const options = { seed: 5, latencyMs: [2, 20] } as const;
 
-test("a stopping server fails no write of a client agent", async (t) => {
+test("writes from a client agent do not fail while a server stops", async (t) => {
   const cluster = await Cluster.start(3, options);
   t.after(() => cluster.stop());
   await cluster.untilLeader();
@@ -38,7 +38,7 @@ test("a stopping server fails no write of a client agent", async (t) => {
   assert.deepEqual(await repliesDuringStop(cluster, client), ["true"]);
 });
 
-test("a stopping server fails no write of another datacenter", async (t) => {
+test("writes from another datacenter do not fail while a server stops", async (t) => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, options);
   t.after(() => cluster.stop());
   await cluster.untilFederated();

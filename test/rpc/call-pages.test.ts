@@ -55,7 +55,7 @@ describe("long lists between agents", () => {
   });
   after(() => cluster.stop());
 
-  test("a client agent and another datacenter get the server's answer in pages, even if calls arrive twice", async () => {
+  test("client agents and other datacenters get a long answer in pages, even with duplicate calls", async () => {
     cluster.doubling = 0.5;
     for (const path of ["kv/k/?recurse", "kv/k/?keys"])
       for (const node of [client!, farClient!]) {
@@ -68,7 +68,7 @@ describe("long lists between agents", () => {
     cluster.doubling = 0;
   });
 
-  test("a write between two pages does not show", async () => {
+  test("a write between two pages is not visible in the answer", async () => {
     const expected = await text(server!, "GET", "kv/k/?recurse");
     betweenPages(() => server!.fetch("PUT", "/v1/kv/k/99", "new"));
     assert.equal(await text(client!, "GET", "kv/k/?recurse"), expected);
@@ -99,7 +99,7 @@ describe("long lists between agents", () => {
     onCall = () => {};
   });
 
-  test("a released caller gets the whole list in one reply", async () => {
+  test("a caller on a released version gets the whole list in one reply", async () => {
     const { value, more, index } = await call({ ...query, pages: undefined });
     assert.equal(more, undefined);
     assert.equal(index, (await call(query)).index);
@@ -119,7 +119,7 @@ describe("long lists between agents", () => {
     await assert.rejects(page(id), /not open/);
   });
 
-  test("at most 64 answers are open, and those that nobody reads expire", async () => {
+  test("at most 64 answers are open, and unread ones expire", async () => {
     onCall = () => {};
     await cluster.advance(16_000);
     // A caller that has read all pages leaves nothing open.
@@ -137,7 +137,7 @@ describe("long lists between agents", () => {
   });
 });
 
-test("a page that is empty, too long or no list is an error, not a shorter answer", async () => {
+test("an empty, oversized or malformed page is an error, not a shorter answer", async () => {
   const more: More = ["id", 5];
   for (const value of [[], [1, 2], null])
     await assert.rejects(

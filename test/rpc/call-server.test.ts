@@ -21,7 +21,7 @@ async function call({ running }: TestAgent, by: "port" | "gateway", request: obj
   );
 }
 
-test("calls: another agent cannot run the actions that belong to the agent that was asked", async () => {
+test("calls: an agent's local actions cannot be run by another agent", async () => {
   const agent = await startTestAgent();
   for (const { name } of [agentSelf, agentLeave, localCheckRegister, recoveryRun])
     await assert.rejects(call(agent, "port", { name, args: null, local: true }), { code: "unsupported" });

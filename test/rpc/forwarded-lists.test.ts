@@ -79,7 +79,7 @@ describe("forwarded lists", () => {
   });
   after(() => cluster.stop());
 
-  test("a client agent, a gateway's caller and a relaying server read only as far as the client", async () => {
+  test("a list is fetched only as far as the client reads, via a client agent, gateway or relay", async () => {
     for (const path of LISTS) {
       const expected = await read(server!, path);
       for (const node of [client!, farServer!, farClient!]) {
@@ -91,7 +91,7 @@ describe("forwarded lists", () => {
     }
   });
 
-  test("a list comes whole if a released server is behind the gateway", async () => {
+  test("a list arrives whole if the server behind the gateway runs a released version", async () => {
     const expected = await read(server!, "catalog/nodes");
     for (released of cluster.serversOf("dc1")) assert.equal(await read(farClient!, "catalog/nodes"), expected);
     released = undefined;

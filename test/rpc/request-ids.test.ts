@@ -9,7 +9,7 @@ const source = (): RequestIds => {
   return new RequestIds((length) => new Uint8Array(length).fill(seed));
 };
 
-test("ids: differ between processes and within one, and are told from other values", () => {
+test("request IDs are recognizable, and unique within and across processes", () => {
   const [a, b] = [source(), source()];
   const ids = [a.next(), a.next(), b.next(), b.next()];
   assert.equal(new Set(ids.map(String)).size, 4);
@@ -18,7 +18,7 @@ test("ids: differ between processes and within one, and are told from other valu
     assert.equal(isRequestId(other), false, JSON.stringify(other));
 });
 
-test("names of writes: differ between processes, and say how far back the first one is that somebody waits for", () => {
+test("write names are unique across processes, and point to the oldest pending write", () => {
   const ids = source();
   const [first, second, third] = [ids.nameWrite(), ids.nameWrite(), ids.nameWrite()];
   assert.deepEqual(
@@ -49,7 +49,7 @@ test("names of writes: differ between processes, and say how far back the first 
     assert.equal(isWriteName(wrong), false, JSON.stringify(wrong));
 });
 
-test("a command that comes again: is not carried out again and gets the same answer, even while it is under way", async () => {
+test("a repeated command runs once and gets the same result, even while it is in flight", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const id = source().next();
   let done = 0;
@@ -65,7 +65,7 @@ test("a command that comes again: is not carried out again and gets the same ans
   assert.deepEqual([done, outcomes.repeated], [1, 2]);
 });
 
-test("a command that was refused: is refused again, and not tried", async () => {
+test("a refused command is refused again without being run", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const id = source().next();
   let done = 0;
@@ -78,7 +78,7 @@ test("a command that was refused: is refused again, and not tried", async () => 
   assert.equal(done, 1);
 });
 
-test("outcomes: are forgotten after a minute; who asks later is told that it is unknown, others are served", async () => {
+test("outcomes expire after a minute, and a later retry gets an unknown outcome", async () => {
   let nowMs = 0;
   const outcomes = new RequestOutcomes(() => nowMs);
   const ids = source();
@@ -97,7 +97,7 @@ test("outcomes: are forgotten after a minute; who asks later is told that it is 
   assert.equal(await outcomes.once(source().next(), () => 5), 5);
 });
 
-test("outcomes: their number is bounded, and what is under way is not waited for to make room", async () => {
+test("the number of outcomes is limited, and eviction does not wait for calls in flight", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const ids = source();
   const stuck = ids.next();

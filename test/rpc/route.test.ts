@@ -18,7 +18,7 @@ import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local/local-fixture.ts";
 import { testConfig } from "../support/agent.ts";
 
-test("route: a read to which no server has an answer in time is given up", async () => {
+test("route: a read times out if no server answers", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   let calls = 0;
@@ -57,7 +57,7 @@ test("route: a read to which no server has an answer in time is given up", async
   assert.deepEqual([ended, calls], ["timeout", 2]);
 });
 
-test("route: a server that loses sight of its leader and finds the same one again does not wait for what the cut has swallowed", async () => {
+test("route: a server that reconnects to the same leader does not wait for calls lost in the partition", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   const leader: Peer = { id: "b", address: "b:8300" };

@@ -9,11 +9,11 @@ import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local/local-fixture.ts";
 
 const ends: [string, OperationalError][] = [
-  ["broke off", new OperationalError("outcome-unknown", "the connection ended before its answer")],
+  ["disconnects", new OperationalError("outcome-unknown", "the connection ended before its answer")],
   ["is shutting down", new OperationalError("shutting-down", "server is shutting down", { isAnswer: true })],
 ];
 for (const [how, error] of ends)
-  test(`router: a read that waited long at a server that ${how} is asked of another one`, async () => {
+  test(`router: a long read is retried on another server if the first one ${how}`, async () => {
     const time = new VirtualTime();
     const asked: string[] = [];
     const call = async ({ id }: Peer, path: string): Promise<Uint8Array> => {

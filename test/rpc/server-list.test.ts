@@ -25,7 +25,7 @@ function makeList(seed: number, now: Clock = { ms: 0, wakeAtMs: null }, ping: ()
   return { list: new ServerList({ timers, random: new Random(seed), ping }), timers };
 }
 
-test("server list: empty at first; then it stays with one server while others come and go", () => {
+test("server list: it starts empty, then keeps one server while others come and go", () => {
   const { list } = makeList(1);
   assert.deepEqual(list.peers, []);
   list.update(three);
@@ -40,7 +40,7 @@ test("server list: empty at first; then it stays with one server while others co
   assert.notEqual(list.peer?.id, used.id);
 });
 
-test("server list: a server that failed goes to the end; the only one stays", () => {
+test("server list: a failed server moves to the end, unless it is the only one", () => {
   const { list } = makeList(1);
   list.update(three);
   const seen = new Set<string>();
@@ -58,7 +58,7 @@ test("server list: a server that failed goes to the end; the only one stays", ()
   assert.equal(list.peer?.id, used.id);
 });
 
-test("server list: a server at a new address is lost at the old one", () => {
+test("server list: when a server moves, its old address counts as lost", () => {
   const { list } = makeList(1);
   list.update([peer("s1")]);
   list.update([{ id: "s1", address: "10.9.9.9:8300" }]);
@@ -66,7 +66,7 @@ test("server list: a server at a new address is lost at the old one", () => {
   assert.equal(list.peer?.address, "10.9.9.9:8300");
 });
 
-test("server list: clients spread over the servers, and over a new one after the next drawing", () => {
+test("server list: clients spread across the servers, and use a new one after a rebalance", () => {
   const counts = new Map<string, number>();
   const later = new Map<string, number>();
   for (let seed = 0; seed < 300; seed += 1) {
@@ -88,7 +88,7 @@ test("server list: clients spread over the servers, and over a new one after the
   for (const { id } of three) assert.ok((later.get(id) ?? 0) > 60, `${id} has ${later.get(id)} of 300 clients`);
 });
 
-test("server list: those who wait are told of every change, and of nothing else", async () => {
+test("server list: listeners are notified of real changes only", async () => {
   const { list } = makeList(1);
   let told = 0;
   const forget = list.onChange(() => (told += 1));
@@ -104,7 +104,7 @@ test("server list: those who wait are told of every change, and of nothing else"
   assert.equal(told, 2);
 });
 
-test("server list: a doubted server that answers no ping is lost until it does", async () => {
+test("server list: a suspect server counts as lost until it answers a ping", async () => {
   let isSilent = true;
   let pings = 0;
   const { list } = makeList(1, undefined, async () => {
@@ -126,7 +126,7 @@ test("server list: a doubted server that answers no ping is lost until it does",
   assert.equal(list.isLost(used), false);
 });
 
-test("server list: a server that was silent once gets clients again with the next drawing", async () => {
+test("server list: a server that was once silent gets clients again after a rebalance", async () => {
   const used = new Set<string>();
   for (let seed = 0; seed < 20; seed += 1) {
     const now: Clock = { ms: 0, wakeAtMs: null };

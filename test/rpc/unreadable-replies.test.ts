@@ -24,17 +24,17 @@ const UNREADABLE: readonly [string, Uint8Array][] = [
   ["noise", Uint8Array.of(0x7f, 3, 200, 17, 0)],
   ["another version", Uint8Array.of(0x50, 9, 0, 0)],
   ["neither answer nor error", Uint8Array.of(0x50, 1, 7, 0)],
-  ["an answer that holds no value", encodeAnswer(Uint8Array.of(255, 255))],
-  ["an answer that is cut short", encodeAnswer(encode({ value: "a longer text", index: 5 }).subarray(0, 9))],
-  ["an answer of another form", encodeAnswer(encode(null))],
-  ["an error that holds no value", Uint8Array.of(0x50, 1, 1, 255)],
-  ["an error of another form", Uint8Array.of(0x50, 1, 1, ...encode({ code: 7 }))],
-  ["an error that is nothing", Uint8Array.of(0x50, 1, 1, ...encode(null))],
+  ["an answer without a value", encodeAnswer(Uint8Array.of(255, 255))],
+  ["a truncated answer", encodeAnswer(encode({ value: "a longer text", index: 5 }).subarray(0, 9))],
+  ["a malformed answer", encodeAnswer(encode(null))],
+  ["an error without a value", Uint8Array.of(0x50, 1, 1, 255)],
+  ["a malformed error", Uint8Array.of(0x50, 1, 1, ...encode({ code: 7 }))],
+  ["a null error", Uint8Array.of(0x50, 1, 1, ...encode(null))],
   ["text", utf8("HTTP/1.1 400 Bad Request")],
 ];
 
 for (const [name, bytes] of UNREADABLE)
-  test(`a reply that is ${name}: the outcome is unknown`, async () => {
+  test(`an unreadable reply (${name}) gives an unknown outcome`, async () => {
     const to = target(async () => bytes);
     const put = { key: "a", value: new Uint8Array(1), flags: 0 };
     await assert.rejects(callCommand(to, newRequest(kvPut, put, askedBy(""))), { code: "outcome-unknown" });
@@ -42,7 +42,7 @@ for (const [name, bytes] of UNREADABLE)
     await assert.rejects(callQuery(to, newRequest(kvGet, "a", askedBy(""), options)), { code: "outcome-unknown" });
   });
 
-test("a call that is garbled on its way: is not carried out, and may be sent again", async () => {
+test("a call that is corrupted in transit is not run, and may be retried", async () => {
   let served = 0;
   const door = new PeerDoor({ ...identity, id: "b" }, (error) => assert.fail(String(error)));
   door.serve(FORWARD_PATH, () => {

@@ -41,7 +41,7 @@ const creates = (prefix: string, value = "x"): Write[] =>
   [1, 2, 3].map((n) => ["PUT", `/v1/kv/${prefix}${n}?cas=0`, value]);
 const ALL_TRUE = ["200 true", "200 true", "200 true"];
 
-test("batches: random writes give the same results together as alone, even if every call arrives twice", async () => {
+test("batches: random writes give the same results batched as alone, even with duplicate calls", async () => {
   const [together, alone] = [await group(1), await group(1)];
   together.cluster.doubling = 1;
   const random = new Random(7);
@@ -66,7 +66,7 @@ test("batches: random writes give the same results together as alone, even if ev
   await alone.cluster.stop();
 });
 
-test("batches: a leader that knows none gets each write alone, and is not asked again", async () => {
+test("batches: a leader without batch support gets single writes from then on", async () => {
   const { cluster, calls, send } = await group(2, async () => encodeError(unknownEndpoint(BATCH)));
   assert.deepEqual([await send(creates("a")), await send(creates("b"))], [ALL_TRUE, ALL_TRUE]);
   assert.deepEqual(calls, [BATCH, ...Array(6).fill("kv.put")]);

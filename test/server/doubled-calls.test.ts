@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { FORWARD_PATH } from "../../src/rpc/call.ts";
 import { Cluster, type Node } from "./cluster.ts";
 
-test("calls that arrive twice: a forwarded write is applied once, and a later write is not undone by its echo", async () => {
+test("a duplicated forwarded write is applied once, and does not undo a later write", async () => {
   const cluster = await Cluster.start(3, { seed: 31 });
   try {
     const leader = await cluster.untilLeader();
@@ -36,7 +36,7 @@ test("calls that arrive twice: a forwarded write is applied once, and a later wr
   }
 });
 
-test("calls that come again after their receiver was restarted and another leads: are not done again, and have the same answers", async () => {
+test("a call that is repeated after a restart and a leader change returns its first result", async () => {
   const cluster = await Cluster.start(3, { seed: 32 });
   try {
     await cluster.untilLeader();

@@ -16,7 +16,7 @@ async function put(agent: TestAgent, key: string, value: string): Promise<void> 
 const value = async (agent: TestAgent, key: string): Promise<string> =>
   (await agent.fetch("GET", `/v1/kv/${key}?raw`)).text;
 
-test("a restart finds everything that was acknowledged, with its indexes", async () => {
+test("a restart keeps all acknowledged writes and their indexes", async () => {
   const log = new MemoryLogStore();
   const blobs = new MemoryBlobs();
   let agent = await startTestAgent({ flags: SERVER, log, blobs });
@@ -30,7 +30,7 @@ test("a restart finds everything that was acknowledged, with its indexes", async
   await agent.stop();
 });
 
-test("a snapshot is taken once enough was written, the log is cut, and a restart starts from both", async () => {
+test("enough writes trigger a snapshot and compaction, and a restart loads snapshot and log", async () => {
   const log = new MemoryLogStore();
   const blobs = new MemoryBlobs();
   const settings = { raft_snapshot_threshold: 20, raft_snapshot_interval: "5s", raft_trailing_logs: 5 };
@@ -51,7 +51,7 @@ test("a snapshot is taken once enough was written, the log is cut, and a restart
   await agent.stop();
 });
 
-test("a snapshot is taken once many bytes were written, in however few entries: the log before it is in memory", async () => {
+test("enough written bytes trigger a snapshot, even in few entries", async () => {
   const blobs = new MemoryBlobs();
   const agent = await startTestAgent({ flags: SERVER, blobs });
   const large = "x".repeat(512 * 1024);
@@ -63,7 +63,7 @@ test("a snapshot is taken once many bytes were written, in however few entries: 
   await agent.stop();
 });
 
-test("two snapshots are kept; a damaged newest one is passed over when the log still reaches", async () => {
+test("two snapshots are kept, and the older one is used if the newest is damaged", async () => {
   const log = new MemoryLogStore();
   const blobs = new MemoryBlobs();
   const settings = { raft_snapshot_threshold: 10, raft_snapshot_interval: "5s", raft_trailing_logs: 1000 };
@@ -94,7 +94,7 @@ class BadLog extends MemoryLogStore {
   }
 }
 
-test("a full disk refuses writes, says so, loses nothing, and takes writes again when there is room", async () => {
+test("a full disk refuses writes with an error, loses nothing, and recovers when there is room", async () => {
   const log = new BadLog();
   const agent = await startTestAgent({ flags: SERVER, log });
   await put(agent, "a", "1");
@@ -112,7 +112,7 @@ test("a full disk refuses writes, says so, loses nothing, and takes writes again
   await agent.stop();
 });
 
-test("a compaction that a full disk refuses, be it for the entries before it, stops nobody and is done later", async () => {
+test("a compaction that fails on a full disk stops nothing, and is retried later", async () => {
   let refusals = 3;
   class FullLog extends MemoryLogStore {
     override compact(index: number, term: number): void {
@@ -136,7 +136,7 @@ test("a compaction that a full disk refuses, be it for the entries before it, st
   await agent.stop();
 });
 
-test("a failed sync stops the server: nothing is acknowledged any more, and the process is told to end", async () => {
+test("a failed sync stops the server, which acknowledges nothing more and asks to exit", async () => {
   const log = new BadLog();
   const agent = await startTestAgent({ flags: SERVER, log, mayStop: true });
   await put(agent, "a", "1");
@@ -152,7 +152,7 @@ test("a failed sync stops the server: nothing is acknowledged any more, and the 
   await agent.stop();
 });
 
-test("a restored state takes the store's place, and no index goes back", async () => {
+test("a restore replaces the store, and no index goes backwards", async () => {
   const log = new MemoryLogStore();
   const blobs = new MemoryBlobs();
   let agent = await startTestAgent({ flags: SERVER, log, blobs });
@@ -179,7 +179,7 @@ test("a restored state takes the store's place, and no index goes back", async (
   await agent.stop();
 });
 
-test("a state restored into a younger group goes on above its own index", async () => {
+test("a snapshot restored into a younger group continues above the snapshot's index", async () => {
   const old = await startTestAgent({ flags: SERVER });
   for (let i = 0; i < 200; i++) await put(old, "a", `v${i}`);
   const parts: Uint8Array[] = [];

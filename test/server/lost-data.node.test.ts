@@ -63,7 +63,7 @@ const idsOf = (cluster: Cluster): string =>
     .sort()
     .join();
 
-test("a server that starts empty under its old id: gets nothing, has no weight in commits, and both say what to do", async () => {
+test("a wiped server with its old ID gets no entries, does not count for commits, and is reported", async () => {
   await withWiped(41, async (cluster, leader, other, wiped) => {
     await wiped.restart();
     await cluster.until(() => errors(leader).includes("lost its data"), "the leader says so");
@@ -84,7 +84,7 @@ test("a server that starts empty under its old id: gets nothing, has no weight i
   });
 });
 
-test("a server that starts empty under its old id: its vote makes nobody leader", async () => {
+test("a wiped server with its old ID cannot help elect a leader", async () => {
   await withWiped(42, async (cluster, leader, other, wiped) => {
     await leader.crash();
     await wiped.restart();
@@ -106,7 +106,7 @@ async function isTakenInAgain(cluster: Cluster, other: Node, wiped: Node): Promi
   await isWhole(cluster, other, wiped);
 }
 
-test("a server that starts empty under its old id: once it is removed it is taken in as a new one", async () => {
+test("a wiped server with its old ID rejoins as a new server once it is removed", async () => {
   await withWiped(43, async (cluster, leader, other, wiped) => {
     await wiped.restart();
     await cluster.until(() => errors(leader).includes("lost its data"), "the leader says so");
@@ -114,7 +114,7 @@ test("a server that starts empty under its old id: once it is removed it is take
   });
 });
 
-test("a server that starts empty under its old id: gets no snapshot while it has a vote, and once it is removed one that still names it a voter", async () => {
+test("a wiped server with its old ID gets a snapshot only after it is removed as a voter", async () => {
   const compacting = { snapshotThreshold: 50, snapshotIntervalMs: 1000, trailingLogs: 10 };
   const missing = async (cluster: Cluster, leader: Node, other: Node, wiped: Node): Promise<void> => {
     for (let i = 0; i < 60; i += 1) await cluster.run(leader.fetch("PUT", `/v1/kv/many/${i}`, "x"));
@@ -130,10 +130,10 @@ test("a server that starts empty under its old id: gets no snapshot while it has
 });
 
 for (const [how, downMs] of [
-  ["before it is missed", 100],
-  ["after it has failed", 20_000],
+  ["before its failure is noticed", 100],
+  ["after its failure is noticed", 20_000],
 ] as const) {
-  test(`a server that starts empty under another id, ${how}: takes the place of the one before`, async () => {
+  test(`a wiped server that starts with a new ID ${how} replaces its old entry`, async () => {
     await withWiped(44, async (cluster, leader, other, wiped) => {
       const before = wiped.id;
       wiped.renew();

@@ -42,7 +42,7 @@ async function withSender(seed: number, body: (sender: Sender) => Promise<void>)
   }
 }
 
-test("a write that is sent on brings nothing with it that only a leader says, and a query writes nothing", async () => {
+test("a forwarded write cannot set leader-only fields, and a forwarded query cannot write", async () => {
   await withSender(42, async ({ send, ask }) => {
     await send(catalogRegister, { ...register("n1"), once: 7 });
     await send(catalogDeregister, { type: "server.restore", node: "n1", serviceId: "", checkId: "", once: 7 });
@@ -50,7 +50,7 @@ test("a write that is sent on brings nothing with it that only a leader says, an
   });
 });
 
-test("a malformed write that is sent on is refused with the name of its field, and not logged", async () => {
+test("a malformed forwarded write is refused with the field's name, and never reaches the log", async () => {
   await withSender(41, async ({ leader, send }) => {
     const logged = leader.raft.lastIndex;
     const refused = (field: string) => ({

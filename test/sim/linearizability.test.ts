@@ -293,7 +293,7 @@ function rightHistory(random: Random, length: number, unknownIn = 12): Call[] {
   });
 }
 
-test("linearizability: right histories pass, and a read of an overwritten value is found", () => {
+test("linearizability: valid histories pass, and a read of an overwritten value is detected", () => {
   let found = 0;
   for (let seed = 1; seed <= 100; seed += 1) {
     const history = rightHistory(new Random(seed), 16);
@@ -310,7 +310,7 @@ test("linearizability: right histories pass, and a read of an overwritten value 
   assert.equal(found, 100);
 });
 
-test("linearizability: long right histories with operations that were never answered take little", () => {
+test("linearizability: long valid histories with unanswered operations are cheap to check", () => {
   for (let seed = 1; seed <= 20; seed += 1) {
     const history = rightHistory(new Random(seed), 200, 25);
     const search = new Search(REGISTER, history);
@@ -358,7 +358,7 @@ function compare<S, O>(model: Model<S, O>, count: number, operation: (random: Ra
   return right;
 }
 
-test("linearizability: a register's small histories as every order tells", () => {
+test("linearizability: the checker agrees with brute force on a register", () => {
   const right = compare(REGISTER, 4000, (random) => (): Operation => {
     const value = pick(random, VALUES);
     const some = pick(random, [null, ...VALUES]);
@@ -374,7 +374,7 @@ test("linearizability: a register's small histories as every order tells", () =>
   assert.ok(right > 400 && right < 3600, `${right} of 4000 are right`);
 });
 
-test("linearizability: a table's small histories as every order tells", () => {
+test("linearizability: the checker agrees with brute force on a table", () => {
   const right = compare(TABLE, 3000, (random) => (): TxnOperation => {
     const step = (): TxnStep => {
       const key = pick(random, ["x", "y"]);
@@ -386,7 +386,7 @@ test("linearizability: a table's small histories as every order tells", () => {
   assert.ok(right > 200 && right < 2800, `${right} of 3000 are right`);
 });
 
-test("linearizability: a lock's small histories as every order tells", () => {
+test("linearizability: the checker agrees with brute force on a lock", () => {
   const right = compare(LOCK, 3000, (random) => (): LockOperation => {
     const session = pick(random, ["s", "t"]);
     return pick<LockOperation>(random, [
@@ -412,7 +412,7 @@ const growing = (isOrdered: boolean): Model<readonly string[], ListOperation> =>
   key: (elements) => (isOrdered ? elements : elements.toSorted()).join(),
 });
 
-test("linearizability: lists and sets as every order tells", () => {
+test("linearizability: the checker agrees with brute force on lists and sets", () => {
   for (const isOrdered of [true, false]) {
     let right = 0;
     for (let seed = 1; seed <= 3000; seed += 1) {
@@ -434,7 +434,7 @@ test("linearizability: lists and sets as every order tells", () => {
 });
 
 /** Reads occasionally return the previous value, which makes the history invalid. */
-test("linearizability: a register that gives old values is found out", () => {
+test("linearizability: a register that returns stale values is detected", () => {
   let wrong = 0;
   for (let seed = 1; seed <= 300; seed += 1) {
     const random = new Random(seed);
@@ -457,7 +457,7 @@ test("linearizability: a register that gives old values is found out", () => {
   assert.ok(wrong > 50 && wrong < 250, `${wrong} of 300 were wrong`);
 });
 
-test("linearizability: one wrong key is found though another one takes for ever", () => {
+test("linearizability: a violation on one key is found even if another key's search never ends", () => {
   // An impossible read after many unanswered writes, which could have happened in any order.
   const endless: Call[] = Array.from({ length: 40 }, (_, i) => call(i, null, put(`v${i}`)));
   endless.push(call(100, 101, get("never")));

@@ -8,7 +8,7 @@ import { simulate, type SimulateOptions } from "./simulate.ts";
 
 const SHORT = { chaosMs: 12_000, servers: 3, opsPerSecond: 40 };
 
-test("sim: a run can be replayed: its hash is the same, with and without readable lines", async () => {
+test("sim: a replayed run has the same hash, with or without a readable trace", async () => {
   const scenario = makeScenario(11, faultKinds, {
     ...SHORT,
     kinds: ["crash", "net-loss", "net-duplicate", "disk-lost-writes"],
@@ -49,7 +49,7 @@ test("sim: a violation ends the run and is shrunk to the faults that it needs", 
   assert.equal(small.outcome.violation?.checker, "a crash and a freeze");
 });
 
-test("sim: what touches a real clock ends the run with a violation", async () => {
+test("sim: using the real clock ends the run with a violation", async () => {
   const real: SimulateOptions["parties"] = () => ({
     workloads: [],
     operations: () => 0,

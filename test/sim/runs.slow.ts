@@ -25,20 +25,20 @@ const seeds = [1, 2, 3, 4, 5, crypto.getRandomValues(new Uint32Array(1))[0] as n
 
 for (const seed of seeds) {
   const name = seed === seeds.at(-1) ? "a new seed" : `seed ${seed}`;
-  test(`sim: ${name} stands all checks, under whatever faults it picks`, async (t) => {
+  test(`sim: ${name} passes all checks under its random faults`, async (t) => {
     t.diagnostic(`seed ${seed}: npm run sim -- --seed ${seed} --seconds ${SECONDS / 1000}`);
     const { operations } = await run(makeScenario(seed, faultKinds, { chaosMs: SECONDS }));
     assert.ok(operations > 20, `only ${operations} operations were answered`);
   });
 }
 
-test("sim: a new seed of two servers and a witness stands all checks", async (t) => {
+test("sim: a new seed with two servers and a witness passes all checks", async (t) => {
   const seed = crypto.getRandomValues(new Uint32Array(1))[0] as number;
   t.diagnostic(`seed ${seed}: npm run sim -- --witness --seed ${seed} --seconds ${SECONDS / 1000}`);
   await run(makeScenario(seed, faultKinds, { witness: true, chaosMs: SECONDS }));
 });
 
-test("sim: a new seed of agents that are upgraded from version 0.1.0 stands all checks", async (t) => {
+test("sim: a new seed with agents that upgrade from 0.1.0 passes all checks", async (t) => {
   const seed = crypto.getRandomValues(new Uint32Array(1))[0] as number;
   t.diagnostic(`seed ${seed}: npm run sim -- --upgrade --seed ${seed} --seconds ${(2 * SECONDS) / 1000}`);
   await run(makeScenario(seed, faultKinds, { upgrade: true, chaosMs: 2 * SECONDS }));
@@ -48,22 +48,22 @@ test("sim: a seed with ACLs on passes all checks", async () => {
   await run(makeScenario(1, faultKinds, { acl: true, chaosMs: SECONDS / 2, opsPerSecond: 10 }));
 });
 
-test("sim: long lists that are sent in tiny turns and pages equal the store at their index", async () => {
+test("sim: long lists that are sent in tiny pages match the store at their index", async () => {
   await run(makeScenario(1, faultKinds, { wide: true, chaosMs: SECONDS / 2, opsPerSecond: 10 }));
 });
 
 for (const name of readdirSync(SCENARIOS).filter((file) => file.endsWith(".json")))
-  test(`sim: scenario ${name} stands all checks`, async () => {
+  test(`sim: scenario ${name} passes all checks`, async () => {
     await run(JSON.parse(readFileSync(new URL(name, SCENARIOS), "utf8")) as Scenario);
   });
 
-test("sim: with all servers well there is one leader from beginning to end, and no fault fires", async () => {
+test("sim: a run without faults keeps one leader throughout", async () => {
   const { fired, recoveryMs } = await run(makeScenario(1, faultKinds, { kinds: [], chaosMs: SECONDS / 3 }));
   assert.deepEqual([...fired], []);
   assert.ok(recoveryMs < 1000, String(recoveryMs));
 });
 
-test("sim: the same seed goes the same way on Node, Bun and Deno, byte by byte of the trace's hash", () => {
+test("sim: a seed gives the same trace hash on Node, Bun and Deno", () => {
   const words = ["--seed", "26", "--seconds", "15", "--report"];
   const hashOf = (program: string, first: readonly string[]): string => {
     const { stdout, stderr } = spawnSync(program, [...first, PROGRAM, ...words], { encoding: "utf8" });

@@ -11,7 +11,7 @@ function set(log: Log, value: string, once: WriteName): CommandResult {
 }
 const valueOf = (store: StateStore): string => new TextDecoder().decode(store.kvGet("k").value?.Value);
 
-test("a write that comes again: is not applied again, and has the result that it had", () => {
+test("a repeated write is not applied again, and returns its first result", () => {
   const log = new Log();
   assert.equal(set(log, "1", [sender("a"), 1, 0]).ok, true);
   set(log, "2", [sender("b"), 1, 0]);
@@ -29,7 +29,7 @@ test("a write that comes again: is not applied again, and has the result that it
   assert.equal(valueOf(log.store), "2");
 });
 
-test("a write that its sender no longer waits for: is not applied, whether it was before or not", () => {
+test("a write that its sender no longer waits for is not applied", () => {
   const log = new Log();
   set(log, "7", [sender("a"), 7, 2]);
   for (const number of [1, 4]) {
@@ -40,7 +40,7 @@ test("a write that its sender no longer waits for: is not applied, whether it wa
   assert.equal(valueOf(log.store), "5");
 });
 
-test("what is known of writes: is in snapshots, outlasts a restore, and is told apart from what a backup knew", () => {
+test("the record of applied writes is in snapshots, and survives a restore of an older backup", () => {
   const log = new Log();
   const backup = [...log.store.snapshot().records()];
   set(log, "1", [sender("a"), 1, 0]);
@@ -53,7 +53,7 @@ test("what is known of writes: is in snapshots, outlasts a restore, and is told 
   }
 });
 
-test("what is known of writes: is bounded, by senders and for each, and a snapshot forgets next what its store forgets", () => {
+test("the record of applied writes is bounded, and a restored copy evicts in the same order", () => {
   const log = new Log();
   for (let number = 1; number <= 9000; number += 1) set(log, "", [sender("busy"), number, number - 1]);
   for (let i = 0; i < 16_383; i += 1) set(log, "", [sender(i), 1, 0]);

@@ -5,7 +5,7 @@ import { check, deregister, kv, Log, node, register, service } from "./fixtures.
 const ID_A = "40e4a748-2192-161a-0510-9bf59fe950b5";
 const ID_B = "51f5b859-32a3-272b-1621-acf60fe950b5";
 
-test("the same registration again: changes nothing and moves no index", () => {
+test("repeating a registration changes nothing and advances no index", () => {
   const log = new Log();
   const command = register(node("n", { Meta: { rack: "r1" } }), {
     service: service("web", { Tags: ["v1"], Meta: { env: "prod" } }),
@@ -17,7 +17,7 @@ test("the same registration again: changes nothing and moves no index", () => {
   assert.equal(log.store.healthService("web").index, 2);
 });
 
-test("an update: moves the record it says, and the services that show it", () => {
+test("an update advances the index of its record and of the services that include it", () => {
   const log = new Log();
   log.value(register("n", { service: service("web"), checks: [check("c", { ServiceID: "web" })] }));
   log.value(register("m", { service: service("db") }));
@@ -38,7 +38,7 @@ test("an update: moves the record it says, and the services that show it", () =>
   assert.equal(log.store.serviceChecks("web").index, 9);
 });
 
-test("a node without what it had: loses it, unless the node update is skipped", () => {
+test("registering a node clears omitted fields, unless the node update is skipped", () => {
   const log = new Log();
   log.value(register(node("n", { Meta: { a: "b" }, ID: ID_A })));
   log.value(register(node("n", { Address: "10.0.0.2" }), { skipNodeUpdate: true }));
@@ -49,7 +49,7 @@ test("a node without what it had: loses it, unless the node update is skipped", 
   assert.notEqual(log.store.node("new").value, null);
 });
 
-test("a service without an ID: has its name as ID", () => {
+test("a service without an ID uses its name as the ID", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   log.value(register("n", { service: service("web", { Port: 80 }) }));
@@ -59,7 +59,7 @@ test("a service without an ID: has its name as ID", () => {
   );
 });
 
-test("checks: take the name and the tags that their service has when they are registered", () => {
+test("a check copies its service's name and tags when it is registered", () => {
   const log = new Log();
   log.value(
     register("n", {
@@ -74,7 +74,7 @@ test("checks: take the name and the tags that their service has when they are re
   assert.equal(log.store.check("n", "by name").value?.Status, "critical");
 });
 
-test("registrations that are refused: say Consul's text and change nothing", () => {
+test("a refused registration returns Consul's error and changes nothing", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   const table: [ReturnType<typeof register>, string][] = [
@@ -107,7 +107,7 @@ test("registrations that are refused: say Consul's text and change nothing", () 
   assert.deepEqual([...log.store.services().value.keys()], ["web"]);
 });
 
-test("a node ID under a new name: renames the node, and what was on it goes", () => {
+test("a known node ID with a new name renames the node, and drops its services and checks", () => {
   const log = new Log();
   log.value(register(node("old", { ID: ID_A }), { service: service("web"), checks: [check("c")] }));
   log.value(register(node("new", { ID: ID_A.toUpperCase() })));
@@ -118,7 +118,7 @@ test("a node ID under a new name: renames the node, and what was on it goes", ()
   assert.deepEqual(log.store.serviceNodes("web").value, []);
 });
 
-test("a node name that a living node has: is refused to another ID", () => {
+test("a healthy node's name cannot be taken by another ID", () => {
   const reserved = `Node name n is reserved by node ${ID_A} with name n (10.0.0.1)`;
   const log = new Log();
   log.value(register(node("n", { ID: ID_A }), { checks: [check("serfHealth")] }));
@@ -140,7 +140,7 @@ test("a node name that a living node has: is refused to another ID", () => {
   );
 });
 
-test("a living node without an ID: may get one, and its name is not taken by a renaming", () => {
+test("a healthy node without an ID can get one, and a rename cannot take its name", () => {
   const log = new Log();
   log.value(register("n", { checks: [check("serfHealth")] }));
   log.value(register(node("m", { ID: ID_B })));
@@ -149,7 +149,7 @@ test("a living node without an ID: may get one, and its name is not taken by a r
   assert.equal(log.store.node("n").value?.ID, ID_A);
 });
 
-test("deregistering: the service with its checks, the check, or the node with all; true of what is not there", () => {
+test("deregistering removes a check, service or node with its dependents, and is idempotent", () => {
   const log = new Log();
   const fill = (): void => {
     log.value(
@@ -179,7 +179,7 @@ test("deregistering: the service with its checks, the check, or the node with al
     assert.deepEqual(log.apply(deregister("n", what)).changes, []);
 });
 
-test("a node: is found by name, by ID, and by the beginning of its ID", () => {
+test("a node is found by name, by ID and by ID prefix", () => {
   const log = new Log();
   log.value(register(node("n", { ID: ID_A })));
   log.value(register(node("m", { ID: "40e4ffff-0000-0000-0000-000000000000" })));
@@ -199,7 +199,7 @@ test("a node: is found by name, by ID, and by the beginning of its ID", () => {
   assert.deepEqual(log.store.nodeServices("none").value, null);
 });
 
-test("services: the union of their tags, sorted, and touched by nothing else", () => {
+test("the service list has the sorted union of tags, and ignores unrelated changes", () => {
   const log = new Log();
   log.value(register("n", { service: service("redis", { Tags: ["v1", "primary"] }) }));
   log.value(register("m", { service: service("redis", { Tags: ["v1", "replica"] }) }));
@@ -222,7 +222,7 @@ test("services: the union of their tags, sorted, and touched by nothing else", (
   assert.equal(log.store.services().index, log.index);
 });
 
-test("service instances: by node, then ID, in the same order with and without health (W10)", () => {
+test("service instances are sorted by node and ID, with and without health", () => {
   const log = new Log();
   for (const [name, id] of [
     ["b", "2"],
@@ -253,7 +253,7 @@ test("service instances: by node, then ID, in the same order with and without he
   assert.equal(log.store.serviceNodes("web", { tags: ["one", "two"] }).value.length, 0);
 });
 
-test("connect: proxies of a service and native instances", () => {
+test("a Connect query returns a service's proxies and native instances", () => {
   const log = new Log();
   log.value(register("a", { service: service("web", { Connect: { Native: true } }) }));
   log.value(
@@ -279,7 +279,7 @@ test("connect: proxies of a service and native instances", () => {
   );
 });
 
-test("names that differ in case: are one, and those with other letters are not folded", () => {
+test("names are case-insensitive for ASCII letters only", () => {
   const log = new Log();
   log.value(register("Node", { service: service("Web", { ID: "W" }), checks: [check("C")] }));
   log.value(register("nODE", { service: service("web", { ID: "w", Port: 5 }), checks: [check("c", { Output: "x" })] }));
@@ -290,7 +290,7 @@ test("names that differ in case: are one, and those with other letters are not f
   assert.equal(log.store.node("äb").value, null);
 });
 
-test("names with a NUL: are found nowhere, whatever they begin with", () => {
+test("a name that contains NUL matches nothing", () => {
   const log = new Log();
   log.value(
     register("n", {
@@ -310,7 +310,7 @@ test("names with a NUL: are found nowhere, whatever they begin with", () => {
   assert.deepEqual(found, [[], [], [], [], [], []]);
 });
 
-test("what a service does not show: does not wake those who wait for it", () => {
+test("a change that does not affect a service does not wake its watchers", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   const { index } = log.store.healthService("web");

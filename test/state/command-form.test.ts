@@ -186,7 +186,7 @@ function* damaged(value: unknown, path: string[] = []): Generator<[path: string,
 }
 
 for (const [type, valid] of Object.entries(VALID))
-  test(`the form of ${type}: what is damaged is refused with the field's name, or applied`, () => {
+  test(`a damaged ${type} command is either applied or refused with the field's name`, () => {
     checkCommand(valid, 2);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
@@ -208,14 +208,14 @@ for (const [type, valid] of Object.entries(VALID))
     assert.ok(refused > 0);
   });
 
-test("the form of a command: fields of newer versions are let through, unknown commands are not", () => {
+test("a command may have fields from newer versions, but unknown commands are refused", () => {
   const newer = { ...kv.set("a"), newer: 1 };
   checkCommand(newer, 1);
   for (const type of ["server.restore", "constructor", "", undefined])
     assert.throws(() => checkCommand({ ...newer, type } as never, 1), /field type is missing or of the wrong type/);
 });
 
-test("a command that some server may not know is refused before it is in the log, and applied once all know it", () => {
+test("a new command is kept out of the log until every server supports it", () => {
   const command: Command = { type: "kv.forget", beforeMs: 1 };
   SINCE.set(command.type, 2);
   try {
@@ -229,7 +229,7 @@ test("a command that some server may not know is refused before it is in the log
   }
 });
 
-test("an entry of a newer version stops the server with what to do, and shows nothing of the entry", () => {
+test("an entry from a newer version stops the server with advice, without showing its content", () => {
   const secret = "a user's secret";
   for (const entry of [
     { type: "kv.shred", key: secret },

@@ -16,7 +16,7 @@ const remove = (name: string, cas: Uint64 | null = null): Command => ({
   cas,
 });
 
-test("config entries: are set, replaced and deleted, with and without an index", () => {
+test("config entries are set, replaced and deleted, with and without an index", () => {
   const log = new Log();
   const steps: [Command, boolean, string | null][] = [
     [set("web", "http", 5), false, null],
@@ -39,7 +39,7 @@ test("config entries: are set, replaced and deleted, with and without an index",
   }
 });
 
-test("the same entry again: moves no index, and each kind has its own", () => {
+test("rewriting the same entry advances no index, and each kind has its own index", () => {
   const log = new Log();
   log.value(set("web", "http"));
   log.value(set("global", "http", null, "proxy-defaults"));
@@ -59,7 +59,7 @@ test("the same entry again: moves no index, and each kind has its own", () => {
   );
 });
 
-test("an entry with a field named __proto__: keeps it as a field", () => {
+test("an entry keeps a field named __proto__ as an ordinary field", () => {
   const log = new Log();
   const entry = JSON.parse('{"Kind":"mesh","Name":"mesh","__proto__":{"x":1}}') as { Kind: string; Name: string };
   log.value({ type: "config.set", entry, cas: null });
@@ -68,7 +68,7 @@ test("an entry with a field named __proto__: keeps it as a field", () => {
   assert.equal((stored as { x?: unknown }).x, undefined);
 });
 
-test("autopilot's configuration: null until it is set, and cas only replaces", () => {
+test("the autopilot configuration is null until it is set, and cas cannot create it", () => {
   const log = new Log();
   const config = {
     CleanupDeadServers: true,

@@ -20,7 +20,7 @@ const replicate = (epoch: number, commands: Command[], more: Primary | null = nu
   primary: more,
 });
 
-test("federation: a newer primary takes the place of an older one, and never the other way round", () => {
+test("federation: a newer primary replaces an older one, but never the reverse", () => {
   const log = new Log();
   const now = (): string => {
     const known = log.store.federation().value?.Primary;
@@ -38,7 +38,7 @@ test("federation: a newer primary takes the place of an older one, and never the
   assert.equal(now(), "dc1 2");
 });
 
-test("federation: a store has one name for its history, and another after a restore", () => {
+test("federation: a store keeps its first ID, and records the index of a restore", () => {
   const log = new Log();
   log.value(set({ storeId: "one" }));
   log.value(set({ storeId: "two" }));
@@ -54,7 +54,7 @@ test("federation: a store has one name for its history, and another after a rest
   assert.notEqual(restored.hash(), log.store.hash());
 });
 
-test("federation: a backup of before a move does not undo it", () => {
+test("federation: restoring an older backup does not undo a move of the primary", () => {
   const log = new Log();
   log.value(set({ storeId: "one" }));
   const backup = [...log.store.snapshot().records()];
@@ -70,7 +70,7 @@ test("federation: a backup of before a move does not undo it", () => {
   assert.equal(older.federation().value?.Primary, null);
 });
 
-test("federation: what comes from a primary is taken only while it is the primary", () => {
+test("federation: replicated data is accepted only from the current primary", () => {
   const log = new Log();
   assert.equal(log.value(replicate(0, [entry("a")])), true);
   log.value(set({ primary: primary("dc3", 1) }));
@@ -84,7 +84,7 @@ test("federation: what comes from a primary is taken only while it is the primar
   );
 });
 
-test("federation: an entry that was on its way when the primary stepped down writes nothing", () => {
+test("federation: an entry in flight when the primary stepped down writes nothing", () => {
   const log = new Log();
   log.value(set({ primary: primary("dc2", 1) }));
   log.value(entry("a"));
@@ -96,14 +96,14 @@ test("federation: an entry that was on its way when the primary stepped down wri
   }
 });
 
-test("federation: taking over comes with the last of what the old primary had, in one entry", () => {
+test("federation: a takeover and the old primary's last data are applied in one entry", () => {
   const log = new Log();
   assert.equal(log.value(replicate(0, [entry("a")], primary("dc2", 1))), true);
   assert.deepEqual(log.store.federation().value?.Primary, primary("dc2", 1));
   assert.notEqual(log.store.configEntry("service-defaults", "a").value, null);
 });
 
-test("federation: an unchanged rule keeps its beginning; the links and stamps of one that goes are forgotten", () => {
+test("federation: an unchanged rule keeps its start index, and a removed rule loses its links and stamps", () => {
   const log = new Log();
   const rule = { From: "dc1", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" };
   const other = { From: "dc1", Prefix: "b/", ToPrefix: "b/", Mode: "two-way" };

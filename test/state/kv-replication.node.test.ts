@@ -15,7 +15,7 @@ const LIMITS = { versionsMax: 3, bytesMax: 1_000_000 };
 const shown = ({ Versions }: Feed): string =>
   Versions.map(({ Key, Value }) => `${Key}=${text(Value) ?? "-"}`).join(" ");
 
-test("changes since an index: in the order of the changes, deletions among them, a part at a time", () => {
+test("change feed: changes and deletions come in order, in pages", () => {
   const log = new Log();
   for (const key of ["a/3", "a/1", "b", "a/2", "a/4"]) log.value(kv.set(key, key));
   log.value(kv.delete("a/1"));
@@ -32,7 +32,7 @@ test("changes since an index: in the order of the changes, deletions among them,
   assert.equal(shown(log.store.kvChanges({ prefix: "a/", index, after, ...LIMITS }).value), "");
 });
 
-test("changes since an index: those of one command are parted by key and none is missed", () => {
+test("change feed: one command's changes are paged by key, and none is missed", () => {
   const log = new Log();
   for (let i = 0; i < 8; i += 1) log.value(kv.set(`k${i}`));
   const since = log.index;
@@ -47,7 +47,7 @@ test("changes since an index: those of one command are parted by key and none is
   assert.deepEqual(seen, ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"]);
 });
 
-test("changes since an index: says when deletions are forgotten that somebody has not seen", () => {
+test("change feed: it reports when unseen deletions have been reaped", () => {
   const log = new Log();
   log.value(kv.set("a"));
   const since = log.index;
@@ -60,7 +60,7 @@ test("changes since an index: says when deletions are forgotten that somebody ha
   assert.equal(known(log.index), true);
 });
 
-test("changes since an index: who is very far behind is sent to all keys", () => {
+test("change feed: a reader that is far behind must scan all keys", () => {
   const log = new Log();
   const known = (): boolean => log.store.kvChanges({ prefix: "", index: 1, after: "", ...LIMITS }).value.Known;
   for (let i = 0; i < 32_768; i += 1) log.apply(kv.set(`k${i}`));
@@ -69,7 +69,7 @@ test("changes since an index: who is very far behind is sent to all keys", () =>
   assert.equal(known(), false);
 });
 
-test("changes since an index: who has just read all keys of a large store goes on, though many changed meanwhile", () => {
+test("change feed: a reader can continue after a full scan, even if many keys changed meanwhile", () => {
   const log = new Log();
   for (let i = 0; i < 160_000; i += 1) log.apply(kv.set(`k${i}`));
   const since = log.index;
@@ -77,7 +77,7 @@ test("changes since an index: who has just read all keys of a large store goes o
   assert.equal(log.store.kvChanges({ prefix: "", index: since, after: "", ...LIMITS }).value.Known, true);
 });
 
-test("an answer holds one version, however large, and no more bytes than it may", () => {
+test("an answer stays within its byte limit, but always holds at least one version", () => {
   const log = new Log();
   for (const key of ["a", "b", "c"]) log.value(kv.set(key, "x".repeat(100)));
   const feed = (bytesMax: number): string =>
@@ -88,7 +88,7 @@ test("an answer holds one version, however large, and no more bytes than it may"
   assert.deepEqual([feed(1), feed(250), feed(1000)], ["a", "ab", "abc"]);
 });
 
-test("all keys: a part at a time in the order of their names; of stamped ones the deleted are told too", () => {
+test("a full scan pages keys in name order, and includes the deletions of stamped keys", () => {
   const log = new Log();
   log.value({
     type: "federation.set",
@@ -107,7 +107,7 @@ test("all keys: a part at a time in the order of their names; of stamped ones th
   assert.deepEqual(parts, ["s/1=s/1 s/2=s/2", "s/3=- s/4=s/4", "s/5=s/5"]);
 });
 
-test("stamps: the end of a session that deletes a key is a write of this datacenter, a lock alone is none", () => {
+test("stamps: a key deleted by its session counts as a local write, but a lock alone does not", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n", { Behavior: "delete" }) });
@@ -129,7 +129,7 @@ test("stamps: the end of a session that deletes a key is a write of this datacen
   assert.equal(stamp(), "dc1 300 -");
 });
 
-test("stamps: a write is above what it replaced, whatever the clock says", () => {
+test("stamps: a write's stamp is later than the one it replaces, whatever the clock says", () => {
   const log = new Log();
   log.value({
     type: "federation.set",
@@ -159,91 +159,91 @@ interface Row {
 const NOTHING = { Written: 0, Deleted: 0, Conflicts: 0 };
 const TABLE: readonly Row[] = [
   {
-    title: "a key that is not known",
+    title: "a write of an unknown key",
     local: null,
     incoming: { value: "b", ms: 5, origin: "dc2", seen: { dc2: 5 } },
     stays: "b",
     result: { ...NOTHING, Written: 1 },
   },
   {
-    title: "a deletion of a key that is not known",
+    title: "a deletion of an unknown key",
     local: null,
     incoming: { value: null, ms: 5, origin: "dc2", seen: { dc2: 5 } },
     stays: "-",
     result: NOTHING,
   },
   {
-    title: "a version that knew what is here",
+    title: "a write that has seen the local version",
     local: ["a", 10],
     incoming: { value: "b", ms: 20, origin: "dc2", seen: { dc1: 10, dc2: 20 } },
     stays: "b",
     result: { ...NOTHING, Written: 1 },
   },
   {
-    title: "a deletion that knew what is here",
+    title: "a deletion that has seen the local version",
     local: ["a", 10],
     incoming: { value: null, ms: 20, origin: "dc2", seen: { dc1: 10, dc2: 20 } },
     stays: "-",
     result: { ...NOTHING, Deleted: 1 },
   },
   {
-    title: "the version that is here, come back",
+    title: "an echo of the local version",
     local: ["a", 10],
     incoming: { value: "a", ms: 10, origin: "dc1", seen: { dc1: 10 } },
     stays: "a",
     result: NOTHING,
   },
   {
-    title: "a later one that knew nothing of it",
+    title: "a later concurrent write",
     local: ["a", 10],
     incoming: { value: "b", ms: 20, origin: "dc2", seen: { dc2: 20 } },
     stays: "b",
     result: { ...NOTHING, Written: 1, Conflicts: 1 },
   },
   {
-    title: "an earlier one that knew nothing of it",
+    title: "an earlier concurrent write",
     local: ["a", 10],
     incoming: { value: "b", ms: 5, origin: "dc2", seen: { dc2: 5 } },
     stays: "a",
     result: { ...NOTHING, Conflicts: 1 },
   },
   {
-    title: "one of the same time: the greater name stays",
+    title: "the greater datacenter name wins a tie",
     local: ["a", 10],
     incoming: { value: "b", ms: 10, origin: "dc2", seen: { dc2: 10 } },
     stays: "b",
     result: { ...NOTHING, Written: 1, Conflicts: 1 },
   },
   {
-    title: "a later deletion that knew nothing of it",
+    title: "a later concurrent deletion",
     local: ["a", 10],
     incoming: { value: null, ms: 20, origin: "dc2", seen: { dc2: 20 } },
     stays: "-",
     result: { ...NOTHING, Deleted: 1, Conflicts: 1 },
   },
   {
-    title: "an earlier deletion that knew nothing of it",
+    title: "an earlier concurrent deletion",
     local: ["a", 10],
     incoming: { value: null, ms: 5, origin: "dc2", seen: { dc2: 5 } },
     stays: "a",
     result: { ...NOTHING, Conflicts: 1 },
   },
   {
-    title: "a later write after a deletion here",
+    title: "a later write after a local deletion",
     local: [null, 10],
     incoming: { value: "b", ms: 20, origin: "dc2", seen: { dc2: 20 } },
     stays: "b",
     result: { ...NOTHING, Written: 1, Conflicts: 1 },
   },
   {
-    title: "the same value, written by both",
+    title: "the same value written on both sides",
     local: ["a", 10],
     incoming: { value: "a", ms: 20, origin: "dc2", seen: { dc2: 20 } },
     stays: "a",
     result: NOTHING,
   },
   {
-    title: "both deleted it",
+    title: "a deletion on both sides",
     local: [null, 10],
     incoming: { value: null, ms: 20, origin: "dc2", seen: { dc2: 20 } },
     stays: "-",
@@ -254,7 +254,7 @@ const TABLE: readonly Row[] = [
 const RULE: KVRuleInput = { From: "dc2", Prefix: "s/", ToPrefix: "s/", Mode: "two-way" };
 
 for (const { title, local, incoming, stays, result } of TABLE)
-  test(`of two versions: ${title}`, () => {
+  test(`merging an incoming version: ${title}`, () => {
     const log = new Log();
     log.value({ type: "federation.set", datacenter: "dc1", rules: [RULE] });
     if (local !== null) log.value({ ...kv.set("s/k", local[0] ?? "gone"), atMs: local[0] === null ? 1 : local[1] });
@@ -410,13 +410,13 @@ function schedule(seed: number, froms: Readonly<Record<string, readonly string[]
 
 const SHAPES: readonly (readonly [string, Readonly<Record<string, readonly string[]>>])[] = [
   ["two datacenters", { dc1: ["dc2"], dc2: ["dc1"] }],
-  ["three, each from both others", { dc1: ["dc2", "dc3"], dc2: ["dc1", "dc3"], dc3: ["dc1", "dc2"] }],
+  ["three in a full mesh", { dc1: ["dc2", "dc3"], dc2: ["dc1", "dc3"], dc3: ["dc1", "dc2"] }],
   ["three in a ring", { dc1: ["dc3"], dc2: ["dc1"], dc3: ["dc2"] }],
   ["three in a chain", { dc1: ["dc2"], dc2: ["dc1", "dc3"], dc3: ["dc2"] }],
 ];
 
 for (const [title, froms] of SHAPES)
-  test(`after any schedule all hold the same: ${title}`, () => {
+  test(`datacenters converge under any schedule: ${title}`, () => {
     let distinct = 0;
     for (let seed = 1; seed <= 150; seed += 1) {
       const contents = schedule(seed, froms);
@@ -426,7 +426,7 @@ for (const [title, froms] of SHAPES)
     assert.ok(distinct > 100, "they hold something");
   });
 
-test("who sleeps between two questions goes on where he was, though nothing changed and tombstones are forgotten", () => {
+test("an idle reader resumes at its position, even after tombstones are reaped", () => {
   const rule: KVRuleInput = { From: "dc1", Prefix: "s/", ToPrefix: "s/", Mode: "one-way" };
   const source = new Place("dc1", []);
   const target = new Place("dc2", [rule], true);
@@ -448,7 +448,7 @@ test("who sleeps between two questions goes on where he was, though nothing chan
   );
 });
 
-test("a later version with the value that is there already reaches who hears of it by a third datacenter", () => {
+test("a newer version with an unchanged value still propagates through a third datacenter", () => {
   const rule = (From: string): KVRuleInput => ({ ...RULE, From });
   const [dc1, dc2, dc3] = [
     new Place("dc1", [rule("dc2")]),
@@ -468,7 +468,7 @@ test("a later version with the value that is there already reaches who hears of 
   assert.deepEqual([dc1, dc2, dc3].map(content), ["s/k=on/0", "s/k=on/0", "s/k=on/0"]);
 });
 
-test("a copy is the same as its source after any schedule, with leaders that change, strays and forgotten tombstones", () => {
+test("a copy converges on its source despite leader changes, stray writes and reaped tombstones", () => {
   const rule: KVRuleInput = { From: "dc1", Prefix: "s/", ToPrefix: "copy/", Mode: "one-way" };
   for (let seed = 1; seed <= 150; seed += 1) {
     const random = new Random(seed);

@@ -33,9 +33,9 @@ const lock: Step = { do: kv.lock("k", "s1", "mine"), gives: true, shows: "mine f
 const current = (log: Log): number => log.store.kvGet("k").index;
 
 const scripts: { name: string; steps: Step[] }[] = [
-  { name: "a set, then the same set: moves the index once", steps: [set, { ...set, moves: false }] },
+  { name: "repeating a set advances the index only once", steps: [set, { ...set, moves: false }] },
   {
-    name: "a set with other flags or another value: moves the index",
+    name: "a set with new flags or a new value advances the index",
     steps: [
       set,
       { do: kv.set("k", "v", 8), gives: true, shows: "v flags 8 lock 0 -", moves: true },
@@ -43,7 +43,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "flags of 64 bits: are kept whole",
+    name: "64-bit flags are stored exactly",
     steps: [
       {
         do: kv.set("k", "v", 18446744073709551615n),
@@ -60,7 +60,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a cas of 0 (W13): creates, and does not replace",
+    name: "a cas of 0 creates a key, but does not replace one",
     steps: [
       { do: kv.cas("k", "first", 0), gives: true, shows: "first flags 0 lock 0 -", moves: true },
       { do: kv.cas("k", "second", 0), gives: false, shows: "first flags 0 lock 0 -", moves: false },
@@ -68,7 +68,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a cas of an index: replaces that one and no other",
+    name: "a cas replaces a key only at the matching index",
     steps: [
       { do: kv.cas("k", "x", 99), gives: false, shows: null, moves: false },
       set,
@@ -78,7 +78,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a delete: removes, and is true of what is not there",
+    name: "a delete removes a key, and succeeds for a missing key",
     steps: [
       { do: kv.delete("k"), gives: true, shows: null, moves: false },
       set,
@@ -86,7 +86,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a delete with cas (W13): true of what is not there, 0 deletes nothing",
+    name: "a delete with cas succeeds for a missing key, and a cas of 0 deletes nothing",
     steps: [
       { do: kv.deleteCas("k", 5), gives: true, shows: null, moves: false },
       { do: kv.deleteCas("k", 0), gives: true, shows: null, moves: false },
@@ -97,7 +97,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a lock: is taken once, counted, and kept from others",
+    name: "a lock is acquired once, counted, and refused to other sessions",
     steps: [
       lock,
       { do: kv.lock("k", "s2", "theirs"), gives: false, shows: "mine flags 0 lock 1 s1", moves: false },
@@ -110,15 +110,15 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a lock on a key that was only set: starts at 1",
+    name: "the first lock on an existing key has lock index 1",
     steps: [set, { do: kv.lock("k", "s1", "x"), gives: true, shows: "x flags 0 lock 1 s1", moves: true }],
   },
   {
-    name: "a set of a locked key: succeeds, and leaves the lock",
+    name: "a set of a locked key succeeds and keeps the lock",
     steps: [lock, { do: kv.set("k", "over"), gives: true, shows: "over flags 0 lock 1 s1", moves: true }],
   },
   {
-    name: "a lock without a living session: is refused with the text that clients look for (W6)",
+    name: "a lock without a live session is refused with the error that clients expect",
     steps: [
       { do: kv.lock("k", "gone"), gives: { refused: 'invalid session "gone"' }, shows: null, moves: false },
       { do: kv.lock("k", ""), gives: { refused: "missing session" }, shows: null, moves: false },
@@ -127,7 +127,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a session's ID in another case: is the same session",
+    name: "session IDs are case-insensitive",
     steps: [
       { do: kv.lock("k", "S1", "a"), gives: true, shows: "a flags 0 lock 1 s1", moves: true },
       { do: { type: "session.destroy", id: "S1" }, gives: true, shows: "a flags 0 lock 1 -", moves: true },
@@ -155,7 +155,7 @@ for (const { name, steps } of scripts) {
   });
 }
 
-test("delete-tree: takes a prefix of text, not of folders", () => {
+test("delete-tree matches a string prefix, not a folder", () => {
   const log = new Log();
   for (const key of ["d/a", "d/b/x", "d/b/y", "d/bc", "e"]) log.value(kv.set(key));
   const { changes, topics } = log.apply(kv.deleteTree("d/b"));
@@ -174,7 +174,7 @@ test("delete-tree: takes a prefix of text, not of folders", () => {
   assert.deepEqual(log.store.kvKeys("", "").value, []);
 });
 
-test("keys: are cut at the separator, as the recorded Consul cuts them", () => {
+test("key lists are cut at the separator, as in Consul", () => {
   const log = new Log();
   for (const key of ["l/a", "l/b/c", "l/b/d", "l/e", "l2"]) log.value(kv.set(key));
   const table: [prefix: string, separator: string, keys: string[]][] = [
@@ -196,7 +196,7 @@ test("keys: are cut at the separator, as the recorded Consul cuts them", () => {
   );
 });
 
-test("a key's index: is its own, of a missing key at least 1, and of a deleted one that of its deletion (W2, W3)", () => {
+test("a key's index is that of its last write or deletion, and at least 1 for a missing key", () => {
   const log = new Log();
   assert.equal(log.store.kvGet("none").index, 1);
   log.value(kv.set("a"));
@@ -208,7 +208,7 @@ test("a key's index: is its own, of a missing key at least 1, and of a deleted o
   assert.equal(log.store.kvGet("a").index, 4, "what others do does not move it");
 });
 
-test("a prefix's index: is the last change's under it, deletions too, and nothing else's", () => {
+test("a prefix's index is that of the last write or deletion under it", () => {
   const log = new Log();
   log.value(kv.set("a/1"));
   log.value(kv.set("a/2"));
@@ -221,14 +221,14 @@ test("a prefix's index: is the last change's under it, deletions too, and nothin
   assert.deepEqual(indexes(), [6, 6, 2, 4, 1]);
 });
 
-test("a value: is shared, not copied", () => {
+test("a value is shared, not copied", () => {
   const log = new Log();
   const value = bytes("x");
   log.value({ type: "kv.set", key: "k", value, flags: 0 });
   assert.equal(log.store.kvGet("k").value?.Value, value);
 });
 
-test("a lock that another session held, or that was free, when the leader looked: refused when it was lost since", () => {
+test("a lock is refused if another session lost it after the leader checked the lock delay", () => {
   const take = (seen: LockSeen): Command => ({
     type: "kv.lock",
     key: "k",

@@ -38,7 +38,7 @@ const around = (remove: (prefix: string) => TxnOperation[]): TxnOperation[] => [
 ];
 const inBulk = around((prefix) => [op.kv("delete-tree", prefix)]);
 
-test("the result, the changes and the state are those of deleting each key", () => {
+test("deleting a tree gives the same result, changes and state as deleting each key", () => {
   const [bulk, single] = [filled(), filled()];
   const one = transact(bulk, inBulk);
   const other = transact(
@@ -58,7 +58,7 @@ test("a transaction that fails leaves the trees, their locks and the hash as the
   assert.deepEqual(contents(failed), contents(untouched));
 });
 
-test("the maps are written far less often than once for each key, also in a rollback", () => {
+test("a tree delete and its rollback need far fewer map writes than there are keys", () => {
   const log = filled();
   const { prototype } = BPlusTree;
   const { set, delete: remove } = prototype;
@@ -78,7 +78,7 @@ test("the maps are written far less often than once for each key, also in a roll
   assert.ok(writes > 0 && writes < 500, String(writes));
 });
 
-test("the watchers in and above the tree wake, and no others", () => {
+test("only the watchers in and above the tree wake", () => {
   const [log, watches] = [filled(), new Watches()];
   const inside = [kvTopic("a/5"), ...["", "a", "a/", "a/24"].map(kvPrefixTopic)];
   const outside = [...["a", "a0", "b/5"].map(kvTopic), ...["a0", "b/"].map(kvPrefixTopic), "nodes"];

@@ -479,7 +479,7 @@ function keyIn(table: string, record: Record<string, string>): string {
 }
 
 for (const seed of [1, 2, 3, 4, 5, 6]) {
-  test(`the store under random commands, seed ${seed}: answers, indexes, wake-ups, changes and snapshots hold`, () => {
+  test(`the store keeps its invariants under random commands, seed ${seed}`, () => {
     run(seed, 250);
   });
 }

@@ -24,7 +24,7 @@ function bound(more: Parameters<typeof session>[2] = {}): Log {
   return log;
 }
 
-test("creating a session: needs its node, and checks that are there and not critical", () => {
+test("a new session needs its node, and checks that exist and are not critical", () => {
   const log = new Log();
   const create = (more: Parameters<typeof session>[2], name = "n"): Command => ({
     type: "session.create",
@@ -47,7 +47,7 @@ test("creating a session: needs its node, and checks that are there and not crit
   });
 });
 
-test("checks given in the old way: bind beside NodeChecks, and are kept", () => {
+test("legacy Checks bind a session alongside NodeChecks, and are kept", () => {
   const log = new Log();
   log.value(register("n", { checks: [check("serf"), check("old"), check("bad", { Status: "critical" })] }));
   const create = (id: string, Checks: string[]): Command => ({
@@ -67,7 +67,7 @@ test("checks given in the old way: bind beside NodeChecks, and are kept", () => 
   assert.deepEqual(log.store.sessions().value, []);
 });
 
-test("creating a session twice: is one session if it says the same, and a conflict if not", () => {
+test("creating a session twice succeeds if it is identical, and conflicts otherwise", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n") });
@@ -77,7 +77,7 @@ test("creating a session twice: is one session if it says the same, and a confli
   assert.deepEqual(other.result, { ok: false, error: { code: "conflict", message: "Session 's' exists already" } });
 });
 
-test("destroying a session: is true also of none", () => {
+test("destroying a missing session succeeds", () => {
   const log = bound();
   assert.equal(log.value(destroy("none")), true);
   assert.equal(log.value(destroy("s")), true);
@@ -99,14 +99,14 @@ const ends: { name: string; by: Command }[] = [
     by: { type: "txn", operations: [op.check("set", check("up", { Node: "n", Status: "critical" }))] },
   },
   {
-    name: "loses its node to a renaming",
+    name: "loses its node to a rename",
     by: register(node("renamed", { ID: "40e4a748-2192-161a-0510-9bf59fe950b5" })),
   },
 ];
 
 for (const { name, by } of ends) {
   for (const behavior of ["release", "delete"] as const) {
-    test(`a session with behavior ${behavior} that ${name}: gives its locks up in the same apply`, () => {
+    test(`a session with behavior ${behavior} that ${name} loses its locks atomically`, () => {
       const log = new Log();
       const id = "40e4a748-2192-161a-0510-9bf59fe950b5";
       log.value(
@@ -147,13 +147,13 @@ for (const { name, by } of ends) {
   }
 }
 
-test("a check that goes to warning: keeps its sessions", () => {
+test("a check that turns to warning keeps its sessions", () => {
   const log = bound();
   log.value(register("n", { checks: [check("up", { Status: "warning" })] }));
   assert.notEqual(log.store.session("s").value, null);
 });
 
-test("released locks: none for a lock given back, none without a delay, and never more than 60 s", () => {
+test("a lock delay is capped at 60 s, and is skipped after an unlock or if it is zero", () => {
   const log = bound();
   assert.deepEqual(releasedLocks(log.apply(kv.unlock("held/1", "s")).changes), []);
   assert.deepEqual(releasedLocks(log.apply(destroy("s")).changes), [{ key: "held/2", lockDelayNs: 15e9 }]);
@@ -167,7 +167,7 @@ test("released locks: none for a lock given back, none without a delay, and neve
   assert.equal(releasedLocks(long)[0]?.lockDelayNs, 60e9);
 });
 
-test("queries bound to a session: go with it", () => {
+test("queries that are bound to a session are deleted with it", () => {
   const log = bound();
   log.value({ type: "query.set", query: query("q1", "bound", { Session: "s" }) });
   log.value({ type: "query.set", query: query("q2", "free") });
@@ -178,7 +178,7 @@ test("queries bound to a session: go with it", () => {
   );
 });
 
-test("a check of type session: passes while a session of its name is on its node", () => {
+test("a session check passes while its node has a session with that name", () => {
   const log = new Log();
   const held = check("held", { Status: "critical", Type: "session", Definition: { SessionName: "leader" } });
   log.value(register("n", { checks: [held] }));
@@ -200,7 +200,7 @@ test("a check of type session: passes while a session of its name is on its node
   assert.deepEqual(state(), ["critical", "Session 's3' is invalid"]);
 });
 
-test("sessions that carry one another through checks: all end in one apply", () => {
+test("sessions that depend on each other through checks all end in one apply", () => {
   const log = new Log();
   for (let i = 0; i < 300; i++) {
     const held = check(`c${i}`, { Status: "critical", Type: "session", Definition: { SessionName: `s${i}` } });

@@ -56,7 +56,7 @@ function filled(): Log {
   return log;
 }
 
-test("a snapshot: has a record of every table, and restores to an equal store that goes on alike", () => {
+test("a snapshot covers every table, and restores to a store that behaves the same", () => {
   const { store, index } = filled();
   const snapshot = store.snapshot();
   const records = structuredClone([...snapshot.records()]);
@@ -100,7 +100,7 @@ test("a snapshot: has a record of every table, and restores to an equal store th
   assert.equal(restored.hash(), store.hash());
 });
 
-test("a snapshot being read: does not see what is written meanwhile", () => {
+test("a snapshot does not see writes that happen while it is read", () => {
   const log = new Log();
   for (let i = 0; i < 5000; i++) log.value(kv.set(`k${i}`, "old"));
   const snapshot = log.store.snapshot();
@@ -118,7 +118,7 @@ test("a snapshot being read: does not see what is written meanwhile", () => {
   assert.equal(restored.kvList("").value.length, 5000);
 });
 
-test("an empty store: restores from its snapshot", () => {
+test("an empty store restores from its snapshot", () => {
   const restored = StateStore.restore(new StateStore().snapshot().records());
   assert.deepEqual([restored.lastIndex, restored.hash(), restored.kvGet("a").index], [0, "0000000000000000", 1]);
 });
@@ -133,11 +133,11 @@ const damages: [name: string, damage: (records: SnapshotRecord[]) => SnapshotRec
     /version 0 is not known/,
   ],
   ["no end", (records) => records.slice(0, -1), /ends too early/],
-  ["more after the end", (records) => [...records, records[1]!], /follows the end/],
-  ["a record left out", (records) => records.toSpliced(3, 1), /says \d+ records and has \d+/],
-  ["a record twice in another's place", (records) => records.with(records.length - 2, records.at(-3)!), /hash/],
+  ["data after the end", (records) => [...records, records[1]!], /follows the end/],
+  ["a missing record", (records) => records.toSpliced(3, 1), /says \d+ records and has \d+/],
+  ["a record replaced by a duplicate", (records) => records.with(records.length - 2, records.at(-3)!), /hash/],
   [
-    "another value",
+    "a changed value",
     (records) =>
       records.map((record) =>
         record.table === "kv" ? { table: "kv", record: { ...record.record, Value: new Uint8Array([1]) } } : record,
@@ -147,13 +147,13 @@ const damages: [name: string, damage: (records: SnapshotRecord[]) => SnapshotRec
 ];
 
 for (const [name, damage, message] of damages) {
-  test(`a damaged snapshot (${name}): is not restored`, () => {
+  test(`a damaged snapshot (${name}) is not restored`, () => {
     const records = damage([...filled().store.snapshot().records()]);
     assert.throws(() => StateStore.restore(records), { code: "storage-failed", message });
   });
 }
 
-test("a snapshot of a newer version is not called damaged: it says that the server is to be upgraded", () => {
+test("a snapshot from a newer version gets an upgrade error, not a corruption error", () => {
   const records = [...filled().store.snapshot().records()];
   const newer = [
     records.with(0, { ...records[0], version: LEVELS.max + 1 } as SnapshotRecord),
@@ -166,7 +166,7 @@ test("a snapshot of a newer version is not called damaged: it says that the serv
     });
 });
 
-test("a restorer: takes the records one at a time", () => {
+test("a restorer accepts records one at a time", () => {
   const { store } = filled();
   const restorer = new StateRestorer();
   for (const record of store.snapshot().records()) restorer.add(record);

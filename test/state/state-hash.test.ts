@@ -9,7 +9,7 @@ function hashOf(value: unknown): string {
   return hash.toString();
 }
 
-test("values that differ: hash to different hashes", () => {
+test("different values have different hashes", () => {
   const values: unknown[] = [
     0,
     1,
@@ -47,13 +47,13 @@ test("values that differ: hash to different hashes", () => {
   assert.equal(new Set(values.map(hashOf)).size, values.length);
 });
 
-test("the order of fields, and fields that are undefined: do not matter", () => {
+test("field order and undefined fields do not affect the hash", () => {
   assert.equal(hashOf({ a: 1, b: { c: 2, d: 3 } }), hashOf({ b: { d: 3, c: 2 }, a: 1 }));
   assert.equal(hashOf({ a: 1, b: undefined }), hashOf({ a: 1 }));
   assert.equal(hashOf(Object.assign(Object.create(null) as object, { a: 1 })), hashOf({ a: 1 }));
 });
 
-test("what is added and taken away: leaves the hash as it was, in any order", () => {
+test("adding and removing values in any order restores the hash", () => {
   const hash = new StateHash();
   const entry = (key: string) => ({ Kind: "k", Name: key, CreateIndex: 1, ModifyIndex: 1 });
   const empty = hash.toString();
@@ -68,7 +68,7 @@ test("what is added and taken away: leaves the hash as it was, in any order", ()
   assert.equal(hash.toString(), empty);
 });
 
-test("stores: hash alike when they hold the same, and not when an index, a flag or a value differs", () => {
+test("equal stores have equal hashes, and a different index, flag or value changes the hash", () => {
   const a = new Log();
   const b = new Log();
   for (const log of [a, b]) log.value(kv.set("k", "v"));

@@ -141,7 +141,7 @@ for (const table of TABLES) {
     );
   });
 
-  test(`table ${table.name}: takes no rows below its level`, () => {
+  test(`table ${table.name}: it accepts no rows below its level`, () => {
     const { key, after } = firstChange(table);
     assert.throws(() => tablesAt(table.level - 1).writeRow(table, key, null, after), /reached its level/);
     if (table.level === 1) return;
@@ -161,7 +161,7 @@ test("tables: all survive a restore onto storage and a restart, and STATE_TABLES
   assert.deepEqual(storage.dump(), []);
 });
 
-test("tables: at level 1 the stored rows, snapshot and mark are those of version 0.1.0", async () => {
+test("tables: at level 1, the stored rows, snapshot and mark match version 0.1.0", async () => {
   const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };
@@ -172,7 +172,7 @@ test("tables: at level 1 the stored rows, snapshot and mark are those of version
   assert.deepEqual(own, released);
 });
 
-test("a secondary index: follows rows with no, one or several terms", () => {
+test("a secondary index tracks rows with zero, one or several terms", () => {
   const table = new (class extends RowTable<string[]> {
     readonly byTerm = this.index((row) => row);
   })();

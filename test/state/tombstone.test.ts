@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ReapQueue } from "../../src/state/tombstone.ts";
 import { deregister, kv, Log, register, service, session } from "./fixtures.ts";
 
-test("reaping: forgets deleted keys up to the index, and no index goes back", () => {
+test("reaping drops tombstones up to the index, and no index goes backwards", () => {
   const log = new Log();
   for (const key of ["a/1", "a/2", "b/1"]) log.value(kv.set(key));
   log.value(kv.delete("a/1"));
@@ -27,14 +27,14 @@ test("reaping: forgets deleted keys up to the index, and no index goes back", ()
   assert.deepEqual(indexes(), [7, 7, 7, 7, 7, 7]);
 });
 
-test("a reap of nothing: moves no index", () => {
+test("reaping nothing advances no index", () => {
   const log = new Log();
   log.value(kv.set("a"));
   assert.deepEqual(log.apply({ type: "tombstone.reap", index: 2 }).topics, []);
   assert.equal(log.store.kvGet("never").index, 1);
 });
 
-test("a key that came back: has no tombstone, and a later one of its own", () => {
+test("a recreated key loses its tombstone, and gets a new one when it is deleted again", () => {
   const log = new Log();
   log.value(kv.set("a"));
   log.value(kv.delete("a"));
@@ -48,7 +48,7 @@ test("a key that came back: has no tombstone, and a later one of its own", () =>
   assert.equal(log.value({ type: "tombstone.reap", index: 6 }), 1);
 });
 
-test("topics of what is gone: stay until they are reaped; those of what lives stay for good", () => {
+test("the topics of deleted records stay until reaped, and those of live records always stay", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   log.value(register("m", { service: service("db") }));
@@ -80,7 +80,7 @@ test("topics of what is gone: stay until they are reaped; those of what lives st
   assert.equal(log.store.healthService("web").index, log.index);
 });
 
-test("the queue: gives what was pushed, once, however it is taken", () => {
+test("the queue returns each pushed item exactly once", () => {
   const queue = new ReapQueue();
   const taken: string[] = [];
   for (let i = 1; i <= 100; i++) queue.push(`k${i}`, i);
@@ -96,7 +96,7 @@ test("the queue: gives what was pushed, once, however it is taken", () => {
   assert.deepEqual([taken.length, queue.size, queue.lastIndex], [100, 0, 0]);
 });
 
-test("a large tree is deleted, and forgotten, in steps", () => {
+test("a large tree is deleted and reaped in batches", () => {
   const log = new Log();
   for (const key of ["a/1", "a/2", "a/3", "b"]) log.value(kv.set(key));
   const deleteTree = { type: "kv.delete-tree", prefix: "a/", limit: 2 } as const;
@@ -108,7 +108,7 @@ test("a large tree is deleted, and forgotten, in steps", () => {
   assert.deepEqual([log.value(reap), log.value(reap), log.value(reap)], [2, 1, 0]);
 });
 
-test("a key with a large value counts for as many as it costs to delete", () => {
+test("a key with a large value counts as several keys toward the delete limit", () => {
   const log = new Log();
   for (const key of ["a/1", "a/2"]) log.value({ type: "kv.set", key, value: new Uint8Array(100_000), flags: 0 });
   assert.equal(log.value({ type: "kv.delete-tree", prefix: "a/", limit: 10 }), false);

@@ -33,27 +33,27 @@ function filled(): Log {
 
 const succeeding: [name: string, operations: TxnOperation[], results: string[]][] = [
   [
-    "set and get: only get shows the value",
+    "set and get, and only get returns the value",
     [op.kv("set", "x", { value: "v" }), op.kv("get", "x")],
     ["kv x null 10", "kv x v 10"],
   ],
-  ["set of the same: shows the old index", [op.kv("set", "a", { value: "one", flags: 7 })], ["kv a null 4"]],
+  ["an unchanged set, which returns the old index", [op.kv("set", "a", { value: "one", flags: 7 })], ["kv a null 4"]],
   ["cas", [op.kv("cas", "a", { value: "v", index: 4 })], ["kv a null 10"]],
   ["cas of 0", [op.kv("cas", "x", { value: "v", index: 0 })], ["kv x null 10"]],
   ["lock", [op.kv("lock", "x", { session: "s" })], ["kv x null 10"]],
   ["unlock", [op.kv("unlock", "held", { session: "s" })], ["kv held null 10"]],
-  ["get-or-empty of none", [op.kv("get-or-empty", "x")], ["kv x null 0"]],
-  ["get-or-empty of one", [op.kv("get-or-empty", "a")], ["kv a one 4"]],
+  ["get-or-empty of a missing key", [op.kv("get-or-empty", "x")], ["kv x null 0"]],
+  ["get-or-empty of an existing key", [op.kv("get-or-empty", "a")], ["kv a one 4"]],
   ["get-tree", [op.kv("get-tree", "t/")], ["kv t/1 1 6", "kv t/2 2 7"]],
-  ["get-tree of nothing", [op.kv("get-tree", "zz")], []],
+  ["get-tree of an empty prefix", [op.kv("get-tree", "zz")], []],
   ["check-index", [op.kv("check-index", "a", { index: 4 })], ["kv a null 4"]],
   ["check-session", [op.kv("check-session", "held", { session: "s" })], ["kv held null 5"]],
-  ["check-session of none", [op.kv("check-session", "a", { session: "" })], ["kv a null 4"]],
+  ["check-session of an unlocked key", [op.kv("check-session", "a", { session: "" })], ["kv a null 4"]],
   ["check-not-exists", [op.kv("check-not-exists", "x")], []],
-  ["deletes give no result", [op.kv("delete", "a"), op.kv("delete", "x"), op.kv("delete-tree", "t/")], []],
+  ["deletes, which return no result", [op.kv("delete", "a"), op.kv("delete", "x"), op.kv("delete-tree", "t/")], []],
   ["delete-cas", [op.kv("delete-cas", "a", { index: 4 }), op.kv("delete-cas", "x", { index: 4 })], []],
   [
-    "the catalog's sets",
+    "catalog sets",
     [
       op.node("set", node("m")),
       op.service("set", service("db", { Node: "m" })),
@@ -62,7 +62,7 @@ const succeeding: [name: string, operations: TxnOperation[], results: string[]][
     ["node m 10", "service db 10", "check cc 10"],
   ],
   [
-    "the catalog's sets of the same: show the old index",
+    "unchanged catalog sets, which return the old index",
     [
       op.node("set", node("n")),
       op.service("set", service("web", { Node: "n" })),
@@ -71,7 +71,7 @@ const succeeding: [name: string, operations: TxnOperation[], results: string[]][
     ["node n 2", "service web 2", "check c 2"],
   ],
   [
-    "the catalog's gets",
+    "catalog gets",
     [
       op.node("get", node("n")),
       op.service("get", service("web", { Node: "n" })),
@@ -80,7 +80,7 @@ const succeeding: [name: string, operations: TxnOperation[], results: string[]][
     ["node n 2", "service web 2", "check c 2"],
   ],
   [
-    "the catalog's cas",
+    "catalog cas operations",
     [
       op.check("cas", check("c", { Node: "n", Output: "x" }), 2),
       op.service("cas", service("web", { Node: "n", Port: 1 }), 2),
@@ -90,7 +90,7 @@ const succeeding: [name: string, operations: TxnOperation[], results: string[]][
     ["check c 10", "service web 10", "node n 10", "node m 10"],
   ],
   [
-    "the catalog's deletes",
+    "catalog deletes",
     [
       op.check("delete-cas", check("c", { Node: "n" }), 2),
       op.service("delete", service("web", { Node: "n" })),
@@ -102,7 +102,7 @@ const succeeding: [name: string, operations: TxnOperation[], results: string[]][
 ];
 
 for (const [name, operations, results] of succeeding) {
-  test(`a transaction of ${name}`, () => {
+  test(`a transaction succeeds with ${name}`, () => {
     const outcome = txn(filled(), ...operations);
     assert.equal(outcome.Errors, null);
     assert.deepEqual(short(outcome.Results), results);
@@ -144,7 +144,7 @@ const failing: [operation: TxnOperation, what: string][] = [
 ];
 
 for (const [operation, what] of failing) {
-  test(`a transaction with ${operation.kind} ${operation.verb} that fails (${what}): says so and changes nothing`, () => {
+  test(`a failed ${operation.kind} ${operation.verb} (${what}) is reported and changes nothing`, () => {
     const log = filled();
     const before = [...log.store.snapshot().records()];
     const { result, changes, topics } = log.apply({
@@ -171,7 +171,7 @@ for (const [operation, what] of failing) {
   });
 }
 
-test("a transaction with several failures: tells all, each with its place", () => {
+test("a transaction reports every failure with its position", () => {
   const outcome = txn(
     filled(),
     op.kv("set", "c", { value: "c" }),
@@ -189,7 +189,7 @@ test("a transaction with several failures: tells all, each with its place", () =
   });
 });
 
-test("a failed transaction that wrote one key often: leaves what was before the first", () => {
+test("a failed transaction restores a key that it wrote several times", () => {
   const log = filled();
   const twice = [op.kv("set", "a", { value: "1" }), op.kv("set", "a", { value: "2" }), op.kv("delete", "a")];
   const anew = [op.kv("set", "x", { value: "1" }), op.kv("delete", "x"), op.kv("set", "x", { value: "2" })];
@@ -198,7 +198,7 @@ test("a failed transaction that wrote one key often: leaves what was before the 
   assert.deepEqual([...log.store.snapshot().records()].slice(1), before);
 });
 
-test("a session that an operation ends: is gone for the next operation", () => {
+test("a session that one operation ends is gone for the next operation", () => {
   const log = filled();
   const outcome = txn(log, op.node("delete", node("n")), op.kv("lock", "x", { session: "s" }));
   assert.deepEqual(outcome.Errors, [{ OpIndex: 1, What: 'invalid session "s"' }]);
@@ -206,7 +206,7 @@ test("a session that an operation ends: is gone for the next operation", () => {
   assert.equal(txn(log, op.node("delete", node("n")), op.kv("check-session", "held", { session: "" })).Errors, null);
 });
 
-test("a transaction of reads: runs beside the log, and does not write", () => {
+test("a read-only transaction bypasses the log and writes nothing", () => {
   const log = filled();
   const before = log.store.hash();
   assert.deepEqual(short(log.store.txnRead([op.kv("get", "a"), op.kv("check-not-exists", "x")]).Results), [
@@ -218,6 +218,6 @@ test("a transaction of reads: runs beside the log, and does not write", () => {
   assert.equal(log.store.lastIndex, 7);
 });
 
-test("an empty transaction: has no results and no errors", () => {
+test("an empty transaction has no results and no errors", () => {
   assert.deepEqual(txn(filled()), { Results: [], Errors: null });
 });

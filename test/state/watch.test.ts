@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
 import { Watches } from "../../src/state/watch.ts";
 
-test("a waiter: is woken once, by any of its topics, and then forgotten", () => {
+test("a waiter is woken once by any of its topics, and then removed", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes", "service:web"], 0, () => woken++);
@@ -16,7 +16,7 @@ test("a waiter: is woken once, by any of its topics, and then forgotten", () => 
   assert.equal(woken, 1);
 });
 
-test("a waiter for an index: sleeps through changes up to it", () => {
+test("a waiter for an index ignores changes up to that index", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes"], 10, () => woken++);
@@ -27,7 +27,7 @@ test("a waiter for an index: sleeps through changes up to it", () => {
   assert.equal(woken, 1);
 });
 
-test("a waiter for a prefix: is woken by keys under it, however long the prefix", () => {
+test("a waiter for a prefix of any length is woken by keys under it", () => {
   const table: [prefix: string, key: string, wakes: boolean][] = [
     ["", "a", true],
     ["", "", true],
@@ -49,7 +49,7 @@ test("a waiter for a prefix: is woken by keys under it, however long the prefix"
   }
 });
 
-test("a cancelled waiter: is not woken, not even by the one before it in the same notify", () => {
+test("a waiter is not woken if it is cancelled, even during the same notify", () => {
   const watches = new Watches();
   const woken: string[] = [];
   const first = watches.add(["nodes"], 0, () => woken.push("first"));
@@ -64,7 +64,7 @@ test("a cancelled waiter: is not woken, not even by the one before it in the sam
   assert.deepEqual([woken, watches.size], [["second"], 0]);
 });
 
-test("waiters: are woken in the order they came, and one added by a wake waits for the next notify", () => {
+test("waiters wake in order, and one added during a notify waits for the next", () => {
   const watches = new Watches();
   const woken: number[] = [];
   for (let i = 0; i < 5; i++) {
@@ -79,7 +79,7 @@ test("waiters: are woken in the order they came, and one added by a wake waits f
   assert.deepEqual(woken, [0, 1, 2, 3, 4, 100]);
 });
 
-test("onTouch: is called at each notify once, before anyone wakes, until it is cancelled", () => {
+test("onTouch is called once per notify, before any waiter wakes, until it is cancelled", () => {
   const watches = new Watches();
   const calls: string[] = [];
   watches.add(["nodes"], 0, () => calls.push("wake"));
@@ -94,7 +94,7 @@ test("onTouch: is called at each notify once, before anyone wakes, until it is c
   assert.deepEqual([calls.length, watches.size], [3, 0]);
 });
 
-test("notifyAll: wakes everyone, whatever index they wait for", () => {
+test("notifyAll wakes every waiter, whatever its index", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes"], 1e12, () => woken++);
@@ -104,7 +104,7 @@ test("notifyAll: wakes everyone, whatever index they wait for", () => {
   assert.deepEqual([woken, watches.size], [3, 1]);
 });
 
-test("many waiters: on one topic all wake once; on topics of their own only the touched one does", () => {
+test("all waiters on a touched topic wake once, and waiters on other topics do not", () => {
   const watches = new Watches();
   let one = 0;
   let own = 0;

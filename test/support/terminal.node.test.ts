@@ -21,7 +21,7 @@ const SHELL = {
 const hasScript = /util-linux/.test(spawnSync("script", ["--version"], { encoding: "utf8" }).stdout ?? "");
 
 test(
-  "npm test: in a terminal, and with a full environment, it passes as it does in CI",
+  "npm test passes in a terminal with a full environment, as it does in CI",
   { skip: !hasScript && "there is no `script` of util-linux on this machine" },
   () => {
     const { NODE_TEST_CONTEXT: _, NO_COLOR: __, ...inherited } = process.env;

@@ -19,7 +19,7 @@ test("base64: the vectors of RFC 4648", () => {
   }
 });
 
-test("base64: every length and every byte come back", () => {
+test("base64: every length and byte value round-trips", () => {
   for (let length = 0; length < 20_000; length += length < 300 ? 1 : 997) {
     const bytes = new Uint8Array(length).map((_, i) => (i * 131 + length * 7) & 255);
     const standard = encodeBase64(bytes);

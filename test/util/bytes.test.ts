@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concat, equal, hex, isUtf8, isUuid, longUtf8, text, utf8, uuid } from "../../src/util/bytes.ts";
 
-test("utf8 and text: there and back, byte order mark kept, bad bytes replaced", () => {
+test("utf8 and text round-trip, keep a byte order mark and replace invalid bytes", () => {
   assert.deepEqual([...utf8("é")], [0xc3, 0xa9]);
   assert.equal(text(utf8("\ufeffaé😀")), "\ufeffaé😀");
   assert.equal(text(Uint8Array.from([0x61, 0xff])), "a\ufffd");
@@ -35,7 +35,7 @@ test("hex, uuid and isUuid", () => {
   }
 });
 
-test("longUtf8: equals utf8, wherever a wide character falls", () => {
+test("longUtf8 matches utf8 wherever a multi-byte character falls", () => {
   for (const wide of ["", "é", "€", "😀", "é😀€😀"])
     for (const before of [0, 1, 40, 5000])
       for (let after = 0; after < 8; after += 1) {

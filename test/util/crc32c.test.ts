@@ -16,7 +16,7 @@ for (const [name, bytes, expected] of vectors) {
   test(`crc32c: ${name}`, () => assert.equal(crc32c(bytes), expected));
 }
 
-test("crc32c: continued at every split, equals the whole", () => {
+test("crc32c: an incremental checksum matches the whole at every split", () => {
   const bytes = Uint8Array.from({ length: 67 }, (_, i) => (i * 37 + 11) & 255);
   const whole = crc32c(bytes);
   for (let at = 0; at <= bytes.length; at++) {
@@ -25,7 +25,7 @@ test("crc32c: continued at every split, equals the whole", () => {
   }
 });
 
-test("crc32c: equals the bit by bit definition for every length up to 40", () => {
+test("crc32c: it matches the bitwise definition for every length up to 40", () => {
   for (let length = 0; length <= 40; length++) {
     const bytes = Uint8Array.from({ length }, (_, i) => (i * 151 + length) & 255);
     let crc = 0xffffffff;

@@ -39,7 +39,7 @@ const service = object(
   { snakeCase: true, aliases: { Name: ["ServiceName"] } },
 );
 
-test("object: an absent field, a null, and an absent object are zero values", () => {
+test("object: absent fields, nulls and absent objects decode to zero values", () => {
   const zero: Decoded<typeof service> = decode(service, null);
   assert.deepEqual(Object.keys(zero), [
     "Name",
@@ -72,7 +72,7 @@ test("object: an absent field, a null, and an absent object are zero values", ()
   assert.deepEqual(decode(service, nulls), zero);
 });
 
-test("object: keys match whatever their case, by alias, and with underscores", () => {
+test("object: keys match in any case, by alias and with underscores", () => {
   const decoded = decode(service, {
     SERVICENAME: "web",
     port: 80,
@@ -96,7 +96,7 @@ test("object: unknown fields are an error only when strict", () => {
   });
 });
 
-test("map: the user's keys inherit nothing", () => {
+test("map: a decoded map inherits no keys", () => {
   const meta = decode(map(string), JSON.parse('{"__proto__":"x","constructor":"y"}'));
   assert.equal(meta["__proto__"], "x");
   assert.equal(meta["constructor"], "y");

@@ -27,14 +27,14 @@ const readings: readonly [string, number, string][] = [
   ["1s1s", 2e9, "2s"],
 ];
 
-test("parseDuration and formatDuration: as Go reads and writes", () => {
+test("parseDuration and formatDuration match Go", () => {
   for (const [text, ns, written] of readings) {
     assert.equal(parseDuration(text), ns, text);
     assert.equal(formatDuration(ns), written, text);
   }
 });
 
-test("parseDuration: errors in Go's words", () => {
+test("parseDuration gives the same errors as Go", () => {
   const errors: readonly [string, string][] = [
     ["", 'time: invalid duration ""'],
     ["abc", 'time: invalid duration "abc"'],
@@ -52,7 +52,7 @@ test("parseDuration: errors in Go's words", () => {
   for (const [text, message] of errors) assert.throws(() => parseDuration(text), { message }, text);
 });
 
-test("durationMs: milliseconds with their fraction", () => {
+test("durationMs keeps fractions of a millisecond", () => {
   assert.equal(durationMs("1.5s"), 1500);
   assert.equal(durationMs("250us"), 0.25);
 });

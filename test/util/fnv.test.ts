@@ -13,12 +13,12 @@ const vectors: readonly [string, bigint][] = [
 ];
 
 for (const [text, hash] of vectors) {
-  test(`FNV-1a of ${JSON.stringify(text)}: is the published one`, () => {
+  test(`FNV-1a of ${JSON.stringify(text)} matches the published value`, () => {
     assert.equal(fnv1a64(utf8(text)), hash);
   });
 }
 
-test("FNV-1a of every byte: agrees with arithmetic on big integers", () => {
+test("FNV-1a of every byte matches a BigInt implementation", () => {
   const bytes = Uint8Array.from({ length: 4096 }, (_, i) => (i * 167) & 0xff);
   let wanted = 0xcbf29ce484222325n;
   for (const byte of bytes) wanted = ((wanted ^ BigInt(byte)) * 0x100000001b3n) & 0xffff_ffff_ffff_ffffn;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Heap, type HeapEntry } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
 
-test("Heap: comes out in order, equal times in the order they went in", () => {
+test("Heap: entries pop in time order, and ties pop in insertion order", () => {
   const heap = new Heap<string>();
   for (const [at, value] of [
     [3, "c"],
@@ -20,7 +20,7 @@ test("Heap: comes out in order, equal times in the order they went in", () => {
   assert.equal(heap.peek(), undefined);
 });
 
-test("Heap: an entry is cancelled once, and not after it came out", () => {
+test("Heap: an entry can be cancelled only once, and not after it is popped", () => {
   const heap = new Heap<string>();
   const a = heap.push(1, "a");
   const b = heap.push(2, "b");

@@ -10,7 +10,7 @@ function of(values: Iterable<number>): Histogram {
   return histogram;
 }
 
-test("a quantile is within a sixteenth of the value that a sorted list has there", () => {
+test("a quantile is within a sixteenth of the exact value", () => {
   const values = Array.from({ length: 10_000 }, (_, i) => 0.001 * 1.0017 ** i);
   const histogram = of(values);
   for (const q of [0.001, 0.1, 0.5, 0.9, 0.99, 0.999, 1]) {
@@ -24,7 +24,7 @@ test("an empty histogram has no quantiles", () => {
   assert.ok(Number.isNaN(none.quantile(0.5, new Histogram())));
 });
 
-test("two histograms are read as one", () => {
+test("two histograms can be read as one", () => {
   assert.ok(of([1]).quantile(0.99, of([100])) > 90);
   assert.ok(of([1]).quantile(0.5, of([100])) < 2);
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Counter, Sample } from "../../src/util/instrument.ts";
 
-test("a counter knows the figures of its interval and the totals since the start", () => {
+test("a counter reports its current interval and its totals since the start", () => {
   const counter = new Counter();
   for (const value of [3, 1, 2]) counter.add(value);
   assert.deepEqual(counter.figures, { count: 3, sum: 6, sumOfSquares: 14, min: 1, max: 3 });
@@ -13,7 +13,7 @@ test("a counter knows the figures of its interval and the totals since the start
   assert.deepEqual([counter.totalCount, counter.totalSum], [4, 2]);
 });
 
-test("a sample's quantiles are those of the interval under way and the one before", () => {
+test("a sample's quantiles cover the current and the previous interval", () => {
   const sample = new Sample();
   for (let i = 0; i < 10; i++) sample.add(100);
   sample.end();

@@ -19,7 +19,7 @@ test("parseJson: integers past 2^53 are exact", () => {
   assert.equal(parseJson("9".repeat(300)), 1e300);
 });
 
-test("parseJson: a number that no float can be is refused, since it could only be written back as null", () => {
+test("parseJson: a number outside the float range is refused", () => {
   const rows: readonly string[] = ['{"a":1e400}', '{"a":[1, -1.5E+309]}', "[1e999999]", `{"a":${"9".repeat(400)}}`];
   for (const text of rows) {
     assert.throws(() => parseJson(text), { name: "JsonError", message: /^json: cannot unmarshal number / }, text);
@@ -28,14 +28,14 @@ test("parseJson: a number that no float can be is refused, since it could only b
   assert.deepEqual(parseJson('{"a":1e308,"b":"x: 1e400","c":1e-400}'), { a: 1e308, b: "x: 1e400", c: 0 });
 });
 
-test("parseJson: an integer past 64 bits is a float: free-form data with a bigint that nothing can encode would stop a server", () => {
+test("parseJson: an integer beyond 64 bits becomes a float", () => {
   for (const text of ["18446744073709551616", "99999999999999999999", "-9223372036854775809"]) {
     assert.equal(parseJson(text), Number(text));
     assert.deepEqual(decode(encode(parseJson(text))), Number(text));
   }
 });
 
-test("parseJson: __proto__ is a key and no prototype, whichever parser reads it", () => {
+test("parseJson: __proto__ is an ordinary key in every parser", () => {
   for (const text of ['{"__proto__":{"admin":true}}', '{"__proto__":{"admin":true},"n":12345678901234567890}']) {
     const value = parseJson(text) as Record<string, unknown>;
     assert.equal(Object.getPrototypeOf(value), Object.prototype);
@@ -48,7 +48,7 @@ test("parseJson: half a surrogate pair is U+FFFD, as in Go, in keys too", () => 
   assert.deepEqual(parseJson('{"a\\uDC00":"\\ud83d\\ude00 \\ud800x"}'), { "a\ufffd": "\u{1f600} \ufffdx" });
 });
 
-test("parseJson: depth is limited to 64, brackets in strings aside", () => {
+test("parseJson: depth is limited to 64, not counting brackets in strings", () => {
   const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
   assert.ok(Array.isArray(parseJson(nested(64))));
   assert.throws(() => parseJson(nested(65)), { message: "exceeded max depth" });
@@ -89,11 +89,11 @@ const malformed: readonly [string, string][] = [
   ['"\\u12G4"', "invalid character 'G' in \\u hexadecimal character escape"],
 ];
 
-test("parseJson: errors in Go's words", () => {
+test("parseJson: error messages match Go's", () => {
   for (const [text, message] of malformed) assert.throws(() => parseJson(text), { name: "JsonError", message }, text);
 });
 
-test("parseJsonBody: reads the first value, and says EOF where the text ends too early", () => {
+test("parseJsonBody: reads the first value, and reports EOF for truncated text", () => {
   assert.deepEqual(parseJsonBody('{"a":1} trailing'), { a: 1 });
   assert.throws(() => parseJsonBody(""), { message: "EOF", truncated: true });
   assert.throws(() => parseJsonBody(" \n"), { message: "EOF" });
@@ -101,7 +101,7 @@ test("parseJsonBody: reads the first value, and says EOF where the text ends too
   assert.throws(() => parseJsonBody("{a"), { message: /invalid character 'a'/, truncated: false });
 });
 
-test("parseJson: agrees with the engine on mutated texts", () => {
+test("parseJson: agrees with JSON.parse on mutated texts", () => {
   const random = new Random(11);
   const seed = '{"Name":"w\\u00e9b","Tags":["a",null,true,-1.5e3],"Meta":{"x":{}},"Port":80, "n":12345678901234567}';
   const letters = '{}[]",:0123456789.eE+-tfn\\u \n';
@@ -127,7 +127,7 @@ test("parseJson: agrees with the engine on mutated texts", () => {
   assert.ok(accepted > 100);
 });
 
-test("stringifyJson: bigints bare, bytes in base64, undefined left out", () => {
+test("stringifyJson: writes bigints as numbers and bytes as base64, and omits undefined", () => {
   const value = {
     a: 18_446_744_073_709_551_615n,
     b: new Uint8Array([1, 2, 3]),

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eitherOf, nearest } from "../../src/util/nearest.ts";
 
-test("nearest: a letter more, less, another, or two swapped; the beginning of a name; the nearest alone", () => {
+test("nearest suggests the closest names for a typo or a prefix", () => {
   const names = ["agent", "dev", "event", "data-dir", "log-file", "log-level", "members", "kv"];
   const rows: [string, string[]][] = [
     ["agnet", ["agent"]],
@@ -20,6 +20,6 @@ test("nearest: a letter more, less, another, or two swapped; the beginning of a 
   for (const [word, expected] of rows) assert.deepEqual(nearest(word, names), expected, word);
 });
 
-test("eitherOf: names in a sentence", () => {
+test("eitherOf joins names for use in a sentence", () => {
   assert.deepEqual([[], ["a"], ["a", "b"], ["a", "b", "c"]].map(eitherOf), ["", "a", "a or b", "a, b or c"]);
 });

@@ -9,7 +9,7 @@ test("Random: the stream of a seed is the same on every engine", () => {
   assert.equal(new Random(2 ** 32 + 1).next(), 2_420_951_833);
 });
 
-test("Random: below(n) stays in [0, n) and reaches all of it evenly", () => {
+test("Random: below(n) is uniform over [0, n)", () => {
   const random = new Random(7);
   const counts = Array.from({ length: 10 }, () => 0);
   for (let i = 0; i < 100_000; i += 1) counts[random.below(10)]! += 1;
@@ -17,7 +17,7 @@ test("Random: below(n) stays in [0, n) and reaches all of it evenly", () => {
   for (let i = 0; i < 100; i += 1) assert.equal(random.below(1), 0);
 });
 
-test("Random: float() is in [0, 1) with mean a half", () => {
+test("Random: float() is in [0, 1) with a mean of 0.5", () => {
   const random = new Random(7);
   let sum = 0;
   for (let i = 0; i < 100_000; i += 1) {

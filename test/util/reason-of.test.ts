@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonOf } from "../../src/util/reason-of.ts";
 
-test("reason: the innermost message, whatever was thrown", () => {
+test("reasonOf returns the innermost message of any thrown value", () => {
   const looped = new Error("outer");
   looped.cause = looped;
   const rows: [unknown, string][] = [

@@ -17,7 +17,7 @@ const readAll = (bytes: Uint8Array, step = bytes.length): { meta: unknown; state
   return { meta: reader.finish(), state: concat(pieces) };
 };
 
-test("a packed archive is read back, whatever the pieces", () => {
+test("a packed archive reads back in chunks of any size", () => {
   for (const step of [archive.length, 1, 513]) {
     const found = readAll(archive, step);
     assert.deepEqual(found.meta, { ...meta, Size: 3010 });
@@ -33,7 +33,7 @@ test("an archive holds Consul's three files and sums that sha256sum can check", 
   assert.equal(sums, line("meta.json") + line("state.bin"));
 });
 
-test("what is damaged, incomplete or foreign is refused", () => {
+test("a damaged, incomplete or foreign archive is refused", () => {
   const files = (changes: Record<string, string | null>): Uint8Array => {
     const all = new Map([...unpackTar(archive)].map(([name, bytes]) => [name, bytes]));
     for (const [name, content] of Object.entries(changes)) {

@@ -40,13 +40,13 @@ test("an archive gives back the files it was packed from", () => {
   for (const { name, bytes } of files) assert.deepEqual(found.get(name), bytes);
 });
 
-test("an archive is whole blocks and ends with two empty ones", () => {
+test("an archive consists of whole blocks and ends with two empty ones", () => {
   const archive = join(packTar(files));
   assert.equal(archive.length % 512, 0);
   assert.ok(archive.subarray(-1024).every((byte) => byte === 0));
 });
 
-test("a header is what the ustar format says", () => {
+test("a header follows the ustar format", () => {
   const block = tarHeader("state.bin", 1500, { mode: 0o640, mtime: 1_700_000_000 });
   const field = (at: number, length: number): string => new TextDecoder().decode(block.subarray(at, at + length));
   assert.equal(block.length, 512);
@@ -135,7 +135,7 @@ test("prefix, base-256 numbers, directories and links are understood", () => {
   );
 });
 
-test("what is no archive is refused", () => {
+test("input that is not a tar archive is refused", () => {
   const good = join(packTar(files));
   const flipped = good.slice();
   flipped[3] = 0x7a;

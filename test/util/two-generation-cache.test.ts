@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TwoGenerationCache } from "../../src/util/two-generation-cache.ts";
 
-test("what is used stays, what is not goes, and is told", () => {
+test("used entries stay, and unused ones are evicted and reported", () => {
   const dropped: string[] = [];
   const map = new TwoGenerationCache<number, string>(8, (value) => dropped.push(value));
   map.set(0, "used");
@@ -18,7 +18,7 @@ test("what is used stays, what is not goes, and is told", () => {
   assert.ok(!dropped.includes("used"));
 });
 
-test("replacing, deleting and clearing tell what goes, each once", () => {
+test("replace, delete and clear report each dropped value once", () => {
   const dropped: string[] = [];
   const map = new TwoGenerationCache<string, string>(4, (value) => dropped.push(value));
   map.set("a", "1");
@@ -32,7 +32,7 @@ test("replacing, deleting and clearing tell what goes, each once", () => {
   assert.equal(map.get("a"), undefined);
 });
 
-test("a value that weighs more leaves room for fewer", () => {
+test("heavier values leave room for fewer entries", () => {
   const map = new TwoGenerationCache<number, number>(8, undefined, (weight) => weight);
   for (let key = 0; key < 100; key++) {
     map.set(key, 2);

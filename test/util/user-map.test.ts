@@ -15,7 +15,7 @@ test("userMap: nothing is inherited, and __proto__ is a key", () => {
   assert.throws(() => Object.assign(userMapPrototype, { leak: 1 }));
 });
 
-test("toUserMap: the entries in their order", () => {
+test("toUserMap keeps the order of the entries", () => {
   assert.deepEqual(
     Object.entries(
       toUserMap([

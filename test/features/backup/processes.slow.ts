@@ -12,7 +12,7 @@ import { KEY_A } from "./support.ts";
 const USUAL: Record<string, RuntimeName> = { file: "node", redis: "bun", s3: "bun", http: "deno" };
 
 for (const [kind, start] of Object.entries(STORAGES))
-  test(`backup to ${kind}: a killed server comes back from nothing`, { skip: unavailable(kind) }, async (t) => {
+  test(`backup to ${kind}: a killed server is rebuilt from the backup`, { skip: unavailable(kind) }, async (t) => {
     const dir = temporaryDir();
     const { url, stop } = await start(dir.path);
     t.after(() => stop().then(dir.remove));

@@ -23,7 +23,7 @@ async function restart(agent: TestAgent, options: TestAgentOptions): Promise<Tes
 }
 
 for (const optionsOf of [disk, onTables])
-  test(`${optionsOf.name}: a hot key loses its own history, and every answer is right or refused`, async () => {
+  test(`${optionsOf.name}: a hot key loses its own history, and no answer is wrong`, async () => {
     const options = { ...optionsOf(), ...small };
     const next = random(7 + Number(process.env["SEED"] ?? 0));
     let agent = await startTestAgent(options);
@@ -70,7 +70,7 @@ for (const optionsOf of [disk, onTables])
     await agent.stop();
   });
 
-test("a failing check with ever new output does not push out the history of keys", async () => {
+test("a failing check with changing output does not evict the history of keys", async () => {
   const agent = await startTestAgent({ ...disk(), ...small });
   const indexes = [await put(agent, "a", "old")];
   for (let step = 0; step < 200; step++) {
@@ -86,7 +86,7 @@ test("a failing check with ever new output does not push out the history of keys
   await agent.stop();
 });
 
-test("files are not joined across the snapshot at which a restart begins", async () => {
+test("journal files are not merged across the snapshot that a restart loads", async () => {
   const options = { ...disk(), ...small };
   let agent = await startTestAgent(options);
   const index = await put(agent, "a", "old");
@@ -139,7 +139,7 @@ async function workOn(day: number, options: TestAgentOptions): Promise<{ agent: 
 }
 
 for (const optionsOf of [disk, onTables]) {
-  test(`${optionsOf.name}: starts with the clock 100 days ahead or behind delete nothing`, async () => {
+  test(`${optionsOf.name}: starting with the clock 100 days ahead or behind deletes nothing`, async () => {
     const options = optionsOf();
     let first: number | undefined;
     for (const day of [0, 100, 100.1, 0.2, -100, 0.4, 36_500, 0.6]) {
@@ -150,7 +150,7 @@ for (const optionsOf of [disk, onTables]) {
     }
   });
 
-  test(`${optionsOf.name}: a clock that holds is believed, and after a long jump the newest files stay`, async () => {
+  test(`${optionsOf.name}: a lasting clock jump is accepted, and the newest files are kept`, async () => {
     const oldestAfter = async (days: number[]) => {
       const options = optionsOf();
       const indexes: number[] = [];

@@ -64,7 +64,7 @@ for (const runtime of RUNTIMES)
     },
   );
 
-test("0.2.0 starts on a journal from which a hot key's rows were dropped, and gives no wrong past", async (t) => {
+test("0.2.0 opens a journal without a hot key's rows, and returns no wrong history", async (t) => {
   const { start } = home(t, false);
   const small = { config: { ...config, journal: { max_size: "8MB" } } };
   let agent = await start(small);
@@ -88,7 +88,7 @@ test("0.2.0 starts on a journal from which a hot key's rows were dropped, and gi
   }
 });
 
-test("when something else fills the disk, history gives way and writes resume", { skip: !canMount }, async (t) => {
+test("when other files fill the disk, history is dropped and writes resume", { skip: !canMount }, async (t) => {
   const { path, start } = home(t, true);
   const agent = await start({});
   const cold = await put(agent, "cold", "old");

@@ -40,7 +40,7 @@ test("a turn encodes a bounded number of rows", async (t) => {
 });
 
 for (const isRestarted of [false, true])
-  test(`the past is whole ${isRestarted ? "after a stop in the middle of the encoding" : "at once"}`, async () => {
+  test(`history is complete ${isRestarted ? "after a stop in the middle of the encoding" : "at once"}`, async () => {
     const options = disk();
     const { first, before, remove, ...rest } = await filled(options);
     let { agent } = rest;

@@ -25,7 +25,7 @@ for (const [where, optionsOf, seed] of [
   ["files", disk, 1],
   ["tables", onTables, 2],
 ] as const)
-  test(`${where}: taking random changes back gives every earlier state, across restarts and restores`, async () => {
+  test(`${where}: undoing random changes gives every earlier state, across restarts and restores`, async () => {
     const options = optionsOf();
     const next = random(seed + Number(process.env["SEED"] ?? 0));
     const states = new Map<number, string>();
@@ -65,7 +65,7 @@ for (const [where, optionsOf, seed] of [
   });
 
 for (const optionsOf of [disk, onTables])
-  test(`${optionsOf.name}: a time without a journal is a gap, and turning it off deletes its files`, async () => {
+  test(`${optionsOf.name}: turning the journal off deletes its files and leaves a gap`, async () => {
     const options = optionsOf();
     let agent = await startTestAgent(options);
     const index = await put(agent, "a", "old");
@@ -101,7 +101,7 @@ test("max_size and keep drop the oldest files", async () => {
   await agent.stop();
 });
 
-test("forgotten and newly excluded values leave the files, and a replay of the log does not bring them back", async () => {
+test("forgotten and newly excluded values are erased from the files, even after a log replay", async () => {
   const options = { ...disk(), config: {} };
   let agent = await startTestAgent(options);
   const backup = await manage(agent, "GET", "snapshot");
@@ -155,7 +155,7 @@ test("a failing disk stops neither writes nor snapshots, and the journal is writ
   await agent.stop();
 });
 
-test("a server fetches what it missed or lost, and learns of a forget that it missed", async () => {
+test("a server fetches the history that it missed or lost, including forget requests", async () => {
   const api = (node: Node): Api => ({ fetch: (...request) => cluster.run(node.fetch(...request)) });
   const cluster = await Cluster.start(3, { raft: { snapshotThreshold: 2, trailingLogs: 2 } });
   const leader = await cluster.untilLeader();
@@ -212,7 +212,7 @@ test("a follower that lags passes reads of the past to the leader", async (t) =>
   await cluster.stop();
 });
 
-test("a write that is too large keeps its keys but not all values, and ?at= refuses those", async () => {
+test("an oversized write keeps its keys but not all values, and ?at= refuses the missing ones", async () => {
   const agent = await startTestAgent({ settings: { journal: { max_size: "1MB" } } });
   const value = "x".repeat(300_000);
   await put(agent, "f/1", value);

@@ -121,7 +121,7 @@ const seeds =
   process.env["CLUSTER_SEED"] === undefined ? [1, 2, 3, 4, 5, 6, 7, 8] : [Number(process.env["CLUSTER_SEED"])];
 
 for (const seed of seeds) {
-  test(`history: puts, swaps and reads at all servers are linearizable through kills and cuts, seed ${seed}`, async () => {
+  test(`history: puts, swaps and reads stay linearizable under crashes and partitions, seed ${seed}`, async () => {
     const cluster = await Cluster.start(3, {
       seed,
       raft: { snapshotThreshold: 20, snapshotIntervalMs: 500, trailingLogs: 5 },

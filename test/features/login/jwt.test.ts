@@ -12,7 +12,7 @@ const withKey = (more = {}): MethodDefinition => method({ JWTValidationPubKeys: 
 const ISSUER = "https://idp.test";
 const JWKS = method({ JWKSURL: `${ISSUER}/keys` });
 
-test("jwt: static keys of every type, and certificates", async () => {
+test("jwt: static keys of every type and certificates are accepted", async () => {
   const { authenticator } = new World();
   const signers = await Promise.all(["RS256", "PS384", "ES256", "ES384", "ES512", "EdDSA"].map((alg) => signer(alg)));
   const { key, cert } = certificate();
@@ -42,7 +42,7 @@ test("jwt: wrong signatures, algorithms and forms are refused", async () => {
   await world.refuses(withKey({ JWTSupportedAlgs: ["RS256"] }), await ours.sign(), /one of: RS256 /);
 });
 
-test("jwt: times, leeways, issuer and audience", async () => {
+test("jwt: times, leeways, issuer and audience are checked", async () => {
   const world = new World();
   const cases: [claims: object, config: object, refusal?: RegExp][] = [
     [{ exp: NOW - 60 }, {}],
@@ -104,7 +104,7 @@ test("jwks: logins share a fetch, new keys are found, and withdrawn keys stop wo
   assert.equal(world.requests.length, 3);
 });
 
-test("jwks: keys need no ID, and outlast an outage for an hour", async () => {
+test("jwks: keys need no ID, and stay cached for an hour during an outage", async () => {
   const world = new World();
   const unnamed = await signer();
   const jwt = await unnamed.sign();
@@ -167,7 +167,7 @@ function provider(issuer: string, keys: object[], algorithms?: string[]): World 
   return world;
 }
 
-test("discovery: the provider's algorithms count, unless the method lists its own", async () => {
+test("discovery: the provider's algorithms apply unless the auth method lists its own", async () => {
   const [rsa, edwards] = await Promise.all([signer("RS256", "r"), signer("EdDSA", "e")]);
   const keys = [ours.jwk, rsa.jwk, edwards.jwk];
   const [discovery, claims] = [method({ OIDCDiscoveryURL: ISSUER }), { iss: ISSUER }];
@@ -194,7 +194,7 @@ test("discovery: only Google may leave the scheme out of its issuer", async () =
     await provider(ISSUER, [ours.jwk], ["ES256"]).refuses(method({ OIDCDiscoveryURL: ISSUER }), each, /issuer/);
 });
 
-test("jwks: of a SPIFFE bundle, only the keys for JWTs count", async () => {
+test("jwks: only the JWT keys of a SPIFFE bundle are used", async () => {
   const world = provider(ISSUER, [
     { ...ours.jwk, use: "jwt-svid" },
     { ...other.jwk, use: "x509-svid" },

@@ -47,7 +47,7 @@ test("kubernetes: reviews the token, and takes the name from the account's annot
   }
 });
 
-test("kubernetes: a redirect gets no token", async () => {
+test("kubernetes: the token is not sent to a redirect target", async () => {
   let requests = 0;
   const world = new World({
     takesCaCert: true,
@@ -57,7 +57,7 @@ test("kubernetes: a redirect gets no token", async () => {
   assert.equal(requests, 1);
 });
 
-test("jwks: the probe of Node, Bun and Deno follows a redirect", async () => {
+test("jwks: the HTTP client of Node, Bun and Deno follows a redirect", async () => {
   const ours = await signer();
   const server = createServer(tls, ({ url }, response) => {
     if (url === "/moved") response.end(JSON.stringify({ keys: [ours.jwk] }));

@@ -12,7 +12,7 @@ const KEY = "cg8StVXbQJ0gPvMd9o7yrg==";
 const browser = await findChromium();
 
 test(
-  "an agent in a page joins, answers from there, and keeps its id and services in IndexedDB; one in a service worker answers the page",
+  "a browser agent joins, persists its state in IndexedDB, and also runs in a service worker",
   { skip: browser === null && "there is no Chromium here: apt-get install chromium" },
   async () => {
     const start = `

@@ -7,7 +7,7 @@ const bytes = (length: number, seed: number): Uint8Array<ArrayBuffer> =>
   Uint8Array.from({ length }, (_, at) => (at * 31 + seed) & 255);
 const [secret, nonce, aad] = [bytes(32, 1), bytes(12, 2), bytes(5, 3)];
 
-test("what one cipher seals the other opens, and the room for a head is the caller's", async () => {
+test("the web and native ciphers are interoperable, and both leave room for a header", async () => {
   const [web, native] = [webCipher.key(secret), cipher.key(secret)];
   for (const length of [0, 1, 5_000]) {
     const plain = bytes(length, 4);
@@ -19,7 +19,7 @@ test("what one cipher seals the other opens, and the room for a head is the call
   }
 });
 
-test("what was changed, or is too short, is not opened", async () => {
+test("a modified or truncated message does not decrypt", async () => {
   const key = webCipher.key(secret);
   const sealed = await key.seal(nonce, aad, bytes(100, 4), 0);
   assert.equal(await key.open(nonce, bytes(5, 4), sealed), null);

@@ -95,7 +95,7 @@ test("AWS credentials are cached, renewed early, and survive an outage until the
   await assert.rejects(at(60), /connection refused/);
 });
 
-test("a nested setting is not the profile's region", async () => {
+test("a nested setting is not read as the profile's region", async () => {
   assert.equal(await configuredRegion(mockCloud(config("[default]\nregion = a\ns3 =\n  region = b"))), "a");
 });
 

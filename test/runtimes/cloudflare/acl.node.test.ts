@@ -44,7 +44,7 @@ test("calls between agents need their own secret or the Worker's", async () => {
       assert.equal((await acl.status(token, path)) !== 403, token === own || token === SECRET, `${path} ${token}`);
 });
 
-test("a replica gives each token its own view, and follows changes of rights", async () => {
+test("a replica gives each token its own view, and follows permission changes", async () => {
   const path = "/v1/kv/r/?keys&stale";
   for (const key of ["a", "b"]) await acl.manage(`/v1/kv/r/${key}`, 1);
   const [wide, narrow] = [await acl.token(readKeys("r/")), await acl.token(readKeys("r/a"))];

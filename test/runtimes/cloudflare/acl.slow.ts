@@ -44,7 +44,7 @@ const sleep = ({ worker }: AclWorker): Promise<void> => sleptThrough(() => worke
 
 // The timeout is shorter than the wait of a blocking query.
 describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
-  test("waiting requests end when their token expires while the object sleeps", async (t) => {
+  test("blocking queries end when their token expires while the object sleeps", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     await acl.manage("/v1/kv/k/a", 1);
     const { secret } = await acl.token(readKeys("k/"), { ExpirationTTL: "1m" });
@@ -54,7 +54,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     assert.equal(await acl.status(secret, "/v1/kv/k/?keys&stale"), 403);
   });
 
-  test("waiting requests obey a change or a deletion after sleep", async (t) => {
+  test("blocking queries obey a token change or deletion after a sleep", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     for (const key of ["a", "b"]) await acl.manage(`/v1/kv/k/${key}`, 1);
     const [changed, deleted] = [await acl.token(readKeys("k/")), await acl.token(readKeys("k/"))];
@@ -69,7 +69,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
   });
 
   for (const replicates of [false, true])
-    test(`a rotation ends the old secret everywhere, even after a restore (replication: ${replicates})`, async (t) => {
+    test(`a rotated secret stays revoked everywhere, even after a restore (replication: ${replicates})`, async (t) => {
       const dir = mkdtempSync(join(tmpdir(), "proconsul-rotation-"));
       const CONFIG = `primary_datacenter = "dc1" acl { enabled = true enable_token_replication = ${replicates} }`;
       const bindings = { DATACENTERS: "dc1,dc2", CONFIG };

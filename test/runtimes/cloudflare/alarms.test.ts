@@ -13,7 +13,7 @@ const stateOf = (storage: FakeStorage): ObjectState =>
   ({ storage, id: {}, getWebSockets: () => [], abort: () => {} }) as unknown as ObjectState;
 const ask = (headers: Record<string, string> = {}): Request => new Request("https://dc1/v1/status/leader", { headers });
 
-test("a datacenter that cannot start answers why, and is woken again when its alarm found it so", async () => {
+test("a datacenter that cannot start reports why, and retries if an alarm woke it", async () => {
   const storage = new FakeStorage();
   const environment = { DATACENTERS: "dc1", CONFIG: "nonsense = 1" } as unknown as Environment;
   const object = new DatacenterObject(stateOf(storage), environment, []);
@@ -36,7 +36,7 @@ test("a checker that cannot start is woken again", async () => {
   assert.ok(storage.alarm !== null);
 });
 
-test("checks that an alarm may not send any more run in the next one, and none is taken for critical", async (t) => {
+test("checks over an alarm's request limit run in the next alarm, and are not marked critical", async (t) => {
   const SUBREQUESTS = 50;
   const CHECKS = 120;
   const reports: CheckerReport[] = [];

@@ -22,7 +22,7 @@ const KIB_MAX = { whole: 590, index: 9, "checker-object": 12, "replica-object": 
 const dir = mkdtempSync(join(tmpdir(), "proconsul-bundle-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
 
-test("the Worker's modules: small enough, without the command, without gossip, without Node", async (t) => {
+test("the Worker bundle fits its size limit, and has no CLI, gossip or Node code", async (t) => {
   const words = ["deploy", "--dry-run", "--outdir", dir];
   const environment = childEnvironment({ WRANGLER_SEND_METRICS: "false", CI: "1" });
   const program = join(root, "node_modules/.bin/wrangler");
@@ -38,7 +38,7 @@ test("the Worker's modules: small enough, without the command, without gossip, w
   assert.doesNotMatch(Object.values(code).join("\n"), /from\s*"node:|require\("node:|Usage: |gossip stopped/);
 });
 
-test("the Worker's modules: none makes an error while it is loaded, for whose place V8 would read all of it again", async () => {
+test("no Worker module creates an Error while it loads, since that slows the start", async () => {
   const program = `
     let made = 0;
     globalThis.Error = new Proxy(Error, { construct: (...call) => (made++, Reflect.construct(...call)) });
@@ -49,7 +49,7 @@ test("the Worker's modules: none makes an error while it is loaded, for whose pl
   assert.equal(stdout, "0\n");
 });
 
-test("what is deployed reaches other Workers of its account, and may ask past Cloudflare's cache", () => {
+test("the Wrangler settings allow fetches to other Workers and past Cloudflare's cache", () => {
   for (const path of ["wrangler.toml", "examples/worker/wrangler.jsonc"]) {
     const written = readFileSync(join(root, path), "utf8");
     assert.match(written, /^ *"?compatibility_flags(?: =|":) \[[^\]]*"global_fetch_strictly_public"/m, path);

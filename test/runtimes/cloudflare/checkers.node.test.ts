@@ -71,7 +71,7 @@ async function listen(server: Server, port = 0): Promise<number> {
 const close = (server: Server): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
 const tcpServer = (): Server => createServer((socket) => socket.on("error", () => {}).resume());
 
-test("HTTP and TCP: a service that goes down and comes back, from two regions, over evictions and alarms that come again", async (t) => {
+test("HTTP and TCP checks from two regions track a service across evictions and repeated alarms", async (t) => {
   let isUp = true;
   const web = createHttpServer((_request, response) => response.writeHead(isUp ? 200 : 503).end("said"));
   const webPort = await listen(web);
@@ -111,7 +111,7 @@ test("HTTP and TCP: a service that goes down and comes back, from two regions, o
   assert.equal(await world.checker("alarm"), "null");
 });
 
-test("a service that flaps while both objects are evicted at random is shown as it is in the end", async (t) => {
+test("a flapping service ends with the right status despite random evictions", async (t) => {
   let isUp = true;
   let asked = 0;
   const runs = (): number => asked;
@@ -137,7 +137,7 @@ test("a service that flaps while both objects are evicted at random is shown as 
   await world.until("web", "passing");
 });
 
-test("failures_before_critical counts over the sleeps of a checker", async (t) => {
+test("failures_before_critical keeps its count while a checker sleeps", async (t) => {
   let status = 200;
   const failed: number[] = [];
   const web = createHttpServer((_request, response) => {
@@ -161,7 +161,7 @@ test("failures_before_critical counts over the sleeps of a checker", async (t) =
   await world.until("web", "critical");
 });
 
-test("the datacenter sleeps while its checkers check", async (t) => {
+test("the datacenter sleeps while its checkers run checks", async (t) => {
   let asked = 0;
   const web = createHttpServer((_request, response) => {
     asked += 1;
@@ -188,7 +188,7 @@ test("the datacenter sleeps while its checkers check", async (t) => {
   await sleptThrough(async () => Number(await world.checker("instances")));
 });
 
-test("what cannot be run there is refused when it is registered", async (t) => {
+test("a check that a Worker cannot run is refused at registration", async (t) => {
   const world = await World.start(t, "weur");
   const refused: [Record<string, unknown>, RegExp][] = [
     [{ GRPC: "a:1", Interval: "10s" }, /grpc checks cannot be run on Cloudflare/],
@@ -209,7 +209,7 @@ test("what cannot be run there is refused when it is registered", async (t) => {
   assert.deepEqual(await world.tasks("weur", 0), []);
 });
 
-test("redirects, bodies and times of HTTP checks have limits", async (t) => {
+test("HTTP checks have limits on redirects, body size and time", async (t) => {
   const secrets: (string | undefined)[] = [];
   const other = createHttpServer((request, response) => {
     secrets.push(request.headers.authorization);
@@ -255,7 +255,7 @@ test("redirects, bodies and times of HTTP checks have limits", async (t) => {
   assert.match(outputs[4]?.Output ?? "", /302 Found/);
 });
 
-test("400 checks: two checkers have 200 each, and run five at a time", async (t) => {
+test("400 checks are split evenly over two checkers, which run five at a time", async (t) => {
   let open = 0;
   let most = 0;
   const web = createHttpServer((_request, response) => {
@@ -281,7 +281,7 @@ test("400 checks: two checkers have 200 each, and run five at a time", async (t)
   assert.ok(most <= 10, `${most} at a time`);
 });
 
-test("without regions the datacenter's object runs its checks itself, TCP among them; checkers lose theirs when regions go", async (t) => {
+test("without regions, the datacenter runs all checks itself and the checkers drop theirs", async (t) => {
   let tcp = tcpServer();
   const TCP = `127.0.0.1:${await listen(tcp)}`;
   t.after(() => tcp.close());

@@ -52,7 +52,7 @@ async function edgeAndHome(
   return { worker, agent };
 }
 
-test("a Node datacenter and a Worker datacenter: ?dc= both ways, by HTTP alone; another token is refused", async (t) => {
+test("?dc= works both ways between Node and a Worker over HTTP, and needs the right token", async (t) => {
   const { worker, agent } = await edgeAndHome(t);
   const headers = { "X-Consul-Token": TOKEN };
 
@@ -96,7 +96,7 @@ test("a Worker's gateway obeys http_config, and its own datacenters still write 
   assert.equal(await entry.text(), "true");
 });
 
-test("a Worker datacenter that federates sleeps: nobody asks it but for what is wanted, and its replication says how old it is", async (t) => {
+test("a federated Worker datacenter still sleeps, and reports its replication lag", async (t) => {
   const { worker, agent } = await edgeAndHome(t, { primary_datacenter: "home" }, { sleeps: true });
   const headers = { "X-Consul-Token": TOKEN };
   const instances = (): Promise<number> => worker.json<number>("/test/instances", { headers });

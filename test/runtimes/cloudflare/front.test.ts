@@ -41,7 +41,7 @@ test("the Worker repeats a read with a fresh stub, but only a few times", async 
   );
 });
 
-test("the Worker never repeats a write, a call to an overloaded object, or one that met a bug", async () => {
+test("the Worker never retries a write, or a call that hit an overload or a bug", async () => {
   assert.deepEqual(await ask("PUT", [{ retryable: true }]), [503, 1]);
   assert.deepEqual(await ask("GET", [{ retryable: true, overloaded: true }]), [429, 1]);
   assert.deepEqual(await ask("GET", [{}]), [503, 1]);
@@ -59,7 +59,7 @@ test("settings may be JSON, as wrangler.jsonc allows", () => {
   assert.equal(environmentOf(env).CONFIG, '{"acl":{"enabled":true}}');
 });
 
-test("the reason for closing a socket is cut to the 123 bytes that fit", () => {
+test("a socket's close reason is truncated to 123 bytes", () => {
   const reasons: string[] = [];
   const socket = { close: (_code: number, reason: string) => void reasons.push(reason) } as ObjectSocket;
   for (const reason of ["short", "😀".repeat(40)]) hangUp(socket, 1000, reason);

@@ -25,7 +25,7 @@ function appWith(bindings: Record<string, string>): () => LocalWorker {
 describe("in an app without a secret", () => {
   const app = appWith({ CONFIG: "the app's own", PROCONSUL_CONFIG: "", CORS_ORIGIN: "*", PROCONSUL_CORS_ORIGIN: "" });
 
-  test("the API works below the path, and the app's middleware can add headers", async () => {
+  test("the API works under the mount path, and the app's middleware can add headers", async () => {
     const put = await app().put(`${BASE}/v1/kv/a%20b/c?flags=3`, "one");
     assert.deepEqual([await put.text(), put.headers.get("x-frame-options")], ["true", "SAMEORIGIN"]);
     const [entry] = await app().json<{ Key: string; Flags: number }[]>(`${BASE}/v1/kv/a%20b/c`);
@@ -33,12 +33,12 @@ describe("in an app without a secret", () => {
     assert.match(await app().text(`${BASE}/dns-query?name=consul.service.consul&type=A`), /"127.0.0.1"/);
   });
 
-  test("a redirect stays below the path", async () => {
+  test("a redirect stays under the mount path", async () => {
     const put = await app().put(`${BASE}/v1/kv/joined//key?flags=1`, "value");
     assert.deepEqual([put.url, await put.text()], [`${app().base}${BASE}/v1/kv/joined/key?flags=1`, "true"]);
   });
 
-  test("the path leads to the page, whose files are below it", async () => {
+  test("the web page and its files are served under the mount path", async () => {
     for (const path of ["", "/", "/ui"]) assert.equal((await app().fetch(BASE + path)).url, `${app().base}${BASE}/ui/`);
     const page = await app().fetch(`${BASE}/ui/dc1/kv/a`);
     const script = new URL(/src="([^"]+)"/.exec(await page.text())?.[1] ?? "", page.url);
@@ -64,7 +64,7 @@ describe("in an app without a secret", () => {
     assert.ok(streamed.includes(btoa("second")));
   });
 
-  test("once deployed, the path is closed, and the app's own code still reaches the datacenter", async () => {
+  test("once deployed, the mount path is closed, but the app's code still reaches the datacenter", async () => {
     for (const path of [`${BASE}/v1/kv/own`, "/v1/kv/own"]) {
       const refused = await app().fetch(path, { headers: VISITOR });
       assert.equal(refused.status, 403, path);
@@ -78,11 +78,11 @@ describe("in an app without a secret", () => {
     assert.equal((await app().fetch(`${BASE}/v1/kv/own`, { headers })).status, 403);
   });
 
-  test("a path that does not fit the route is an error", async () => {
+  test("a mount path that does not match the route is an error", async () => {
     assert.match(await app().text("/misplaced/v1/kv/a"), /\/misplaced\/v1\/kv\/a is not below \/mis:/);
   });
 
-  test("reads outlive resets of the object, and a write that a reset cuts off gets 503", async () => {
+  test("reads survive a reset of the object, and an interrupted write gets 503", async () => {
     await app().put(`${BASE}/v1/kv/kept`, "value");
     // The object is reset at its next statement.
     await app().text(`${BASE}/test/crash?after=0`);
@@ -98,7 +98,7 @@ describe("in an app without a secret", () => {
 describe("in an app with a secret", () => {
   const app = appWith({ PROCONSUL_TOKEN: SECRET });
 
-  test("the path needs the secret, and the app's own code needs it only for calls between agents", async () => {
+  test("the mount path needs the secret, but the app's code needs it only for agent calls", async () => {
     assert.equal(await app().text("/own/key", { method: "POST" }), "from the app");
     assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
     assert.equal(await app().text(`${BASE}/v1/kv/key?raw`, { headers: { "x-consul-token": SECRET } }), "from the app");

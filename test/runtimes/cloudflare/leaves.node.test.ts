@@ -58,7 +58,7 @@ async function memberOf(at: Pick<Leaf, "json">, node: string): Promise<number | 
 }
 
 for (const runtime of ["node", "bun", "deno"] as const)
-  test(`an agent on ${runtime} is a client of the Worker's datacenter: catalog, members, HTTP, DNS, events, leaving`, async (t) => {
+  test(`an agent on ${runtime} works as a client agent of a Worker datacenter`, async (t) => {
     const worker = await startWorker(t);
     const service = { name: "web", port: 8080, address: "10.1.2.3", check: { ttl: "1h", status: "passing" } };
     const leaf = await makeLeaf(t, { anchor: worker.base, runtime, config: { services: [service] } });
@@ -103,7 +103,7 @@ for (const runtime of ["node", "bun", "deno"] as const)
     });
   });
 
-test("an agent that is killed is critical within seconds, and passing when it is back; one that is sent away is gone", async (t) => {
+test("a killed agent turns critical and recovers on restart, and a removed agent disappears", async (t) => {
   const worker = await startWorker(t);
   const [leaf, other] = [
     await makeLeaf(t, { anchor: worker.base }),
@@ -133,7 +133,7 @@ test("an agent that is killed is critical within seconds, and passing when it is
   assert.equal((await other.put("/v1/agent/force-leave/nobody")).ok, false);
 });
 
-test("an object that is ended under its agents has them back before any of them counts as failed", async (t) => {
+test("agents reconnect to a reset object before any is marked as failed", async (t) => {
   const worker = await startWorker(t);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
@@ -152,7 +152,7 @@ test("an object that is ended under its agents has them back before any of them 
   assert.equal(after.ModifyIndex, ModifyIndex, "its health was never anything else");
 });
 
-test("agents do not keep the object awake, nor do their pings wake it; what happens then reaches them", async (t) => {
+test("connected agents and their pings let the object sleep, and still get later changes", async (t) => {
   // Use one datacenter, because federated objects keep each other awake.
   const worker = await startWorker(t, { datacenters: "edge" });
   const leaf = await makeLeaf(t, { anchor: worker.base });
@@ -172,7 +172,7 @@ test("agents do not keep the object awake, nor do their pings wake it; what happ
   assert.equal(leaf.log.includes("lost the connection"), false);
 });
 
-test("a Worker that is started again has its agents back, and their services", async (t) => {
+test("a restarted Worker gets its agents and their services back", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-edge-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const [port] = (await freePorts(1)) as [number];
@@ -191,7 +191,7 @@ test("a Worker that is started again has its agents back, and their services", a
   assert.equal(await (await leaf.put("/v1/kv/a", "b")).text(), "true");
 });
 
-test("what is refused says why: another token, another datacenter, nobody there, a name that is taken", async (t) => {
+test("a failed join names the cause: wrong token or datacenter, no server, or a taken name", async (t) => {
   const worker = await startWorker(t);
   const refused = async (options: Partial<LeafOptions>, why: RegExp): Promise<void> => {
     const leaf = await makeLeaf(t, { anchor: worker.base, node: "m9", ...options });

@@ -38,7 +38,7 @@ async function until(path: string, body: string): Promise<Answer> {
   }
 }
 
-test("a stale read is answered by the replica as the datacenter would, and follows it", async () => {
+test("a replica answers a stale read like the datacenter, and follows its changes", async () => {
   await worker.put("/v1/kv/a", "one");
   const stale = await ask("/v1/kv/a?stale&raw");
   assert.deepEqual([stale.body, stale.region], ["one", "enam"]);
@@ -66,7 +66,7 @@ test("a stale read is answered by the replica as the datacenter would, and follo
   await until("/v1/kv/none?stale&raw", "some");
 });
 
-test("a stale query on an empty prefix waits for its own keys, also over a wake-up", async () => {
+test("a stale query on an empty prefix waits for its own keys, even across a wake-up", async () => {
   const path = "/v1/kv/empty/?recurse&stale";
   const waiting = ask(`${path}&index=${(await ask(path)).index}&wait=60s`);
   await worker.put("/v1/kv/elsewhere", "1");
@@ -80,7 +80,7 @@ test("a stale query on an empty prefix waits for its own keys, also over a wake-
   await until(path, "");
 });
 
-test("datacenters are told apart; what has a fault, or is too large to keep, the datacenter answers", async () => {
+test("a replica keeps datacenters apart, and passes on invalid queries and oversized answers", async () => {
   await worker.put("/v1/kv/where", "dc1");
   await worker.put("/v1/kv/where?dc=dc2", "dc2");
   for (const dc of ["dc1", "dc2"]) {
@@ -95,7 +95,7 @@ test("datacenters are told apart; what has a fault, or is too large to keep, the
   assert.deepEqual([(JSON.parse(large.body) as unknown[]).length, large.region], [3, null]);
 });
 
-test("DNS over HTTPS is answered by it, and what it cannot know by the datacenter", async () => {
+test("a replica answers DNS over HTTPS, and passes on questions that it cannot answer", async () => {
   const Service = { Service: "web", Port: 8080, Tags: ["v1"] };
   await worker.put("/v1/catalog/register", { Node: "n1", Address: "10.0.0.7", Service });
   const query = JSON.stringify({ Name: "nearest", Service: { Service: "web" } });
@@ -116,7 +116,7 @@ test("DNS over HTTPS is answered by it, and what it cannot know by the datacente
     assert.equal((JSON.parse((await ask(`/dns-query?name=${name}`)).body) as { Status: number }).Status, 3, name);
 });
 
-test("many who ask the same at once are answered, also when the first of them goes away", async () => {
+test("identical concurrent queries are answered even if the first client disconnects", async () => {
   await worker.put("/v1/kv/crowd", "all");
   const over = new AbortController();
   const first = worker.fetch("/v1/kv/crowd?stale&raw", { signal: over.signal }).catch(() => null);
@@ -126,7 +126,7 @@ test("many who ask the same at once are answered, also when the first of them go
   for (const { body } of await Promise.all(others)) assert.equal(body, "all");
 });
 
-test("the datacenter is lost and sleeps: the replica answers, does not wake it, and hears of the next write", async () => {
+test("a replica answers without waking an evicted datacenter, and sees the next write", async () => {
   await worker.put("/v1/kv/kept", "before");
   await until("/v1/kv/kept?stale&raw", "before");
   await worker.evict();

@@ -22,7 +22,7 @@ import { SharedBodies } from "../../../runtimes/cloudflare/replica/shared-bodies
 
 const ANY = Number.POSITIVE_INFINITY;
 
-test("what a replica is asked, by URL", () => {
+test("a URL is parsed into a replica query", () => {
   const of = (path: string): unknown => {
     const question = staleQuestionOf(new URL(path, "https://worker"), "dc1");
     return question && [question.target, question.index, question.waitMs, question.maxStaleMs];
@@ -49,7 +49,7 @@ test("what a replica is asked, by URL", () => {
   for (const [path, expected] of table) assert.deepEqual(of(path), expected, path);
 });
 
-test("the region that is near who asks", () => {
+test("the region nearest to the client is chosen", () => {
   const all = ["weur", "enam", "wnam", "apac", "oc", "sam"];
   const at = (latitude: string, longitude: string): object => ({ latitude, longitude });
   const table: [readonly string[], object | undefined, string][] = [
@@ -68,7 +68,7 @@ test("the region that is near who asks", () => {
     assert.equal(nearestRegion(regions, asker), expected, JSON.stringify(asker));
 });
 
-test("a stale read goes to the nearest replica, if the datacenter is not nearer; a wrong setting is told", async () => {
+test("a stale read goes to the nearest replica or datacenter, and a bad setting is reported", async () => {
   const asked: string[] = [];
   const objects = (kind: string): ObjectNamespace => ({
     idFromName: (name) => name,
@@ -205,7 +205,7 @@ describe("a replica", () => {
       assert.equal(await again, null);
     });
 
-  test("asks once for all who ask the same, and goes by what it is told from then on", async () => {
+  test("sends identical queries once, then follows the updates", async () => {
     const world = new World();
     const both = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?dc=dc1&stale")];
     await settled();
@@ -224,7 +224,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["two", 0, true]);
   });
 
-  test("who waits for news is answered by them, or when his time is over; who knows more is for the datacenter", async () => {
+  test("answers a blocking query on a change or timeout, and passes on a newer index", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale&index=3");
     await settled();
@@ -245,7 +245,7 @@ describe("a replica", () => {
     assert.equal(await world.ask("/v1/kv/a?stale&index=7"), null);
   });
 
-  test("cut off it goes on, says how old its answer is, and does not let those spin who wait", async () => {
+  test("keeps answering while disconnected, reports staleness and still blocks queries", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();
@@ -277,7 +277,7 @@ describe("a replica", () => {
     assert.deepEqual(await waiting, ["two", 0, true]);
   });
 
-  test("a datacenter that woke knows of no question: they are asked again, and age until that is answered", async () => {
+  test("resubscribes when the datacenter wakes, and ages its answers until then", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();
@@ -295,7 +295,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["one", 0, true]);
   });
 
-  test("what nobody asks for is forgotten; the last one closes the connection, and nothing is left that keeps it awake", async () => {
+  test("drops unused queries, and closes its connection after the last one", async () => {
     const world = new World();
     const refused = world.ask("/v1/kv/a?stale&filter=bad");
     const kept = world.ask("/v1/kv/a?stale");
@@ -314,7 +314,7 @@ describe("a replica", () => {
     assert.equal(world.timers.pending, 0);
   });
 
-  test("it keeps a bounded number of answers: those that were asked for last", async () => {
+  test("caches a limited number of answers, and evicts the least recently used", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/0?stale");
     await settled();

@@ -34,7 +34,7 @@ function largeCatalog(): Uint8Array {
   return stateOf(log.store);
 }
 
-test("a Worker survives restores that fail, and 0.1.0 reads what the one that succeeds has stored", async (t) => {
+test("a Worker survives failed restores, and 0.1.0 can read a successful one", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-restore-"));
   const code = await bundle(HARNESS);
   let worker = await LocalWorker.start({ code, dir });

@@ -63,7 +63,7 @@ async function assertWhole(agent: TestAgent): Promise<void> {
   assert.equal((await agent.fetch("PUT", "/v1/snapshot", bytes)).status, 200);
 }
 
-test("a restore stores rows as they arrive, logs none of them, and the old state serves meanwhile", async () => {
+test("a restore stores rows as they arrive without logging them, while the old state is served", async () => {
   const { agent, storage } = await withOldKey();
   let heldMax = 0;
   const reply = await upload(agent, file, async (at) => {
@@ -84,7 +84,7 @@ test("a restore stores rows as they arrive, logs none of them, and the old state
   assert.deepEqual((await again.fetch("GET", "/v1/kv/key/7?raw")).bytes, store.kvSnapshot().get("key/7")?.Value);
 });
 
-test("tables that cannot stage, as a program may have written for a released version, restore too", async () => {
+test("a restore also works on tables without staging, as written for a released version", async () => {
   const storage = new FakeStorage();
   createTables(storage.sql);
   const own = new SqlTables(storage);
@@ -116,7 +116,7 @@ test("a restore of a large catalog restarts the history, instead of holding ever
   assert.equal((await agent.fetch("GET", `/v1/kv/old?raw&at=${before}`)).status, 410);
 });
 
-test("a snapshot of Consul is restored too", async () => {
+test("a Consul snapshot can be restored", async () => {
   const { agent } = await withOldKey();
   const small = storeOfKeys(2, () => utf8("x"));
   const source = { index: small.lastIndex, records: () => small.snapshot().records() };
@@ -132,9 +132,9 @@ const REFUSED: [string, (agent: TestAgent) => Promise<string>, RegExp][] = [
   ["a truncated file", (agent) => upload(agent, file.subarray(0, -5000)), /^500 .*truncated/],
   ["a damaged value", (agent) => upload(agent, flipped(file, 1_500_000)), /^500 .*checksum of frame/],
   ["a file that is damaged after its last row", (agent) => upload(agent, flipped(file, -6)), /^500 .*corrupt/],
-  ["an upload that breaks off", (agent) => upload(agent, file, hangUp), /^500 .*ended early/],
+  ["an interrupted upload", (agent) => upload(agent, file, hangUp), /^500 .*ended early/],
   [
-    "a snapshot of Consul that is too large to convert",
+    "a Consul snapshot that is too large to convert",
     (agent) => upload(agent, fileOf(consulState())),
     /^413 .*nothing has changed.*12 MiB.*proconsul agent -dev/,
   ],
@@ -147,7 +147,7 @@ for (const [name, send, reason] of REFUSED)
     await assertWhole(agent);
   });
 
-test("an upload that stalls is given up, so that the next restore can run", async () => {
+test("a stalled upload times out, so that the next restore can run", async () => {
   const { agent, storage } = await withOldKey();
   const stalled = Promise.withResolvers<void>();
   const reply = upload(agent, file, (at) => at > file.length / 2 && (stalled.resolve(), new Promise(() => {})));
@@ -159,7 +159,7 @@ test("an upload that stalls is given up, so that the next restore can run", asyn
   await assertWhole(agent);
 });
 
-test("a save that a restore overtakes fails, instead of mixing two states", async (t) => {
+test("a save that overlaps a restore fails instead of mixing two states", async (t) => {
   const { agent } = await withOldKey();
   const { blobs } = agent.platform;
   const create = blobs.create.bind(blobs);
@@ -185,7 +185,7 @@ function copyOf({ sql }: FakeStorage): FakeStorage {
   return copy;
 }
 
-test("a reset after any write of a restore leaves the old state or the new one, whole", async () => {
+test("a reset at any point in a restore leaves either the old state or the new one", async () => {
   const storage = new FakeStorage();
   const copies: FakeStorage[] = [];
   let depth = 0;

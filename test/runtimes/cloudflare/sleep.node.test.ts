@@ -51,7 +51,7 @@ class Datacenter {
   }
 }
 
-test("a session ends by the alarm, and its lock with it, though nobody asks and the object was evicted", async (t) => {
+test("the alarm expires a session and releases its lock, even after an eviction", async (t) => {
   const dc = await Datacenter.start(t);
   const { ID } = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "3s", LockDelay: "0s" });
   assert.equal(await dc.json(`/v1/kv/lock?acquire=${ID}`, "PUT", "mine"), true);
@@ -64,7 +64,7 @@ test("a session ends by the alarm, and its lock with it, though nobody asks and 
   assert.equal(entry.Session, undefined);
 });
 
-test("a session that is renewed lives, over evictions", async (t) => {
+test("a renewed session survives evictions", async (t) => {
   const dc = await Datacenter.start(t);
   const { ID } = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "3s" });
   // Without a renewal, the session lasts twice its TTL.
@@ -82,7 +82,7 @@ test("a session that is renewed lives, over evictions", async (t) => {
   });
 });
 
-test("a lock delay holds over an eviction", async (t) => {
+test("a lock delay survives an eviction", async (t) => {
   const dc = await Datacenter.start(t);
   const first = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "60s", LockDelay: "3s" });
   await dc.json(`/v1/kv/delayed?acquire=${first.ID}`, "PUT", "mine");
@@ -96,7 +96,7 @@ test("a lock delay holds over an eviction", async (t) => {
   assert.ok(Date.now() - endedMs >= 3000);
 });
 
-test("a TTL check turns critical by the alarm; the alarm may come again and early", async (t) => {
+test("the alarm turns a TTL check critical, and may fire early or twice", async (t) => {
   const dc = await Datacenter.start(t);
   await dc.json("/v1/agent/service/register", "PUT", { Name: "web", Check: { CheckID: "c", TTL: "6s" } });
   await dc.json("/v1/agent/check/pass/c", "PUT");
@@ -113,7 +113,7 @@ test("a TTL check turns critical by the alarm; the alarm may come again and earl
   assert.equal(await status(), "critical");
 });
 
-test("an HTTP check runs by the alarm, and its first result outlives an eviction", async (t) => {
+test("the alarm runs an HTTP check, whose first result survives an eviction", async (t) => {
   let asked = 0;
   const server = createServer((_request, response) => {
     asked += 1;
@@ -136,7 +136,7 @@ test("an HTTP check runs by the alarm, and its first result outlives an eviction
   );
 });
 
-test("an idle object sleeps: nothing keeps it in memory, and there is no alarm where nothing is due", async (t) => {
+test("an idle object sleeps, and sets no alarm if nothing is due", async (t) => {
   const dc = await Datacenter.start(t);
   await dc.json("/v1/kv/a", "PUT", "kept");
   await sleptThrough(() => dc.json<number>("/test/instances"));
@@ -145,7 +145,7 @@ test("an idle object sleeps: nothing keeps it in memory, and there is no alarm w
   assert.equal(Buffer.from(Value, "base64").toString(), "kept");
 });
 
-test("many large values leave a log that a waking has the memory for", async (t) => {
+test("after many large values, the log still fits in memory on wake-up", async (t) => {
   const dc = await Datacenter.start(t);
   const value = "x".repeat(500_000);
   for (let key = 0; key < 100; key++) await dc.json(`/v1/kv/large/${key}`, "PUT", value);
@@ -154,7 +154,7 @@ test("many large values leave a log that a waking has the memory for", async (t)
   assert.ok(bytes < 20_000_000, `${bytes} bytes`);
 });
 
-test("the power is cut at any statement of a write: what was acknowledged is there, the rest is whole or not there", async (t) => {
+test("a crash at any SQL statement keeps a write atomic, and loses no acknowledged write", async (t) => {
   const dc = await Datacenter.start(t);
   let acknowledged = 0;
   let cut = 0;

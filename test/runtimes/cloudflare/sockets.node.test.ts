@@ -10,7 +10,7 @@ before(async () => {
   code = await bundle(HARNESS);
 });
 
-test("a socket outlasts the sleep of its object, with its attachment; pings do not wake it, a message does", async (t) => {
+test("a socket and its attachment survive hibernation, and messages wake the object but pings do not", async (t) => {
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const base = worker.base.replace("http", "ws");
@@ -45,7 +45,7 @@ test("a socket outlasts the sleep of its object, with its attachment; pings do n
   b.close();
 });
 
-test("a purpose may refuse; a path that no purpose has opens no socket", async (t) => {
+test("a WebSocket is refused if its handler declines or its path has no handler", async (t) => {
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const open = (path: string): Promise<string> =>

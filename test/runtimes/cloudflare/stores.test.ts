@@ -24,7 +24,7 @@ blobsSuite("an object's SQLite", async () => {
   return { open: async () => new SqlBlobs(made), remove: async () => made.database.close() };
 });
 
-test("an object's SQLite: an entry and a blob larger than a row may be come back whole", async () => {
+test("SQLite storage round-trips entries and blobs that exceed the row size limit", async () => {
   const made = storage();
   const data = new Uint8Array(3 * PART_BYTES + 7).map((_, at) => at % 251);
   new SqlLogStore(made).append({ entries: [{ index: 1, term: 1, kind: "command", data }], hardState: null });

@@ -58,7 +58,7 @@ function sameLookUps(stored: StateStore, memory: StateStore): void {
 }
 
 for (const seed of [1, 2, 3]) {
-  test(`a store on SQLite under random commands, seed ${seed}: is the one in memory, and is so again when it is opened anew`, () => {
+  test(`the SQLite store matches the in-memory one, also after reopening, seed ${seed}`, () => {
     const storage = fake();
     const next = random(seed);
     const memory = new StateStore();
@@ -95,7 +95,7 @@ for (const seed of [1, 2, 3]) {
   });
 }
 
-test("a stored map and its views agree with the map in memory, by keys of all planes and lone surrogates", () => {
+test("a stored map and its views match the in-memory map for all kinds of Unicode keys", () => {
   const next = random(7);
   const letters = [
     "a",
@@ -136,7 +136,7 @@ test("a stored map and its views agree with the map in memory, by keys of all pl
   assert.ok(views.length > 3 && memory.size > 100, "there was something to compare");
 });
 
-test("a view is read in pieces while the map goes on", () => {
+test("a view stays unchanged while its map is written during a scan", () => {
   const stored = new StoredMap<number>(over(fake()), "map");
   for (let at = 0; at < 200; at++) stored.set(`k${String(at).padStart(3, "0")}`, at);
   const view = stored.snapshot();
@@ -154,7 +154,7 @@ test("a view is read in pieces while the map goes on", () => {
   );
 });
 
-test("a write of a key is one row of the state", () => {
+test("writing a key writes one row of the state", () => {
   const storage = fake();
   const tables = over(storage);
   const store = new StateStore(tables);
@@ -164,7 +164,7 @@ test("a write of a key is one row of the state", () => {
   assert.equal(storage.written - before, 1);
 });
 
-test("keys that another datacenter walks: values are read that the answer holds, and not of all keys that it might", () => {
+test("a key range scan decodes only the values that it needs", () => {
   let decoded = 0;
   const counted = (bytes: Uint8Array): unknown => {
     decoded += 1;
@@ -181,7 +181,7 @@ test("keys that another datacenter walks: values are read that the answer holds,
   assert.equal(decoded, 3);
 });
 
-test("a record larger than a row may be is whole by every way to it, and leaves nothing behind", () => {
+test("a record over the row size limit reads back whole, and leaves no rows when deleted", () => {
   const storage = fake();
   const table = new SqlTables(storage).table("kv");
   const large = new Uint8Array(3 * PART_BYTES + 7).map((_, at) => at % 251);
@@ -205,7 +205,7 @@ test("a record larger than a row may be is whole by every way to it, and leaves 
 /** The size of the value that a row holds itself. */
 const INLINE = "CASE typeof(v) WHEN 'blob' THEN length(v) ELSE 0 END";
 
-test("a large value is kept out of the table that lookups search, and goes when it is replaced or deleted", () => {
+test("a large value is stored outside the lookup table, and removed when replaced or deleted", () => {
   const storage = fake();
   const sizes = (): unknown[] => [
     ...storage.sql.exec(`SELECT (SELECT max(${INLINE}) FROM state), (SELECT count(*) FROM state_large)`).raw(),
@@ -224,7 +224,7 @@ test("a large value is kept out of the table that lookups search, and goes when 
   assert.deepEqual(sizes(), [[10, 0]]);
 });
 
-test("a released version finds every large value in its row again, also after restores", () => {
+test("a released version can still read every large value, even after restores", () => {
   const storage = fake();
   const large = new Uint8Array(INLINE_BYTES_MAX + 1).fill(7);
   for (const restores of [0, 1, 2]) {

@@ -64,7 +64,7 @@ class Events {
   }
 }
 
-test("asleep with who watches by a stream, a WebSocket and a blocking query: a write wakes it, and all hear of it, once", async (t) => {
+test("a write wakes the object and reaches a stream, a WebSocket and a blocking query once each", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/app/a", "1");
   const events = new Events(worker, "/v1/watch/kv/app/?recurse");
@@ -103,7 +103,7 @@ test("asleep with who watches by a stream, a WebSocket and a blocking query: a w
   socket.close();
 });
 
-test("an object sleeps while it is polled, and the poll is answered in its time", async (t) => {
+test("an object sleeps during a blocking query, which still returns on time", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const index = (await worker.fetch("/v1/kv/a")).headers.get("x-consul-index");
@@ -119,7 +119,7 @@ test("an object sleeps while it is polled, and the poll is answered in its time"
   );
 });
 
-test("who waits for a consistent answer has the object prove that it still is the datacenter, as any consistent read does", async (t) => {
+test("a consistent blocking query makes the object confirm that it is still the datacenter", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const proofs: number[] = [];
@@ -131,7 +131,7 @@ test("who waits for a consistent answer has the object prove that it still is th
   assert.deepEqual(proofs, [1, 1, 3, 5]);
 });
 
-test("a service's watch over a sleep, and one that goes on from its id", async (t) => {
+test("a service watch survives a sleep, and can resume from its ID", async (t) => {
   const worker = await start(t);
   const register = (ID: string): Promise<Response> =>
     worker.put("/v1/catalog/register", { Node: ID, Address: "10.0.0.1", Service: { Service: "web", Port: 80 } });
@@ -148,7 +148,7 @@ test("a service's watch over a sleep, and one that goes on from its id", async (
   events.close();
 });
 
-test("a socket is told one message for each time it asks, and no more is kept for it", async (t) => {
+test("a socket gets one message per request, and no backlog is kept", async (t) => {
   const worker = await start(t);
   const socket = new TestSocket(`${worker.base.replace("http", "ws")}/v1/watch/kv/?recurse`);
   assert.equal(shown(JSON.parse(await socket.next())), "state");
@@ -164,7 +164,7 @@ test("a socket is told one message for each time it asks, and no more is kept fo
   }, /closed: 1003/);
 });
 
-test("what cannot be watched is refused as it is without a Worker", async (t) => {
+test("an unsupported watch is refused as on other runtimes", async (t) => {
   const worker = await start(t);
   const refused = await worker.fetch("/v1/watch/kv/a?since=nonsense");
   assert.equal(refused.status, 400);
@@ -174,7 +174,7 @@ test("what cannot be watched is refused as it is without a Worker", async (t) =>
   assert.deepEqual([wait.status, await wait.text()], [400, "Invalid wait time"]);
 });
 
-test("an object that is lost ends its streams: who watches goes on from the last id", async (t) => {
+test("a lost object ends its streams, and clients resume from their last ID", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const events = new Events(worker, "/v1/watch/kv/a");

@@ -39,7 +39,7 @@ async function healthOf(server: ServerProcess): Promise<Health> {
   return JSON.parse((await server.send("GET", "/v1/operator/autopilot/health")).text) as Health;
 }
 
-test("a Worker is the witness of the datacenters that it names, for who has its secret, and forgets when it is told to", async (t) => {
+test("a Worker acts as witness for its listed datacenters, needs its secret, and can be reset", async (t) => {
   const worker = await startWorker();
   t.after(() => worker.stop());
   const headers = { Authorization: `Bearer ${TOKEN}` };
@@ -128,7 +128,7 @@ async function lostAt(server: ServerProcess, prefix: string, acknowledged: reado
   return acknowledged.filter((key) => !there.has(key));
 }
 
-test("either of two servers is killed under writes, then the witness: writes go on, and none is lost", async (t: TestContext) => {
+test("no write is lost when either of two servers is killed, and then the witness", async (t: TestContext) => {
   const worker = await startWorker();
   t.after(() => worker.stop());
   const group = await GroupProcesses.start(["node", "node"], { words: settings(worker.base) });

@@ -11,7 +11,7 @@ const FORWARD = "/rpc/1/forward";
 const sent = (mebibytes) => Readable.from(Array.from({ length: mebibytes }, (_, at) => Buffer.alloc(MIB, at)));
 const echo = async (body) => body;
 
-test("only the paths of writes and restores take large calls", async () => {
+test("only the write and restore paths accept large calls", async () => {
   const calls = new CallBodies(40 * MIB);
   for (const path of [FORWARD, "/rpc/1/call", "/rpc/1/restore", "/rpc/1/forward-restore", "/raft/1/message"])
     assert.equal(calls.refusal({ path, bytes: 30 * MIB }), null, path);
@@ -21,7 +21,7 @@ test("only the paths of writes and restores take large calls", async () => {
   await assert.rejects(calls.answer(sent(5), { path, bytes: Number.NaN }, echo), /too large/);
 });
 
-test("a large call arrives whole, and keeps its room until it is answered", async () => {
+test("a large call arrives whole, and holds its memory budget until it is answered", async () => {
   const calls = new CallBodies(30 * MIB);
   const call = { path: FORWARD, bytes: 20 * MIB };
   const body = await calls.answer(sent(20), call, async (first) => {
@@ -35,7 +35,7 @@ test("a large call arrives whole, and keeps its room until it is answered", asyn
   assert.equal(calls.refusal(call), null);
 });
 
-test("only the start of a call without our key is kept", async (t) => {
+test("only the start of a call is buffered if it lacks our key", async (t) => {
   const [ours, other] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
   const settings = { encrypt: Buffer.from(ours).toString("base64") };
   const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher } });

@@ -41,7 +41,7 @@ for (const [i, { key, nonce, aad, plain, sealed }] of VECTORS.entries())
   });
 
 for (const length of [0, 1, 15, 16, 2048, 2049, 65_536, 65_537, 1_000_000])
-  test(`cipher: ${length} bytes come back, and not when key, nonce, text or tag is another`, async () => {
+  test(`cipher: ${length} bytes round-trip, but not with a different key, nonce, text or tag`, async () => {
     const random = new Random(length);
     const draw = (count: number): Uint8Array => Uint8Array.from({ length: count }, () => random.next());
     const [keyBytes, nonce, aad, plain] = [draw(32), draw(12), draw(30), draw(length)];
@@ -58,7 +58,7 @@ for (const length of [0, 1, 15, 16, 2048, 2049, 65_536, 65_537, 1_000_000])
     assert.equal(await key.open(nonce, aad, sealed.subarray(1)), null);
   });
 
-test("cipher: what is shorter than a tag does not open", async () => {
+test("cipher: input shorter than a tag does not decrypt", async () => {
   const key = cipher.key(new Uint8Array(32));
   for (let length = 0; length < 16; length += 1)
     assert.equal(await key.open(new Uint8Array(12), EMPTY, new Uint8Array(length)), null);

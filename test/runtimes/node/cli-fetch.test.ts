@@ -25,12 +25,12 @@ const fetch = cliFetch({});
 const asked = { method: "PUT", body: "value", headers: { "X-Consul-Token": "t" } };
 
 for (const status of [301, 302, 307, 308])
-  test(`the command's fetch: ${status} is followed with method, headers and body`, async () => {
+  test(`CLI fetch: a ${status} redirect keeps the method, headers and body`, async () => {
     const answer = await fetch(`${base}/${status}/${encodeURIComponent("/a?b=c")}`, asked);
     assert.deepEqual([answer.status, await answer.text()], [200, "PUT,/a?b=c,t,value"]);
   });
 
-test("the command's fetch: a redirect to another origin, of a stream, or without end is given back", async () => {
+test("CLI fetch: cross-origin, streamed and endless redirects are returned, not followed", async () => {
   const elsewhere = await fetch(`${base}/307/${encodeURIComponent("http://127.0.0.1:1/a")}`, asked);
   assert.deepEqual([elsewhere.status, await elsewhere.text()], [307, "elsewhere"]);
   const streamed = await fetch(`${base}/307/a`, { ...asked, body: new Blob(["value"]).stream() });

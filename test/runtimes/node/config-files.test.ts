@@ -43,8 +43,8 @@ const forms: Readonly<Record<string, (text: string) => Buffer>> = {
   "Windows line ends": (text) => Buffer.from(text.replaceAll("\n", "\r\n")),
   "the line ends of old Macs": (text) => Buffer.from(text.replaceAll("\n", "\r")),
   "UTF-16": (text) => Buffer.from(`\ufeff${text}`, "utf16le"),
-  "UTF-16, big end first": (text) => swapped(Buffer.from(`\ufeff${text}`, "utf16le")),
-  "UTF-16 without a mark": (text) => Buffer.from(text, "utf16le"),
+  "big-endian UTF-16": (text) => swapped(Buffer.from(`\ufeff${text}`, "utf16le")),
+  "UTF-16 without a byte order mark": (text) => Buffer.from(text, "utf16le"),
 };
 
 for (const [format, text] of Object.entries(texts)) {
@@ -53,14 +53,14 @@ for (const [format, text] of Object.entries(texts)) {
       writeFileSync(join(folder, `a.${format}`), form(text));
       assert.equal(await read(`a.${format}`), "José");
     });
-  test(`configuration files: ${format} in Latin-1 is refused with the line`, async () => {
+  test(`configuration files: ${format} in Latin-1 is refused with the line number`, async () => {
     writeFileSync(join(folder, `a.${format}`), Buffer.from(text, "latin1"));
     const says = `failed to parse a.${format}: line 6 is not UTF-8 but perhaps Windows-1252 or Latin-1: save the file as UTF-8`;
     assert.equal(await read(`a.${format}`), says);
   });
 }
 
-test("configuration files: one without a format in its name is HCL or JSON", async () => {
+test("configuration files: a file without a known extension is read as HCL or JSON", async () => {
   for (const text of Object.values(texts)) {
     writeFileSync(join(folder, "agent.conf"), text);
     assert.equal(await read("agent.conf"), "José");
@@ -85,7 +85,7 @@ test("configuration files: one without a format in its name is HCL or JSON", asy
   );
 });
 
-test("configuration files: a folder's links are followed, and a broken one is named", async () => {
+test("configuration files: symbolic links in a folder are followed, and a broken one is reported", async () => {
   mkdirSync(join(folder, "d", "below.hcl"), { recursive: true });
   writeFileSync(join(folder, "real"), texts.hcl);
   symlinkSync(join(folder, "real"), join(folder, "d", "a.hcl"));

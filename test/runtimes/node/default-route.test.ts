@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bsdInterface, linuxRoutes, linuxRoutes6, windowsRoutes } from "../../../runtimes/node/default-route.ts";
 
-test("default route: Linux's IPv4 table, without routes to networks and those that refuse", () => {
+test("default route: Linux's IPv4 table is parsed, skipping network and reject routes", () => {
   const table = `Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
 docker0\t000011AC\t00000000\t0001\t0\t0\t0\t0000FFFF\t0\t0\t0
 wlan0\t00000000\t0101A8C0\t0003\t0\t0\t600\t00000000\t0\t0\t0
@@ -17,7 +17,7 @@ tun0\t00000000\t00000000\t0001\t0\t0\t0\t00000080\t0\t0\t0
   assert.deepEqual(linuxRoutes(""), []);
 });
 
-test("default route: Linux's IPv6 table, in which loopback refuses what nothing else takes", () => {
+test("default route: Linux's IPv6 table is parsed, skipping the loopback reject route", () => {
   const none = "0".repeat(32);
   const gateway = "fe800000000000000000000000000001";
   const table = `${none} 00 ${none} 00 ${gateway} 00000400 00000003 00000000 00000003     eth0
@@ -27,7 +27,7 @@ ${none} 00 ${none} 00 ${none} ffffffff 00000001 00000000 00200200       lo
   assert.deepEqual(linuxRoutes6(table), [{ via: "eth0", metric: 1024 }]);
 });
 
-test("default route: what Windows prints, in any language, without what is kept for the next start", () => {
+test("default route: Windows output is parsed in any language, skipping persistent routes", () => {
   const printed = `IPv4-Routentabelle
 ===========================================================================
 Aktive Routen:
@@ -45,7 +45,7 @@ Ständige Routen:
   ]);
 });
 
-test("default route: what macOS prints", () => {
+test("default route: macOS output is parsed", () => {
   const printed =
     "   route to: default\ndestination: default\n    gateway: 192.168.1.1\n  interface: en0\n      flags: <UP>\n";
   assert.equal(bsdInterface(printed), "en0");

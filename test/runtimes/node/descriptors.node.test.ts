@@ -9,7 +9,7 @@ const LIMIT = 100;
 const request = (path: string): string => `GET ${path} HTTP/1.1\r\nHost: a\r\n\r\n`;
 
 for (const runtime of RUNTIMES) {
-  test(`an agent on ${runtime} refuses connections that it has no descriptors for, and goes on`, async () => {
+  test(`an agent on ${runtime} refuses connections when out of file descriptors, and survives`, async () => {
     const words = ["sh", "-c", `ulimit -n ${LIMIT}; exec "$@"`, "sh", ...toolCommand(runtime)];
     const agent = await startAgentProcess(words);
     const port = agent.ports.http as number;

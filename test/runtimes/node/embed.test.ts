@@ -19,7 +19,7 @@ async function takePort(): Promise<{ port: number; close(): Promise<unknown> }> 
   return { port: (server.address() as { port: number }).port, close: () => new Promise((done) => server.close(done)) };
 }
 
-test("embedding: the data outlives the agent, and one agent at a time has the directory", async () => {
+test("embedding: the data outlives the agent, and only one agent can hold the directory", async () => {
   const dataDir = join(dir.path, "kept/below");
   const signals = process.listenerCount("SIGINT");
   const first = await startAgent({ dataDir });
@@ -37,7 +37,7 @@ test("embedding: the data outlives the agent, and one agent at a time has the di
   assert.deepEqual(Object.keys((await second.client.agent.services()).value), ["web"]);
 });
 
-test("embedding: it opens the port that is named, and a failed start frees the directory", async () => {
+test("embedding: the agent opens the given port, and a failed start frees the directory", async () => {
   const taken = await takePort();
   const options = { dataDir: join(dir.path, "port"), config: { ports: { http: taken.port } } };
   await assert.rejects(startAgent(options), new RegExp(String(taken.port)));
@@ -66,7 +66,7 @@ test("embedding: wrong options say what to do", async () => {
     await assert.rejects(startAgent({ dataDir, config }), /pass `cluster: true`/);
 });
 
-test("embedding: with cluster, a client agent joins a server, and leaves when it is closed", async () => {
+test("embedding: with the cluster option, a client agent joins a server and leaves on close", async () => {
   const taken = await Promise.all([takePort(), takePort(), takePort()]);
   await Promise.all(taken.map(({ close }) => close()));
   const [server, lan, otherLan] = taken.map(({ port }) => port);

@@ -23,7 +23,7 @@ async function put(agent: AgentProcess): Promise<string> {
 
 for (const runtime of RUNTIMES) {
   test(
-    `a server on ${runtime} starts on a full disk, reads, saves snapshots, and says how it is`,
+    `a server on ${runtime} starts on a full disk, serves reads and snapshots, and reports it`,
     {
       skip: !canMount,
     },

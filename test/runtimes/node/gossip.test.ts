@@ -41,7 +41,7 @@ async function until(condition: () => boolean, what: string, ms = 15_000): Promi
   }
 }
 
-test("gossip calls: bytes arrive with where they come from, and the answer comes back, whatever its size", async () => {
+test("gossip calls: calls and replies of any size arrive, with the sender's address", async () => {
   await withListener(
     async (path, body, from) => {
       assert.equal(path, PATH);
@@ -64,7 +64,7 @@ test("gossip calls: bytes arrive with where they come from, and the answer comes
   );
 });
 
-test("gossip calls: a pool's port answers its own path only", async () => {
+test("gossip calls: a pool's port serves only its own path", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
@@ -81,7 +81,7 @@ test("gossip calls: a pool's port answers its own path only", async () => {
   );
 });
 
-test("gossip calls: who ends the connection at the first bytes, as a Consul agent does, is said to be none of us", async () => {
+test("gossip calls: a peer that hangs up at the first bytes is reported as a possible Consul agent", async () => {
   const foreign = createServer((socket) => {
     socket.on("error", () => {});
     socket.once("data", () => socket.destroy());
@@ -108,7 +108,7 @@ test("gossip calls: a web page of another origin cannot join", async () => {
   );
 });
 
-test("gossip calls: where nobody listens the call is refused, and an address that is none goes nowhere", async () => {
+test("gossip calls: a call to a closed port or an invalid address fails", async () => {
   let taken = "";
   await withListener(
     async () => new Uint8Array(0),
@@ -125,7 +125,7 @@ test("gossip calls: where nobody listens the call is refused, and an address tha
     await assert.rejects(peers.call(address, PATH, Uint8Array.of(1), TIMEOUT_MS), failsWith("unreachable"));
 });
 
-test("gossip calls: no answer in time is a timeout", async () => {
+test("gossip calls: an unanswered call times out", async () => {
   const answers: (() => void)[] = [];
   await withListener(
     () => new Promise((resolve) => answers.push(() => resolve(new Uint8Array(0)))),
@@ -155,7 +155,7 @@ async function withServer(serve: (socket: Socket) => void, body: (address: strin
   }
 }
 
-test("gossip calls: a kept connection that was closed meanwhile costs nothing", async () => {
+test("gossip calls: a call succeeds even if its idle connection was closed", async () => {
   let connections = 0;
   await withServer(
     (socket) => {
@@ -177,7 +177,7 @@ test("gossip calls: a kept connection that was closed meanwhile costs nothing", 
   );
 });
 
-test("gossip calls: answers that are none", async () => {
+test("gossip calls: malformed replies are errors", async () => {
   const rows: [string, string, string][] = [
     ["nothing", "", "outcome-unknown"],
     ["no HTTP", "hello\r\n\r\n", "outcome-unknown"],
@@ -199,7 +199,7 @@ test("gossip calls: answers that are none", async () => {
   }
 });
 
-test("gossip calls: only so many idle connections are kept", async () => {
+test("gossip calls: the number of idle connections is limited", async () => {
   const handle: PeerHandle = async () => new Uint8Array(1);
   const listeners: PeerListener[] = [];
   for (let at = 0; at < 40; at += 1)
@@ -268,7 +268,7 @@ async function startPool(
   };
 }
 
-test("gossip: three pools by real sockets join, see one fail, and one leave", async () => {
+test("gossip: three members join over real sockets, and detect a failure and a leave", async () => {
   const [a, b, c] = [await startPool("a", 1), await startPool("b", 2), await startPool("c", 3)];
   for (const { pool } of [b, c]) assert.equal((await pool.join([a.address, "127.0.0.1:1"], true)).contacted, 1);
   const counts = (pool: GossipPool, alive: number): boolean => pool.counts.alive === alive;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { heapWatch } from "../../../runtimes/node/heap-watch.ts";
 
-test("a heap that is nearly full is told once, with what to do", () => {
+test("a nearly full heap is reported once, with advice", () => {
   const told: string[] = [];
   let part = 0;
   const size = 256 * 1024 * 1024;

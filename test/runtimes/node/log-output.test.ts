@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { LogSink } from "../../../runtimes/node/log-output.ts";
 
-test("log_rotate_max_files: as many old files are kept as it says, and no fewer while there are not so many", async () => {
+test("log_rotate_max_files: old files are kept up to the limit", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
   try {
     const options = { level: "info", json: false, rotateBytes: 1, rotateDurationMs: 0, rotateMaxFiles: 4 } as const;
@@ -25,7 +25,7 @@ test("log_rotate_max_files: as many old files are kept as it says, and no fewer 
   }
 });
 
-test("log_file: one that somebody has deleted is made anew when it is rotated, and no line goes to another file", async () => {
+test("log_file: a deleted file is recreated on rotation, and no line goes to another file", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
   const [path, other] = [join(dir, "agent.log"), join(dir, "other")];
   let descriptor: number | undefined;
@@ -48,7 +48,7 @@ test("log_file: one that somebody has deleted is made anew when it is rotated, a
   }
 });
 
-test("log_file: a name without an extension gets .log when it is rotated, and old files go at the start", async () => {
+test("log_file: rotation adds .log to a name without an extension, and old files are pruned at start", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
   try {
     const old = ["server-1700000000000000000", "server-1700000001000000000.log", "server-1700000002000000000.log"];

@@ -11,7 +11,7 @@ const FULL = "/dev/full";
 const SCRIPT = "/usr/bin/script";
 
 for (const runtime of RUNTIMES) {
-  test(`an agent on ${runtime} goes on when its log has no space left`, { skip: !existsSync(FULL) }, async () => {
+  test(`an agent on ${runtime} keeps running when its log has no space left`, { skip: !existsSync(FULL) }, async () => {
     const agent = await startAgentProcess(["sh", "-c", `exec "$@" > ${FULL}`, "sh", ...toolCommand(runtime)]);
     try {
       const answer = await fetch(`${agent.base}/v1/kv/a`, { method: "PUT", body: "x" });
@@ -22,7 +22,7 @@ for (const runtime of RUNTIMES) {
   });
 
   const hasTerminals = process.platform === "linux" && existsSync(SCRIPT);
-  test(`an agent on ${runtime} goes on when its terminal is closed`, { skip: !hasTerminals }, async () => {
+  test(`an agent on ${runtime} keeps running when its terminal is closed`, { skip: !hasTerminals }, async () => {
     const dir = temporaryDir();
     const [log, pidFile] = [join(dir.path, "log"), join(dir.path, "pid")];
     const terminal = ["sh", "-c", `exec ${SCRIPT} -qc "exec $*" /dev/null`, "sh"];

@@ -33,7 +33,7 @@ async function withListener(
   }
 }
 
-test("peers: the listener says where a call comes from", async () => {
+test("peers: the listener reports the caller's address", async () => {
   await withListener(
     async (_path, _body, from) => new TextEncoder().encode(from),
     async (address) => {
@@ -43,7 +43,7 @@ test("peers: the listener says where a call comes from", async () => {
   );
 });
 
-test("peers: path and bytes arrive, and the answer comes back, whatever its size", async () => {
+test("peers: calls and replies of any size arrive, with their path", async () => {
   await withListener(
     async (path, body) => Uint8Array.from([path.length, ...body.subarray(0, 4), ...new Uint8Array(body.length)]),
     async (address) => {
@@ -64,7 +64,7 @@ test("peers: path and bytes arrive, and the answer comes back, whatever its size
   );
 });
 
-test("peers: a web page of another origin is refused, what a proxy on a page's own hands on is not", async () => {
+test("peers: cross-origin browser requests are refused, and proxied same-origin ones are not", async () => {
   const calls: string[] = [];
   await withListener(
     async (path) => {
@@ -83,7 +83,7 @@ test("peers: a web page of another origin is refused, what a proxy on a page's o
   assert.deepEqual(calls, ["/rpc/1/proxied"]);
 });
 
-test("peers: what all callers send at a time has a bound, and the largest has to go", async () => {
+test("peers: concurrent bodies share a memory limit, and the largest is refused", async () => {
   const room = new BodyBudget(100);
   const [small, large] = [new PassThrough(), new PassThrough()];
   const calls = [room.hold(small, readBody(small)), room.hold(large, readBody(large))] as const;
@@ -98,7 +98,7 @@ test("peers: what all callers send at a time has a bound, and the largest has to
   assert.equal((await room.hold(next, readBody(next))).length, 100);
 });
 
-test("peers: where nobody listens nothing arrived", async () => {
+test("peers: a call to a closed port is reported as not delivered", async () => {
   let taken = "";
   await withListener(
     async () => new Uint8Array(0),
@@ -109,7 +109,7 @@ test("peers: where nobody listens nothing arrived", async () => {
   await assert.rejects(httpPeers().call(taken, "/rpc/1/x", Uint8Array.of(1), TIMEOUT_MS), rejectsWith("unreachable"));
 });
 
-test("peers: no answer in time is a timeout", async () => {
+test("peers: an unanswered call times out", async () => {
   const answers: (() => void)[] = [];
   await withListener(
     () => new Promise((resolve) => answers.push(() => resolve(new Uint8Array(0)))),
@@ -135,7 +135,7 @@ test("peers: a connection that ends before the answer leaves the outcome unknown
 });
 
 for (const isGone of [false, true])
-  test(`peers: a call is sent once, though its connection breaks${isGone ? " and nobody listens any more" : ""}`, async () => {
+  test(`peers: a call is not resent if its connection breaks${isGone ? " and the listener is gone" : ""}`, async () => {
     const seen: string[] = [];
     const server = createServer((socket) => {
       let text = "";
@@ -164,7 +164,7 @@ for (const isGone of [false, true])
     if (!isGone) server.close();
   });
 
-test("peers: what is none of its paths is not found there", async () => {
+test("peers: an unknown path is not found", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
@@ -193,7 +193,7 @@ async function untilOpen(peers: TestPeers, address: string, path = "/rpc/1/call"
   }
 }
 
-test("peers: on a stream path, bytes, caller and answer arrive too, whatever their size", async () => {
+test("peers: a stream carries calls and replies of any size, with the caller's address", async () => {
   const heard: string[] = [];
   await withListener(
     async (path, body, from) => {
@@ -221,7 +221,7 @@ test("peers: on a stream path, bytes, caller and answer arrive too, whatever the
   );
 });
 
-test("peers: on a stream a call that takes long holds up no other, and Raft has a stream of its own", async () => {
+test("peers: a slow call does not block its stream, and Raft has its own stream", async () => {
   let release: () => void = () => {};
   const slow = new Promise<void>((resolve) => {
     release = resolve;
@@ -245,7 +245,7 @@ test("peers: on a stream a call that takes long holds up no other, and Raft has 
   );
 });
 
-test("peers: what goes to many agents opens no stream", async () => {
+test("peers: gossip calls open no stream", async () => {
   await withListener(
     async () => nothing,
     async (address) => {
@@ -256,7 +256,7 @@ test("peers: what goes to many agents opens no stream", async () => {
   );
 });
 
-test("peers: on a stream no answer in time is a timeout, and the late answer is nobody's", async () => {
+test("peers: an unanswered call on a stream times out, and its late reply is dropped", async () => {
   const answers: (() => void)[] = [];
   await withListener(
     (_path, body) =>
@@ -273,7 +273,7 @@ test("peers: on a stream no answer in time is a timeout, and the late answer is 
   );
 });
 
-test("peers: when a stream ends, what was under way has an unknown outcome, and a new listener gets a new stream", async () => {
+test("peers: a closed stream gives pending calls an unknown outcome, and is reopened later", async () => {
   const asked: Promise<void>[] = [];
   let port = 0;
   const peers = httpPeers();
@@ -305,7 +305,7 @@ test("peers: when a stream ends, what was under way has an unknown outcome, and 
   }
 });
 
-test("peers: where no stream is served calls are requests", async () => {
+test("peers: calls fall back to plain requests if the peer has no streams", async () => {
   const server = createHttpServer((message, response) => {
     message.resume();
     if (message.url === "/rpc/1/stream") {
@@ -327,16 +327,16 @@ test("peers: where no stream is served calls are requests", async () => {
 const HEAD = "POST /rpc/1/stream HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n";
 const BROKEN: readonly (readonly [what: string, bytes: string])[] = [
   ["a frame without a length", "9\r\n\0\0\0\0\0\0\0\0\0\r\n"],
-  ["a frame larger than any", "9\r\n\x7f\0\0\0\x01\0\0\0\x01\r\n"],
-  ["a frame of no kind", "9\r\n\0\0\0\x05\x09\0\0\0\x01\r\n"],
-  ["an answer where calls come", "9\r\n\0\0\0\x05\x02\0\0\0\x01\r\n"],
+  ["an oversized frame", "9\r\n\x7f\0\0\0\x01\0\0\0\x01\r\n"],
+  ["a frame of an unknown kind", "9\r\n\0\0\0\x05\x09\0\0\0\x01\r\n"],
+  ["a reply in place of a call", "9\r\n\0\0\0\x05\x02\0\0\0\x01\r\n"],
   ["a path longer than its call", "a\r\n\0\0\0\x06\x01\0\0\0\x01\x7f\r\n"],
-  ["a chunk that is none", "zz\r\nabc\r\n"],
+  ["a malformed chunk", "zz\r\nabc\r\n"],
   ["the last chunk", "0\r\n\r\n"],
 ];
 
 for (const [what, bytes] of BROKEN) {
-  test(`peers: a stream ends at ${what}, and the listener goes on`, async () => {
+  test(`peers: ${what} closes the stream, but not the listener`, async () => {
     await withListener(
       async () => Uint8Array.of(1),
       async (address) => {
@@ -362,7 +362,7 @@ for (const [what, bytes] of BROKEN) {
   });
 }
 
-test("peers: a client that keeps the connection of a refused stream does not hold up the end of the listener", async () => {
+test("peers: an open connection from a refused stream does not delay closing the listener", async () => {
   let socket: Socket | undefined;
   await withListener(
     async () => nothing,
@@ -377,7 +377,7 @@ test("peers: a client that keeps the connection of a refused stream does not hol
   socket?.destroy();
 });
 
-test("peers: a stream is cut into frames and chunks anywhere", async () => {
+test("peers: a stream is parsed correctly wherever its bytes are split", async () => {
   await withListener(
     async (path) => new TextEncoder().encode(path),
     async (address) => {

@@ -63,18 +63,18 @@ async function connected(listen: typeof listenHttp): Promise<RawConnection> {
 const CASES: readonly (readonly [what: string, bytes: string])[] = [
   ["a GET", requestBytes("GET", "/a?b=c")],
   ["a PUT with a body", requestBytes("PUT", "/a", "body", ["X-Asked:  yes \t"])],
-  ["a body in chunks", "PUT /a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"],
-  ["a target with bytes above ASCII", requestBytes("PUT", "/a?note=\xc3\xbc", "\xc3\xbc")],
-  ["a header twice", requestBytes("GET", "/a", "", ["X-Asked: 1", "X-Asked: 2"])],
+  ["a chunked body", "PUT /a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n"],
+  ["a target with non-ASCII bytes", requestBytes("PUT", "/a?note=\xc3\xbc", "\xc3\xbc")],
+  ["a repeated header", requestBytes("GET", "/a", "", ["X-Asked: 1", "X-Asked: 2"])],
   ["bytes", requestBytes("PUT", "/bytes", "\x00\xff\r\n\r\n")],
   ["a stream", requestBytes("GET", "/streamed")],
-  ["an answer larger than what is taken at once", requestBytes("GET", "/large")],
-  ["a header above ASCII", requestBytes("GET", "/latin")],
+  ["a reply too large for one write", requestBytes("GET", "/large")],
+  ["a non-ASCII header", requestBytes("GET", "/latin")],
   ["a reply with another last contact", requestBytes("GET", "/aged")],
 ];
 
 for (const [what, bytes] of CASES)
-  test(`plain connections: ${what} is answered as node:http answers it, and so is what comes behind it`, async () => {
+  test(`plain connections: ${what} and the next request get the same replies as from node:http`, async () => {
     const clients = [await connected(listenHttp), await connected(listenNodeHttp)];
     const answers = [];
     for (const client of clients) {
@@ -106,7 +106,7 @@ async function untilClosed(listen: typeof listenHttp, bytes: string, handler = h
 const closing = (bytes: string) => bytes.replace("\r\n", "\r\nConnection: Close\r\n");
 
 for (const [what, bytes] of CASES)
-  test(`plain connections: ${what} with Connection: close is answered as node:http answers it, and then closed`, async () => {
+  test(`plain connections: ${what} with Connection: close behaves as in node:http`, async () => {
     const linesOf = async (listen: typeof listenHttp) =>
       (await untilClosed(listen, requestBytes("GET", "/before") + closing(bytes)))
         .split("\r\n")
@@ -118,7 +118,7 @@ for (const [what, bytes] of CASES)
   });
 
 for (const target of ["/aged", "/a", "/streamed"])
-  test(`plain connections: a request behind ${target} with Connection: close does not run`, async () => {
+  test(`plain connections: a request pipelined after ${target} with Connection: close does not run`, async () => {
     const seen: string[] = [];
     const said = await untilClosed(
       listenHttp,
@@ -140,7 +140,7 @@ test("plain connections: a shared reply has the same bytes each time, and its ow
   assert.deepEqual(others, [first, first, first.replace(/keep-alive\r\n.*/, "close")]);
 });
 
-test("plain connections: a request that comes in two pieces is answered once", async () => {
+test("plain connections: a request that arrives in two pieces is answered once", async () => {
   const client = await connected(listenHttp);
   const bytes = requestBytes("PUT", "/a", "body");
   client.write(requestBytes("GET", "/first"));
@@ -152,7 +152,7 @@ test("plain connections: a request that comes in two pieces is answered once", a
   client.close();
 });
 
-test("plain connections: a header is Latin-1, whatever its body is", async () => {
+test("plain connections: headers are Latin-1, whatever the body's encoding", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("GET", "/latin"));
   const said = await client.next();
@@ -160,7 +160,7 @@ test("plain connections: a header is Latin-1, whatever its body is", async () =>
   client.close();
 });
 
-test("a client that speaks TLS is told of, as nothing that it hears can say what is wrong", async () => {
+test("a TLS client on a plain port is reported with its address", async () => {
   const told: string[] = [];
   const listener = await listenHttp(handle, { ...OPTIONS, spokeTls: (from) => told.push(from) });
   listeners.push(listener);
@@ -168,7 +168,7 @@ test("a client that speaks TLS is told of, as nothing that it hears can say what
   assert.deepEqual(told, ["127.0.0.1"]);
 });
 
-test("plain connections: a client that goes away before its answer is noticed, and one that is closed is not held", async () => {
+test("plain connections: a disconnect before the reply is noticed, and a closed connection is released", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("GET", "/held"));
   assert.equal(await client.next(50), null);
@@ -186,7 +186,7 @@ test("plain connections: a client that goes away before its answer is noticed, a
   assert.equal(await held.ended(), true);
 });
 
-test("plain connections: a client that says no more gets the answers to what it said", async () => {
+test("plain connections: a client that half-closes still gets its replies", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("PUT", "/written", "a") + requestBytes("PUT", "/written", "bc") + "PUT /half");
   client.socket.end();
@@ -198,7 +198,7 @@ test("plain connections: a client that says no more gets the answers to what it 
   assert.equal(await client.ended(), true);
 });
 
-test("an aged reply: made from the first one, whatever it was made from", () => {
+test("an aged reply is always derived from the original reply", () => {
   const twice = agedReply(agedReply(AGED, 17), 42);
   assert.ok(twice instanceof AgedReply && twice.origin === AGED);
   assert.equal(twice.headers[twice.at], "42");

@@ -30,7 +30,7 @@ const fails = (code: ErrorCode, message: RegExp) => (error: Error) => {
   return true;
 };
 
-test("a TCP check connects, or says as Go does why it cannot", async () => {
+test("a TCP check connects, or fails with the same message as in Go", async () => {
   await platform.tcp.connect("127.0.0.1", port, LONG_MS);
   await platform.tcp.connect("localhost", port, LONG_MS);
   const refused = fails("unreachable", /^dial tcp 127\.0\.0\.1:1: connect: connection refused$/);
@@ -42,7 +42,7 @@ test("a TCP check connects, or says as Go does why it cannot", async () => {
   );
 });
 
-test("the one timer goes off once, at the last time that was asked for", async () => {
+test("the timer fires once, at the time that was set last", async () => {
   let woken = 0;
   let wake: () => void = () => {};
   const timed = new NodePlatform({

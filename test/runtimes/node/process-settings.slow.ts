@@ -55,19 +55,19 @@ for (const runtime of RUNTIMES)
     t.after(() => agent.stop());
     const overSocket = `-http-addr=unix://${dir.path}/http`;
 
-    await t.test("syslog", async () => {
+    await t.test("logs reach syslog", async () => {
       await eventually("a line", () => /^<133>1 .* - - agent: New leader elected/m.test(syslog));
     });
     await t.test("exec over a Unix socket runs only where it is allowed", async () => {
       const output = await cli(tool, "exec", overSocket, "echo ran");
       assert.equal(output.includes("n1: ran"), config.disable_remote_exec === false);
     });
-    await t.test("the data directory", async () => {
+    await t.test("the data directory has rotated log segments and server metadata", async () => {
       for (const key of "abcd") await fetch(`${agent.base}/v1/kv/${key}`, { method: "PUT", body: key.repeat(400_000) });
       assert.ok(readdirSync(`${agent.dir}/data/raft`).includes("0000000002.log"));
       assert.ok(existsSync(`${agent.dir}/data/server_metadata.json`));
     });
-    await t.test("the connection limit spares servers", { skip: process.platform !== "linux" }, async () => {
+    await t.test("the connection limit does not apply to servers", { skip: process.platform !== "linux" }, async () => {
       const port = agent.ports["server"] as number;
       assert.deepEqual([await admitted(port, "127.0.0.1"), await admitted(port, "127.0.0.2")], [3, 2]);
     });
@@ -87,7 +87,7 @@ for (const runtime of RUNTIMES)
     });
   });
 
-test("validate opens certificates", async (t) => {
+test("validate checks the certificate files", async (t) => {
   const { path, remove } = temporaryDir();
   t.after(remove);
   const authority = await testAuthority(path);

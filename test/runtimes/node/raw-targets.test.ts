@@ -18,7 +18,7 @@ const REQUESTS: readonly (readonly [sent: string, encoded?: string])[] = [
 const sent = REQUESTS.map(([one]) => one).join("");
 const wanted = REQUESTS.map(([one, encoded = one]) => encoded).join("");
 
-test("targets are encoded, and bodies and headers are not, wherever the bytes are cut", () => {
+test("request targets are encoded, but not bodies or headers, wherever the input is split", () => {
   const bytes = Buffer.from(sent, "latin1");
   for (let cut = 0; cut <= bytes.length; cut++) {
     const encoder = new TargetEncoder();
@@ -31,7 +31,7 @@ test("targets are encoded, and bodies and headers are not, wherever the bytes ar
   assert.equal(out, wanted, "byte by byte");
 });
 
-test("what cannot be told to be a request line goes on as it is", () => {
+test("bytes pass unchanged when the next request line cannot be located", () => {
   for (const header of ["Content-Length: 1, 1", "Content-Length:\r\n 3", `Content-Length:${" ".repeat(300)}3`]) {
     const odd = Buffer.from(`PUT /a HTTP/1.1\r\n${header}\r\n\r\n\xff\xff\xff`, "latin1");
     assert.equal(new TargetEncoder().encode(odd), odd, header);
@@ -39,7 +39,7 @@ test("what cannot be told to be a request line goes on as it is", () => {
 });
 
 // Bun's node:http bypasses the stream, and agents on Bun do not use it.
-test("node:http takes such targets, on a connection that stays", { skip: "Bun" in globalThis }, async () => {
+test("node:http accepts encoded targets on a keep-alive connection", { skip: "Bun" in globalThis }, async () => {
   const listener = await listenNodeHttp(({ target }) => jsonReply(`"${target}"`), {
     address: "127.0.0.1",
     port: 0,

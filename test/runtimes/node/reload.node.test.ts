@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
-test("reload: faulty files do not end the agent, and warnings are said once", { timeout: 120_000 }, async () => {
+test("reload: invalid files do not stop the agent, and warnings are logged once", { timeout: 120_000 }, async () => {
   const encrypt = Buffer.alloc(32, 1).toString("base64");
   const agent = await startAgentProcess(toolCommand("node"), { config: { encrypt } });
   const reload = async (config: object, says: RegExp): Promise<void> => {
@@ -36,7 +36,7 @@ test("reload: faulty files do not end the agent, and warnings are said once", { 
   }
 });
 
-test("reload: takes over how many connections a client may have", { timeout: 120_000 }, async () => {
+test("reload: a new connection limit per client takes effect", { timeout: 120_000 }, async () => {
   const agent = await startAgentProcess(toolCommand("node"));
   try {
     writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ limits: { http_max_conns_per_client: 1 } }));

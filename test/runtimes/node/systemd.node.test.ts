@@ -30,7 +30,7 @@ async function agentWords(): Promise<{ http: string; words: string[] }> {
 describe("systemd", { concurrency: 2 }, () => {
   for (const runtime of RUNTIMES)
     for (const kind of ["a file", "an abstract name"])
-      test(`systemd: on ${runtime}, the main process says to ${kind} that the API answers`, { skip }, async () => {
+      test(`systemd: on ${runtime}, the main process notifies ${kind} when the API is ready`, { skip }, async () => {
         const folder = temporaryDir();
         const socket = kind === "a file" ? join(folder.path, "notify") : `@${folder.path}/notify`;
         const { http, words } = await agentWords();

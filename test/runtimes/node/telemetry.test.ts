@@ -70,7 +70,7 @@ print(len(s.recv(9000))); sys.stdin.read()`;
   }
 });
 
-test("the machine's usage is consistent", async () => {
+test("the machine's usage figures are consistent", async () => {
   const { memory, cores, disk } = await hostUsage(dir.path);
   assert.ok(memory.available > 2 ** 24 && memory.available < memory.total);
   assert.ok(cores.length > 0 && cores.every(({ user, system, idle, all }) => all > 0 && user + system + idle <= all));

@@ -39,7 +39,7 @@ test("an upload has a checksum, unless an old presigned URL forbids one", async 
   ]);
 });
 
-test("for a bucket in another region, the advice is ?region= alone", async () => {
+test("the error for a bucket in another region suggests only ?region=", async () => {
   const moved = async () => new Response("", { status: 301, headers: { "x-amz-bucket-region": "eu-west-1" } });
   await assert.rejects(
     (await openStorage("s3://b", KEYS, moved)).get("x"),

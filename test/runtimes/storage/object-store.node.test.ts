@@ -32,7 +32,7 @@ function snapshot(words: string[], env: Record<string, string> = {}): Promise<Ra
 }
 const well = ({ code, err }: Ran): void => assert.deepEqual([code, err.replace(/^Another program.*\n/m, "")], [0, ""]);
 
-test("a snapshot stands under the name that was given, whatever is in it, and is found there", async () => {
+test("a snapshot is saved and found under its exact name, whatever its characters", async () => {
   const keys = [
     "nightly_2026.snap",
     "a/b/nightly_2026.snap",
@@ -66,7 +66,7 @@ test("a snapshot stands under the name that was given, whatever is in it, and is
   assert.match(dots.err, /"a\/\.\.\/x\.snap" cannot be requested over HTTP/);
 });
 
-test("what 0.1.0 wrote under an escaped name is found by the name that it was given, and by its own", async () => {
+test("a snapshot that 0.1.0 saved under an escaped name is found by either name", async () => {
   const written: [given: string, key: string][] = [
     ["nightly_2026.snap", "nightly_5f2026.snap"],
     ["backup/nightly_2026.snap", "backup/nightly_5f2026.snap"],
@@ -90,7 +90,7 @@ test("what 0.1.0 wrote under an escaped name is found by the name that it was gi
   assert.equal(String(bucket.objects.get("x_5fy.snap")), "old");
 });
 
-test("a presigned URL is used as it is, for the one thing that it allows", async () => {
+test("a presigned URL is used unchanged, for the one operation that it allows", async () => {
   const key = "a folder/nightly_2026+é.snap";
   well(await snapshot(["save", bucket.presigned("PUT", key)]));
   assert.deepEqual([...bucket.objects.keys()], [key]);
@@ -101,7 +101,7 @@ test("a presigned URL is used as it is, for the one thing that it allows", async
   assert.doesNotMatch(refused.err, /Signature=/, "who reads the log may not use it");
 });
 
-test("what the store says is said on", async () => {
+test("errors from the object store are passed on to the user", async () => {
   const refused: [url: string, env: Record<string, string>, why: RegExp][] = [
     ["s3://b/x", { AWS_SESSION_TOKEN: "" }, /403 InvalidToken/],
     ["s3://b/x", { AWS_SECRET_ACCESS_KEY: "another" }, /403 SignatureDoesNotMatch/],
@@ -118,7 +118,7 @@ test("what the store says is said on", async () => {
   assert.doesNotMatch(gone.err, /Signature=/);
 });
 
-test("R2 is asked in the same way, temporary credentials included", async () => {
+test("R2 works like S3, including temporary credentials", async () => {
   const keys = { R2_ACCESS_KEY_ID: KEYS.id, R2_SECRET_ACCESS_KEY: KEYS.secret, R2_SESSION_TOKEN: KEYS.token };
   const url = `r2://b/nightly_2026.snap?endpoint=${bucket.endpoint}`;
   well(await snapshot(["save", url], keys));

@@ -64,7 +64,7 @@ async function keepsValues(driver: Driver): Promise<void> {
   }
 }
 
-test("unstorage by itself merges these keys and guesses these values", async () => {
+test("plain unstorage merges some keys and guesses the types of values", async () => {
   const storage = createStorage({ driver: memory() });
   await storage.setItem("web/", "1");
   assert.equal(await storage.getItem("web"), 1);
@@ -72,7 +72,7 @@ test("unstorage by itself merges these keys and guesses these values", async () 
   assert.equal(await storage.getItem("a:b?x=1"), null);
 });
 
-test("memory: names stay apart, values stay bytes, and a later change to the array is not seen", async () => {
+test("memory: names stay distinct, and values are stored as copies of the bytes", async () => {
   await keepsNamesApart(memory());
   await keepsValues(memory());
   const storage = fromUnstorage(createStorage({ driver: memory() }));
@@ -82,7 +82,7 @@ test("memory: names stay apart, values stay bytes, and a later change to the arr
   assert.equal(text(await storage.get("k")), "abc");
 });
 
-test("files: names stay apart, none is a folder, none leaves its own", async () => {
+test("files: names stay distinct, create no folders and cannot escape the directory", async () => {
   const dir = temporaryDir();
   try {
     await keepsNamesApart(fsLite({ base: dir.path }));
@@ -98,7 +98,7 @@ test("files: names stay apart, none is a folder, none leaves its own", async () 
   }
 });
 
-test("a driver without raw values, as those of KV and Redis are, stores base64", async () => {
+test("a driver without raw values, such as KV or Redis, stores base64", async () => {
   const held = new Map<string, unknown>();
   const driver: Driver = {
     hasItem: (key) => held.has(key),
@@ -111,7 +111,7 @@ test("a driver without raw values, as those of KV and Redis are, stores base64",
   assert.ok([...held.values()].every((value) => typeof value === "string" && value.startsWith("base64:")));
 });
 
-test("large values are kept by Workers KV, as unstorage itself would write them", async () => {
+test("large values are stored in Workers KV in unstorage's own format", async () => {
   const script = await builtForWorkers();
   const worker = new Miniflare({
     modules: true,
@@ -163,7 +163,7 @@ async function builtForWorkers(): Promise<string> {
   return (outputFiles[0] as { text: string }).text;
 }
 
-test("whatever shape a driver gives bytes in, they are bytes", async () => {
+test("every binary type that a driver returns is read as bytes", async () => {
   const shapes: [unknown, string][] = [
     [bytes("abc").buffer, "abc"],
     [Buffer.from("abc"), "abc"],
@@ -184,7 +184,7 @@ test("whatever shape a driver gives bytes in, they are bytes", async () => {
   await assert.rejects(async () => odd.get("k"), /instead of bytes/);
 });
 
-test("a web server: what is not there is null, and an error is one", async () => {
+test("HTTP: a missing value is null, and a server error is an error", async () => {
   const held = new Map<string, Buffer>();
   let isBroken = false;
   const server = createServer(async (request, response) => {
@@ -218,7 +218,7 @@ test("a web server: what is not there is null, and an error is one", async () =>
   }
 });
 
-test("Redis that cannot be reached: the request says why, not how often it was tried", async () => {
+test("the error for an unreachable Redis gives the cause, not the retry count", async () => {
   const connection = new EventEmitter();
   let error: Error | null = new Error("Reached the max retries per request limit");
   const storage = withReasons(
@@ -233,7 +233,7 @@ test("Redis that cannot be reached: the request says why, not how often it was t
   assert.equal(text(await storage.get("k")), "v");
 });
 
-test("R2, by its binding", async () => {
+test("R2 works through its binding", async () => {
   const worker = new Miniflare({ modules: true, script: "export default {}", cf: false, r2Buckets: ["BUCKET"] });
   try {
     const binding = (await worker.getR2Bucket("BUCKET")) as never;
@@ -244,14 +244,14 @@ test("R2, by its binding", async () => {
   }
 });
 
-test("a place that cannot be opened says what to set or to install", async () => {
+test("a store that cannot be opened says what to set or install", async () => {
   await assert.rejects(openStorage("ftp://host/x"), /no storage for "ftp:": one of file, memory, http/);
   await assert.rejects(openStorage("s3://bucket/x"), /AWS_ACCESS_KEY_ID is not set/);
   await assert.rejects(openStorage("r2://bucket/x", { CLOUDFLARE_ACCOUNT_ID: "a" }), /R2_ACCESS_KEY_ID is not set/);
   await assert.rejects(openStorage("redis://127.0.0.1:6379/0/x"), /npm install unstorage ioredis/);
 });
 
-test("a client's second level in files: a new process starts from it while every server is gone", async () => {
+test("a new client process starts from its file cache while all servers are down", async () => {
   const dir = temporaryDir();
   try {
     const clock = new FakeClock();

@@ -27,7 +27,7 @@ test("test agent: two agents share nothing", async () => {
   assert.deepEqual(await (await other.fetch("/v1/catalog/datacenters")).json(), ["eu"]);
 });
 
-test("test agent: its fetch takes what the global one takes, and serves an application's own client", async () => {
+test("test agent: its fetch accepts the same arguments as the global one, and works for other clients", async () => {
   await using agent = await startTestAgent();
   await agent.fetch(new Request("https://consul.example.com/v1/kv/a", { method: "PUT", body: "1" }));
   assert.equal(await (await agent.fetch(new URL("http://other/v1/kv/a?raw"))).text(), "1");

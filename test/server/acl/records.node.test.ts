@@ -14,7 +14,7 @@ async function start(t: TestContext, size: number, config: ClusterOptions["confi
   return cluster;
 }
 
-test("the initial management token is valid from a new leader's first request, also after it was changed", async (t) => {
+test("the initial management token works from a new leader's first request, even after a change", async (t) => {
   const cluster = await start(t, 3);
   for (const secret of [ROOT, "another"]) {
     await cluster.until(() => cluster.nodes.some(({ server }) => server.leading), "a leader");
@@ -34,7 +34,7 @@ test("the initial management token is valid from a new leader's first request, a
   }
 });
 
-test("the API says why while a server holds the level back", async (t) => {
+test("the API explains that ACLs are unavailable until every server supports them", async (t) => {
   const cluster = await start(t, 3);
   const [down, ...running] = cluster.nodes;
   await down!.crash();
@@ -47,7 +47,7 @@ test("the API says why while a server holds the level back", async (t) => {
   await ok(leader, "GET acl/tokens");
 });
 
-test("an unknown token is told when the bootstrap is missing", async (t) => {
+test("the error for an unknown token says when ACLs are not bootstrapped", async (t) => {
   const leader = await (await start(t, 1, withAcls({ initial_management: "" }))).untilLeader();
   assert.match(await said(leader, "GET acl/tokens"), /^403 ACL system must be bootstrapped .*: ACL not found$/);
   await ok(leader, "PUT acl/bootstrap");
@@ -60,7 +60,7 @@ test("the token list takes one filter at a time", async (t) => {
   assert.match(await said(leader, "GET acl/tokens?servicename=s&authmethod=a"), /^500 can only filter by one of/);
 });
 
-test("of concurrent writes, one gets the bootstrap, a name or an ID, and none revives a deleted token", async (t) => {
+test("concurrent writes cannot share the bootstrap, a name or an ID, or revive a deleted token", async (t) => {
   const cluster = await start(t, 3, withAcls({ initial_management: "" }));
   const leader = await cluster.untilLeader();
   const id = ROOT.replace("1", "a");

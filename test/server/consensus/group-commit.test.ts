@@ -132,7 +132,7 @@ const sizesSentTo = (host: Host, to: string): number[] =>
     id === to && message.type === "append-entries" && message.entries.length > 0 ? [message.entries.length] : [],
   );
 
-test("group commit: who is alone goes at once, and who comes during a write goes with the others after it", async () => {
+test("group commit: a lone proposal is written at once, and those during a write form the next batch", async () => {
   const host = await startAlone();
   host.propose("1");
   assert.deepEqual(
@@ -152,7 +152,7 @@ test("group commit: who is alone goes at once, and who comes during a write goes
   assert.deepEqual(host.commands, ["1", "2", "3", "4"]);
 });
 
-test("group commit: what comes in one turn goes to each follower in one message, and what comes meanwhile in the next, also when the leader's own disk is slow", async () => {
+test("group commit: each batch goes to each follower in one message, even if the leader's disk is slow", async () => {
   const host = await startLeader();
   host.sent.length = 0;
   for (const text of ["1", "2", "3"]) host.propose(text);
@@ -184,7 +184,7 @@ test("group commit: what comes in one turn goes to each follower in one message,
   assert.deepEqual(sizesSentTo(host, "b"), [3, 3]);
 });
 
-test("group commit: a batch does not wait for ever though every turn brings more", async () => {
+test("group commit: a batch is flushed even while proposals keep arriving", async () => {
   const host = await startLeader();
   host.sent.length = 0;
   let turns = 0;
@@ -198,7 +198,7 @@ test("group commit: a batch does not wait for ever though every turn brings more
   assert.ok(turns === 100);
 });
 
-test("group commit: who comes meanwhile does not wait for followers that are far away", async () => {
+test("group commit: the next batch does not wait for distant followers", async () => {
   const host = await startLeader();
   host.sent.length = 0;
   host.propose("1");
@@ -210,7 +210,7 @@ test("group commit: who comes meanwhile does not wait for followers that are far
   assert.deepEqual(sizesSentTo(host, "b"), [1, 2]);
 });
 
-test("group commit: whoever waits when leadership is lost was certainly not done", async () => {
+test("group commit: queued proposals fail as not applied when leadership is lost", async () => {
   const host = await startLeader();
   host.propose("1");
   host.clock.advance(0);
@@ -235,7 +235,7 @@ test("group commit: whoever waits when leadership is lost was certainly not done
   );
 });
 
-test("group commit: whoever waits when the server stops is told so", async () => {
+test("group commit: queued proposals fail when the server stops", async () => {
   const host = await startAlone();
   host.propose("1");
   host.propose("2");
@@ -248,7 +248,7 @@ test("group commit: whoever waits when the server stops is told so", async () =>
   assert.equal(host.failures.length, 3);
 });
 
-test("group commit: a reader who waits for a commit hears of it at once", async () => {
+test("group commit: a reader that waits for a commit is notified at once", async () => {
   const host = await startLeader();
   host.propose("1");
   host.clock.advance(0);
@@ -290,7 +290,7 @@ async function startFollower(): Promise<Host> {
   return host;
 }
 
-test("reply: the answer to entries comes in the reply, once they are durable", async () => {
+test("reply: entries are acknowledged in the call's reply, once they are durable", async () => {
   const host = await startFollower();
   const reply = host.consensus.received("b", [entries(2, 3)]);
   assert.ok(reply instanceof Promise);
@@ -307,7 +307,7 @@ test("reply: the answer to entries comes in the reply, once they are durable", a
   assert.deepEqual(host.sent, []);
 });
 
-test("reply: it waits for a slow disk only so long, and the answer then goes by itself", async () => {
+test("reply: with a slow disk, the acknowledgement is sent later as its own message", async () => {
   const host = await startFollower();
   const reply = host.consensus.received("b", [entries(2, 1)]);
   host.clock.advance(25);
@@ -319,7 +319,7 @@ test("reply: it waits for a slow disk only so long, and the answer then goes by 
   );
 });
 
-test("reply: a heartbeat is answered at once, whatever is being written", async () => {
+test("reply: a heartbeat is answered at once, even during a write", async () => {
   const host = await startFollower();
   // The follower must persist the leader's new term first.
   host.consensus.received("b", [entries(2, 0)]);
@@ -332,7 +332,7 @@ test("reply: a heartbeat is answered at once, whatever is being written", async 
   assert.equal((await reply).length, 1);
 });
 
-test("reply: entries that come while a reply is held end it, and are answered together", async () => {
+test("reply: new entries release a held reply, and both are acknowledged together", async () => {
   const host = await startFollower();
   const first = host.consensus.received("b", [entries(2, 1)]);
   const second = host.consensus.received("b", [entries(3, 1)]);

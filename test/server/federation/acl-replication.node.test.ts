@@ -107,7 +107,7 @@ test("a local token is removed before a request leaves its datacenter", async (t
   assert.match(await said(dc1, "PUT kv/a?dc=dc2", "x", global), /^200/);
 });
 
-test("CVE-2019-8336: a weak replication token stops replication loudly, and nothing wrong is stored or deleted", async (t) => {
+test("CVE-2019-8336: a weak replication token stops replication with an error, and harms no data", async (t) => {
   const [dc1, dc2] = await start(t);
   const { cluster, server } = dc2;
   await ok(dc1, "PUT config", { Kind: "service-defaults", Name: "web" });

@@ -77,7 +77,7 @@ async function status(cluster: Cluster, datacenter: string): Promise<Status> {
   return reply.json() as Status;
 }
 
-test("a secondary: its writes of configuration entries happen in the primary, and come back to all", async () => {
+test("secondary: config entry writes go to the primary, and replicate to all datacenters", async () => {
   await withPrimary({ seed: 1, size: 3 }, async (cluster) => {
     const follower = cluster.serversOf("dc2").find((node) => node !== cluster.leaderOf("dc2")) as Node;
     const client = await cluster.join("client", "dc3");
@@ -108,7 +108,7 @@ test("a secondary: its writes of configuration entries happen in the primary, an
   });
 });
 
-test("a secondary: a compare-and-set is the primary's, by the primary's index", async () => {
+test("secondary: a compare-and-set runs in the primary, against the primary's index", async () => {
   await withPrimary({ seed: 2, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const [node] = cluster.serversOf("dc2") as [Node];
     assert.equal((await ask(cluster, node, "PUT", "/v1/config?cas=0", defaults("a"))).text, "true");
@@ -116,7 +116,7 @@ test("a secondary: a compare-and-set is the primary's, by the primary's index", 
   });
 });
 
-test("a secondary whose primary is away: reads go on, writes say so, and all is caught up with when it is back", async () => {
+test("secondary: while the primary is down, reads work and writes fail, then it catches up", async () => {
   await withPrimary({ seed: 3, size: 3, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -150,7 +150,7 @@ test("a secondary whose primary is away: reads go on, writes say so, and all is 
   });
 });
 
-test("a secondary: what only it has gives way to the primary, and is in the log; what changed there alone comes back", async () => {
+test("secondary: local differences are overwritten by the primary's entries, and logged", async () => {
   await withPrimary({ seed: 4, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const secondary = leader(cluster, "dc2");
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
@@ -163,7 +163,7 @@ test("a secondary: what only it has gives way to the primary, and is in the log;
   });
 });
 
-test("config_entries.bootstrap: only the primary writes them", async () => {
+test("only the primary writes config_entries.bootstrap", async () => {
   const configEntries = (datacenter: string): AgentConfig["configEntries"] => [
     { kind: "service-defaults", name: `of-${datacenter}`, protocol: "http" },
   ];
@@ -211,7 +211,7 @@ const untilPrimaries = (cluster: Cluster, expected: string, maxMs = 60_000): Pro
     maxMs,
   );
 
-test("a move: a plan changes nothing; the move takes everything along, and every datacenter hears of it", async () => {
+test("moving the primary: a plan changes nothing, and the move reaches every datacenter intact", async () => {
   await withPrimary({ seed: 20, size: 3 }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -237,7 +237,7 @@ test("a move: a plan changes nothing; the move takes everything along, and every
   });
 });
 
-test("a move: what is written while the old primary steps down is in the new one, though a disk be slower than the link", async () => {
+test("moving the primary: writes during the step-down are kept, even with a slow disk", async () => {
   await withPrimary({ seed: 20, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const old = leader(cluster, "dc1");
     const append = old.log.append.bind(old.log);
@@ -253,7 +253,7 @@ test("a move: what is written while the old primary steps down is in the new one
   });
 });
 
-test("a move: files that still say something else do not undo it, and the servers say so", async () => {
+test("moving the primary: outdated configuration files are reported, and do not undo the move", async () => {
   await withPrimary({ seed: 21, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     assert.equal((await move(cluster, leader(cluster, "dc1"), "dc2")).status, 200);
     for (const node of cluster.servers) {
@@ -269,7 +269,7 @@ test("a move: files that still say something else do not undo it, and the server
   });
 });
 
-test("a move: is refused to who cannot be reached, is behind, is the primary, or follows another", async () => {
+test("moving the primary: an unreachable, lagging, unrelated or current primary target is refused", async () => {
   const own = (datacenter: string): Partial<AgentConfig> => (datacenter === "dc3" ? { primaryDatacenter: "dc3" } : {});
   await withPrimary({ seed: 22, configOf: own }, async (cluster) => {
     const node = leader(cluster, "dc1");
@@ -297,7 +297,7 @@ test("a move: is refused to who cannot be reached, is behind, is the primary, or
   });
 });
 
-test("a move by force to who is behind: what the old primary has is taken along all the same, and nobody follows the new one too soon", async () => {
+test("moving the primary: a forced move to a lagging datacenter keeps the old primary's data", async () => {
   await withPrimary({ seed: 25 }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "a http");
@@ -336,7 +336,7 @@ test("a move by force to who is behind: what the old primary has is taken along 
   });
 });
 
-test("a move whose link drops in the middle: nobody is the primary, both say so, and it ends when the link is back", async () => {
+test("moving the primary: a broken link leaves no primary until the link returns", async () => {
   await withPrimary({ seed: 23, size: 3, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -363,7 +363,7 @@ test("a move whose link drops in the middle: nobody is the primary, both say so,
   });
 });
 
-test("a move by force: the old primary that comes back gives way, and says what it drops; it takes no write for others", async () => {
+test("moving the primary: after a forced move, the old primary yields and reports what it drops", async () => {
   await withPrimary({ seed: 24 }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "a http");
@@ -389,7 +389,7 @@ test("a move by force: the old primary that comes back gives way, and says what 
   });
 });
 
-test("a secondary: after a restore it drops at once what the primary has deleted since the snapshot", async () => {
+test("secondary: after a restore, it drops at once what the primary has since deleted", async () => {
   await withPrimary({ seed: 2, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const node = leader(cluster, "dc2");
     await ask(cluster, node, "PUT", "/v1/config", defaults("a"));

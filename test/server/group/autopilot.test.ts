@@ -90,7 +90,7 @@ function raftOf(group: Group): Raft {
   } as unknown as Raft;
 }
 
-test("servers that were never looked at: are not healthy, and hold the entry that names them", () => {
+test("servers that were never checked are unhealthy, and report the configuration's index", () => {
   const group = new Group();
   const { servers, healthy, failureTolerance } = group.autopilot.health;
   assert.deepEqual([healthy, failureTolerance], [false, 0]);
@@ -104,7 +104,7 @@ test("servers that were never looked at: are not healthy, and hold the entry tha
   );
 });
 
-test("three servers in order: one may be lost", () => {
+test("three healthy servers have a failure tolerance of one", () => {
   const group = new Group();
   group.pass(2000);
   const { servers, healthy, failureTolerance } = group.autopilot.health;
@@ -119,7 +119,7 @@ test("three servers in order: one may be lost", () => {
   );
 });
 
-test("a full disk: its server is not healthy, the leader nor one that is heard and stores nothing, and may not be lost on top", () => {
+test("a leader or follower with a full disk is unhealthy, and lowers the failure tolerance", () => {
   const group = new Group();
   group.pass(2000);
   group.lastIndex += 10;
@@ -140,7 +140,7 @@ test("a full disk: its server is not healthy, the leader nor one that is heard a
   assert.equal(group.autopilot.health.failureTolerance, 1);
 });
 
-test("a new leader: what it saw as a follower counts for nothing, so a server that fails then is given its time", () => {
+test("a new leader ignores what it saw as a follower, so a failing server gets its grace period", () => {
   const group = new Group();
   group.leader = "c";
   group.pass(60_000, []);
@@ -160,9 +160,9 @@ test("a new leader: what it saw as a follower counts for nothing, so a server th
 });
 
 const ailments: readonly [string, (group: Group) => void, Record<string, boolean>][] = [
-  ["not heard of for longer than the threshold", (group) => group.pass(2000, ["c"]), { a: true, b: false, c: true }],
+  ["that is silent for longer than the threshold", (group) => group.pass(2000, ["c"]), { a: true, b: false, c: true }],
   [
-    "too far behind",
+    "that is too far behind",
     (group) => {
       group.match.set("b", 949);
       group.lastIndex = 1200;
@@ -180,7 +180,7 @@ const ailments: readonly [string, (group: Group) => void, Record<string, boolean
     { a: true, b: false, c: true },
   ],
   [
-    "failed as a member",
+    "that gossip marks as failed",
     (group) => {
       group.status.set("b", "failed");
       group.pass(2000);
@@ -188,7 +188,7 @@ const ailments: readonly [string, (group: Group) => void, Record<string, boolean
     { a: true, b: false, c: true },
   ],
   [
-    "unknown as a member",
+    "that gossip does not know",
     (group) => {
       group.status.delete("b");
       group.pass(2000);
@@ -196,7 +196,7 @@ const ailments: readonly [string, (group: Group) => void, Record<string, boolean
     { a: true, b: false, c: true },
   ],
   [
-    "whose state is another",
+    "whose state has diverged",
     (group) => {
       group.diverged.add("b");
       group.pass(2000);
@@ -213,7 +213,7 @@ const ailments: readonly [string, (group: Group) => void, Record<string, boolean
   ],
 ];
 for (const [name, ail, wanted] of ailments) {
-  test(`a server ${name}: is not healthy`, () => {
+  test(`a server ${name} is unhealthy`, () => {
     const group = new Group();
     group.pass(2000);
     ail(group);
@@ -222,7 +222,7 @@ for (const [name, ail, wanted] of ailments) {
   });
 }
 
-test("a server whose state is another: health and state give the reason, and of the others none", () => {
+test("health and state give a reason only for the server whose state has diverged", () => {
   const group = new Group();
   group.diverged.add("b");
   group.pass(2000);
@@ -240,7 +240,7 @@ test("a server whose state is another: health and state give the reason, and of 
     );
 });
 
-test("stable since: moves only when health does", () => {
+test("StableSince changes only when health changes", () => {
   const group = new Group();
   const since = (): number | undefined => group.autopilot.health.servers.find(({ id }) => id === "b")?.stableSinceMs;
   group.pass(2000);
@@ -253,7 +253,7 @@ test("stable since: moves only when health does", () => {
   assert.equal(since(), 1_008_000);
 });
 
-test("a group of several: is looked at by a timer; one server alone only when asked, and one that sleeps at once; stop ends it", () => {
+test("health is checked on a timer in a group, and on demand for a single server", () => {
   const group = new Group();
   assert.equal(group.timers.pending, 1);
   group.servers = group.servers.slice(0, 1);

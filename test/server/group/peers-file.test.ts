@@ -5,7 +5,7 @@ import { utf8 } from "../../../src/util/bytes.ts";
 
 const parse = (text: string): unknown => parsePeers(utf8(text), "a");
 
-test("peers.json: is a list of servers, with votes unless it says otherwise", () => {
+test("peers.json lists servers, which are voters by default", () => {
   assert.deepEqual(parse('[{"id":"b","address":"10.0.0.2:8300","non_voter":true},{"id":"a","address":"[::1]:8300"}]'), [
     { id: "a", address: "[::1]:8300", voter: true },
     { id: "b", address: "10.0.0.2:8300", voter: false },
@@ -35,7 +35,7 @@ const faults: readonly [string, RegExp][] = [
   ['[{"id":"b","address":"h:1"}]', /does not list this server, a/],
 ];
 for (const [text, message] of faults) {
-  test(`peers.json ${text.slice(0, 40)}: is refused, and it is said how it must look`, () => {
+  test(`peers.json ${text.slice(0, 40)} is refused with the expected format`, () => {
     assert.throws(
       () => parse(text),
       (error: Error) => message.test(error.message) && /Nothing was changed/.test(error.message),

@@ -56,7 +56,7 @@ async function leaderless(cluster: Cluster, among: readonly Node[]): Promise<voi
 }
 
 for (const seed of [1, 2, 3, 4, 5]) {
-  test(`recover, seed ${seed}: one of three goes on, keeps what was acknowledged, and the others cannot come back`, async () => {
+  test(`recover, seed ${seed}: one of three survives with all acknowledged writes, and others stay out`, async () => {
     await withCluster(3, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));
@@ -97,7 +97,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
 }
 
 for (const seed of [11, 12, 13]) {
-  test(`recover, seed ${seed}: two of five go on, the newest log leads, and both have votes in the end`, async () => {
+  test(`recover, seed ${seed}: two of five survive as voters, and the one with the newest log leads`, async () => {
     await withCluster(5, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       const [behind, ahead, ...others] = cluster.nodes.filter((node) => node !== leader) as [Node, Node, ...Node[]];
@@ -135,7 +135,7 @@ for (const seed of [11, 12, 13]) {
   });
 }
 
-test("recover: is refused while there is a leader or a quorum, and when the plan is out of date", async () => {
+test("recovery is refused if there is a leader or a quorum, or if the plan is outdated", async () => {
   await withCluster(3, 21, async (cluster) => {
     const leader = await cluster.untilLeader();
     const others = cluster.nodes.filter((node) => node !== leader) as [Node, Node];
@@ -157,7 +157,7 @@ test("recover: is refused while there is a leader or a quorum, and when the plan
   });
 });
 
-test("recover: nothing is counted as lost when the survivor holds all it knows to be committed", async () => {
+test("recovery reports no loss if the survivor has every entry that it knows is committed", async () => {
   await withCluster(3, 22, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");
@@ -178,7 +178,7 @@ const writePeers = (
   peers: readonly { id: string; address: string; non_voter?: boolean }[],
 ): Promise<void> => node.raftFiles.write("peers.json", utf8(JSON.stringify(peers)));
 
-test("peers.json: a server alone is the group from its start, and the file is gone once it leads", async () => {
+test("peers.json: a single server forms the group at start, and deletes the file once it leads", async () => {
   await withCluster(3, 31, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");
@@ -195,7 +195,7 @@ test("peers.json: a server alone is the group from its start, and the file is go
   });
 });
 
-test("peers.json: several servers wait for each other, the newest log leads, whoever starts first", async () => {
+test("peers.json: the listed servers wait for each other, and the one with the newest log leads", async () => {
   for (const first of [0, 1]) {
     await withCluster(5, 32 + first, async (cluster) => {
       const leader = await cluster.untilLeader();
@@ -224,7 +224,7 @@ test("peers.json: several servers wait for each other, the newest log leads, who
   }
 });
 
-test("peers.json: nothing is changed while a server that it lists follows a leader, though this one sees none", async () => {
+test("peers.json: nothing changes while any listed server still follows a leader", async () => {
   await withCluster(3, 34, async (cluster) => {
     const leader = await cluster.untilLeader();
     await cluster.untilEqual();
@@ -244,7 +244,7 @@ test("peers.json: nothing is changed while a server that it lists follows a lead
   });
 });
 
-test("peers.json: a faulty file stops the start and changes nothing", async () => {
+test("peers.json: an invalid file stops the start and changes nothing", async () => {
   await withCluster(3, 33, async (cluster) => {
     await cluster.untilLeader();
     await cluster.untilEqual();

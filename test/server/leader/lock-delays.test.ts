@@ -24,7 +24,7 @@ class HeldLog extends MemoryLogStore {
   }
 }
 
-test("a lock that is asked for while its holder's end is in the log and not applied is refused, in a transaction too", async () => {
+test("the lock delay applies even while the session's destruction is not yet applied", async () => {
   for (const isTxn of [false, true]) {
     const log = new HeldLog();
     const agent = await startTestAgent({ flags: ["-server", "-bootstrap-expect=1", "-data-dir=/data"], log });
@@ -51,7 +51,7 @@ test("a lock that is asked for while its holder's end is in the log and not appl
   }
 });
 
-test("a released lock is held back for its delay, by the monotonic clock", () => {
+test("the lock delay is measured on the monotonic clock", () => {
   const delays = new LockDelays();
   delays.note([{ key: "k", lockDelayNs: 15e9 }], 1000);
   assert.equal(delays.delayed("k", 1000), true);
@@ -63,14 +63,14 @@ test("a released lock is held back for its delay, by the monotonic clock", () =>
   assert.equal(delays.delayed("k", 20_000), false);
 });
 
-test("W12: a delay of a millisecond is one", () => {
+test("a lock delay of one millisecond is honoured", () => {
   const delays = new LockDelays();
   delays.note([{ key: "k", lockDelayNs: 1e6 }], 0);
   assert.equal(delays.delayed("k", 0.5), true);
   assert.equal(delays.delayed("k", 1), false);
 });
 
-test("delays that are over do not pile up", () => {
+test("expired lock delays do not pile up", () => {
   const delays = new LockDelays();
   for (let i = 0; i < 5000; i++) delays.note([{ key: `k${i}`, lockDelayNs: 1e6 }], i * 10);
   assert.ok(delays.size < 2048, `${delays.size} kept`);

@@ -25,7 +25,7 @@ function setUp(expire: (id: string) => Promise<unknown>): { clock: VirtualClock;
   return { clock, sessions: new SessionTimers(timers, expire) };
 }
 
-test("a session ends at twice its TTL after the last renewal, and one without a TTL never", () => {
+test("a session expires at twice its TTL after the last renewal, and never without a TTL", () => {
   const ended: string[] = [];
   const { clock, sessions } = setUp(async (id) => ended.push(id));
   sessions.renew(session("a", "10s"));
@@ -40,7 +40,7 @@ test("a session ends at twice its TTL after the last renewal, and one without a 
   assert.deepEqual(ended, ["a"]);
 });
 
-test("sessions that end together are ended in portions: one that is renewed meanwhile lives on", async () => {
+test("sessions expire in batches, and one that is renewed meanwhile survives", async () => {
   const ended: string[] = [];
   const { clock, sessions } = setUp(async (id) => ended.push(id));
   for (let i = 0; i < 1000; i++) sessions.renew(session(`s${i}`, "10s"));
@@ -57,7 +57,7 @@ test("sessions that end together are ended in portions: one that is renewed mean
   assert.equal(ended.length, 999);
 });
 
-test("a removed session, or all of them when leadership ends, have no timer left", () => {
+test("timers are cancelled when a session is removed or leadership ends", () => {
   const { clock, sessions } = setUp(async () => assert.fail("expired"));
   sessions.renew(session("a", "10s"));
   sessions.renew(session("b", "10s"));
@@ -67,7 +67,7 @@ test("a removed session, or all of them when leadership ends, have no timer left
   clock.advance(100_000);
 });
 
-test("an expiry that cannot be written is tried again, later each time, until it can: its locks are held until then", async () => {
+test("a failed expiry is retried with backoff, and the locks stay held until it succeeds", async () => {
   const tries: number[] = [];
   const ended: string[] = [];
   let isFull = true;

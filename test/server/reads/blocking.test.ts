@@ -27,7 +27,7 @@ function ask(path: string): {
 const indexOf = async (path: string): Promise<string> =>
   (await agent.fetch("GET", path)).header("x-consul-index") as string;
 
-test("a blocking query on a key is woken by that key and by nothing else", async () => {
+test("a blocking query on a key is woken only by that key", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   const query = ask(`/v1/kv/a?index=${index}&wait=60s&raw`);
@@ -43,7 +43,7 @@ test("a blocking query on a key is woken by that key and by nothing else", async
   assert.equal(agent.agent.server.blocked, 0);
 });
 
-test("W3 and W4: nothing changes: the same index after the wait, and never later than a sixteenth more", async () => {
+test("a query that times out returns the same index, at most a sixteenth after its wait", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   const query = ask(`/v1/kv/a?index=${index}&wait=16s`);
@@ -54,7 +54,7 @@ test("W3 and W4: nothing changes: the same index after the wait, and never later
   assert.equal((await query.reply).header("x-consul-index"), index);
 });
 
-test("an index of another store, as after a restart with nothing: the answer comes after a second, not after the wait", async () => {
+test("a query with an index from another store returns after a second, not after its wait", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   for (const consistency of ["", "&stale", "&consistent"]) {
@@ -67,7 +67,7 @@ test("an index of another store, as after a restart with nothing: the answer com
   }
 });
 
-test("the wait is ten minutes at most, and five without a word", async () => {
+test("the wait defaults to five minutes, and is capped at ten", async () => {
   const index = await indexOf("/v1/kv/none");
   const long = ask(`/v1/kv/none?index=${index}&wait=24h`);
   const silent = ask(`/v1/kv/none?index=${index}`);
@@ -80,7 +80,7 @@ test("the wait is ten minutes at most, and five without a word", async () => {
   assert.equal(long.answered(), true);
 });
 
-test("a prefix, a missing key, a deleted key: each is woken by what it shows", async () => {
+test("queries on a prefix, a missing key and a deleted key wake when their answer changes", async () => {
   await agent.fetch("PUT", "/v1/kv/app/a", "1");
   const prefixIndex = await indexOf("/v1/kv/app/?recurse");
   const prefix = ask(`/v1/kv/app/?recurse&index=${prefixIndex}&wait=60s`);
@@ -121,7 +121,7 @@ test("a service's query is woken by its instances, their nodes and their checks,
   assert.equal((await second.reply).json()[0].Node.Address, "10.0.0.2");
 });
 
-test("a client that goes away leaves no timer, no watch and no waiter", async () => {
+test("a client that disconnects leaves no timer, watch or waiter", async () => {
   const index = await indexOf("/v1/kv/none");
   const before = agent.agent.timers.pending;
   const queries = Array.from({ length: 100 }, () => ask(`/v1/kv/none?index=${index}&wait=60s`));
@@ -136,7 +136,7 @@ test("a client that goes away leaves no timer, no watch and no waiter", async ()
   assert.equal(agent.agent.server.watches.size, watchers - 100);
 });
 
-test("a thousand who wait for one service are answered by one run and one encoding of it", async () => {
+test("a thousand queries on one service share one evaluation and one encoding", async () => {
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "x", Address: "10.0.0.1", Service: { Service: "web" } });
   const path = "/v1/health/service/web";
   const index = await indexOf(path);
@@ -152,7 +152,7 @@ test("a thousand who wait for one service are answered by one run and one encodi
   for (const reply of rest) assert.equal(reply, first, "the very same reply");
 });
 
-test("an answer is shared until what it shows changes, and never afterwards", async () => {
+test("an answer is shared only until its data changes", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const get = (path: string): unknown => agent.running.handle(agent.request("GET", path));
   const once = get("/v1/kv/a");
@@ -179,15 +179,15 @@ async function leftAfterOneTurn(count: number, parameters: string): Promise<numb
   return left;
 }
 
-test("many who wait for the same are answered in portions, between which the agent does other things, such as heartbeats", async () => {
+test("many identical queries are answered in batches, so that heartbeats can run in between", async () => {
   assert.equal(await leftAfterOneTurn(1000, "passing"), 1000 - 256);
 });
 
-test("answers that are made for one client alone are made one a turn", async () => {
+test("answers that cannot be shared are built one per event loop turn", async () => {
   assert.equal(await leftAfterOneTurn(5, "near=x"), 5 - 1);
 });
 
-test("many who wait for a long answer: are given it in several turns, between which others have theirs", async () => {
+test("a long answer is sent to many waiters over several event loop turns", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "x".repeat(500_000));
   const index = await indexOf("/v1/kv/a");
   const queries = Array.from({ length: 60 }, () => ask(`/v1/kv/a?raw&index=${index}&wait=60s`));

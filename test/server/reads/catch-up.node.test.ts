@@ -107,7 +107,7 @@ test("a single server answers at once after a restart", () =>
     assert.ok(cluster.nowMs - startedMs < 50, `${cluster.nowMs - startedMs} ms`);
   }));
 
-test("another datacenter hears that there is no leader", async () => {
+test("a request from another datacenter gets a no-leader error", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 1 });
   try {
     const here = cluster.leaderOf("dc1")!;
@@ -121,7 +121,7 @@ test("another datacenter hears that there is no leader", async () => {
   }
 });
 
-test("a token that was deleted after the last snapshot does not come back, and the operator is told what to use", () =>
+test("a token deleted after the last snapshot stays deleted, and the error says what to use", () =>
   withCluster(3, { config: withAcls(), raft: SNAPSHOTS }, async (cluster) => {
     const leader = await cluster.untilLeader();
     const { AccessorID, SecretID } = await ok(leader, "PUT acl/token", JSON.stringify(MANAGEMENT));

@@ -82,7 +82,7 @@ class Follower {
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("follower reads: all that come before the call is sent share it, who comes later waits for the next", async () => {
+test("follower reads: reads share a read index call only if they arrive before it is sent", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
   const early = [follower.get("a"), follower.get("a"), follower.get("b")];
@@ -101,7 +101,7 @@ test("follower reads: all that come before the call is sent share it, who comes 
   assert.equal(await late, "2");
 });
 
-test("follower reads: consistent ones do not share the calls of others", async () => {
+test("follower reads: consistent reads do not share a call with other reads", async () => {
   const follower = new Follower();
   void follower.get("a").catch(() => {});
   void follower.get("a", { ...NOW, consistency: "consistent" }).catch(() => {});
@@ -112,7 +112,7 @@ test("follower reads: consistent ones do not share the calls of others", async (
   );
 });
 
-test("follower reads: nothing is answered before the index is applied, and the leader answers for a store that lags", async () => {
+test("follower reads: a read waits until its index is applied, or goes to the leader if the store lags", async () => {
   const follower = new Follower();
   const read = follower.get("a");
   await settle();
@@ -129,7 +129,7 @@ test("follower reads: nothing is answered before the index is applied, and the l
   assert.equal(await read, "new");
 });
 
-test("follower reads: what is under way when another leads is asked again by the door, whatever its answer", async () => {
+test("follower reads: a pending read fails with not-leader when the leader changes", async () => {
   const follower = new Follower();
   const read = follower.get("a");
   await settle();
@@ -145,7 +145,7 @@ test("follower reads: what is under way when another leads is asked again by the
   assert.equal(await again, "1");
 });
 
-test("follower reads: an error of the leader is the reader's, and the next one asks anew", async () => {
+test("follower reads: the leader's error reaches the reader, and the next read tries again", async () => {
   const follower = new Follower();
   const read = follower.get("a");
   await settle();
@@ -155,7 +155,7 @@ test("follower reads: an error of the leader is the reader's, and the next one a
   await assert.rejects(follower.get("a"), { code: "no-leader" });
 });
 
-test("follower reads: a blocking query waits here, and asks again when it wakes", async () => {
+test("follower reads: a blocking query waits locally, and gets a new read index when it wakes", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
   const read = follower.get("a", { consistency: "default", index: 5, waitMs: 60_000 });
@@ -174,7 +174,7 @@ test("follower reads: a blocking query waits here, and asks again when it wakes"
   assert.equal(await read, "3");
 });
 
-test("follower reads: without a leader for long, who waits is sent back to the door", async () => {
+test("follower reads: a blocking query fails with not-leader after a long time without a leader", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
   const read = follower.get("a", { consistency: "default", index: 5, waitMs: 60_000 });
@@ -191,7 +191,7 @@ test("follower reads: without a leader for long, who waits is sent back to the d
 
 const dnsStatus = (answer: Uint8Array | null): number => ((answer as Uint8Array)[3] as number) & 0x0f;
 
-test("follower reads: discovery_max_stale and dns_config say how stale catalog, health and DNS may be", async () => {
+test("follower reads: discovery_max_stale and dns_config limit the staleness of catalog, health and DNS", async () => {
   const base = testConfig({ flags: ["-dev"] });
   const cluster = await Cluster.start(3, {
     seed: 22,
@@ -233,7 +233,7 @@ async function withFollower(
   }
 }
 
-test("follower reads: fifty readers cost the leader a call or two, and see what was written last", async () => {
+test("follower reads: fifty readers cost the leader one or two calls, and see the latest write", async () => {
   await withFollower(async (cluster, follower, leader) => {
     await cluster.run(leader.fetch("PUT", "/v1/kv/a", "2"));
     for (const query of ["?raw", "?raw&consistent"]) {
@@ -251,7 +251,7 @@ test("follower reads: fifty readers cost the leader a call or two, and see what 
   });
 });
 
-test("follower reads: blocking queries are parked at the follower, not at the leader", async () => {
+test("follower reads: blocking queries wait on the follower, not on the leader", async () => {
   await withFollower(async (cluster, follower, leader) => {
     const seen = await cluster.run(follower.fetch("GET", "/v1/kv/a"));
     const waiting = follower.fetch("GET", `/v1/kv/a?raw&wait=5m&index=${seen.header("x-consul-index")}`);
@@ -262,7 +262,7 @@ test("follower reads: blocking queries are parked at the follower, not at the le
   });
 });
 
-test("follower reads: who is cut off holds a read for a while and then refuses it, also one that was waiting", async () => {
+test("follower reads: a partitioned follower holds reads for a while, then refuses them", async () => {
   await withFollower(async (cluster, follower) => {
     const seen = await cluster.run(follower.fetch("GET", "/v1/kv/a"));
     const waiting = follower.fetch("GET", `/v1/kv/a?raw&wait=5m&index=${seen.header("x-consul-index")}`);
@@ -277,7 +277,7 @@ test("follower reads: who is cut off holds a read for a while and then refuses i
   });
 });
 
-test("follower reads: a stale answer says how stale it is, and is encoded once for many", async () => {
+test("follower reads: a stale answer reports its staleness, and is encoded once for many readers", async () => {
   await withFollower(async (cluster, follower) => {
     const contacts = new Set<string | null>();
     for (let i = 0; i < 20; i += 1) {
@@ -314,7 +314,7 @@ test("follower reads: a large stale answer is compressed once, however often its
     }, options);
 });
 
-test("follower reads: a stale answer older than max_stale is asked for anew, and says so", async () => {
+test("follower reads: an answer older than max_stale is fetched again, and the reply says so", async () => {
   await withFollower(async (cluster, follower) => {
     const path = "/v1/catalog/nodes?max_stale=";
     const within = await cluster.run(follower.fetch("GET", `${path}1h`));
@@ -333,7 +333,7 @@ test("follower reads: a stale answer older than max_stale is asked for anew, and
   });
 });
 
-test("follower reads: a call that asks for the leader's own answer is refused by others", async () => {
+test("follower reads: a follower refuses a call that asks for the leader's own answer", async () => {
   await withFollower(async (cluster, follower, leader) => {
     const call = { name: kvGet.name, args: "a", options: { consistency: "default", index: 0, waitMs: 0 } };
     const client = new PeerClient(

@@ -11,7 +11,7 @@ const giving = (value: unknown): QueryEndpoint<number, unknown> =>
     QueryEndpoint<number, unknown>
   > as QueryEndpoint<number, unknown>;
 
-test("kept answers: many short ones, of long lists fewer, since any filter makes another answer", () => {
+test("the read cache holds many short answers, but only a few long lists", () => {
   const state = new StateStore();
   for (const [length, least, most] of [
     [0, 512, 1024],
@@ -26,7 +26,7 @@ test("kept answers: many short ones, of long lists fewer, since any filter makes
   }
 });
 
-test("kept answers: of large values so few that their text fits into memory", () => {
+test("the read cache limits the memory that large values use", () => {
   const state = new StateStore();
   const entry = { Key: "k", Value: new Uint8Array(512 * 1024) };
   for (const value of [entry, [entry]]) {

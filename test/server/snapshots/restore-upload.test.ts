@@ -9,7 +9,7 @@ import { Cluster, type Node } from "../cluster.ts";
 const MIB = 1024 * 1024;
 const PIECE_BYTES = 64 * 1024;
 
-describe("the upload of a snapshot", () => {
+describe("snapshot upload", () => {
   let cluster: Cluster;
   let [server, client]: Node[] = [];
   let file: Uint8Array;
@@ -51,7 +51,7 @@ describe("the upload of a snapshot", () => {
   });
   after(() => cluster.stop());
 
-  test("a client agent sends small parts, and the first before it has the whole file", async () => {
+  test("a client agent forwards small parts, starting before it has the whole file", async () => {
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");
     assert.ok(calls.every(({ bytes }) => bytes < 1.5 * MIB));
@@ -65,7 +65,7 @@ describe("the upload of a snapshot", () => {
     assert.equal(await marker(), "after");
   });
 
-  test("a released leader gets the snapshot in one call", async () => {
+  test("a leader on a released version gets the snapshot in one call", async () => {
     isReleased = true;
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");

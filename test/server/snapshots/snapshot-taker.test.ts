@@ -12,9 +12,9 @@ import { VirtualClock } from "../../host/virtual-clock.ts";
 
 for (const [what, grown, bytes] of [
   ["many entries", 100, 0],
-  ["a few large ones", 1, 100 * 1024 * 1024],
+  ["a few large entries", 1, 100 * 1024 * 1024],
 ] as const)
-  test(`a snapshot that finds no room is tried again after the interval, not with every entry: ${what}`, async () => {
+  test(`a snapshot that fails on a full disk is retried only after the interval: ${what}`, async () => {
     const clock = new VirtualClock();
     const timers = new Timers(clock);
     clock.wake = () => timers.wake();
@@ -50,7 +50,7 @@ for (const [what, grown, bytes] of [
     taker.stop();
   });
 
-test("no snapshot is taken between the parts of a restore: a store without them could never take the rest", async () => {
+test("no snapshot is taken between the parts of a restore", async () => {
   const clock = new VirtualClock();
   const store = { state: new StateStore(), appliedIndex: 1000, isStored: false, isRestoring: true, recorder: null };
   let tries = 0;

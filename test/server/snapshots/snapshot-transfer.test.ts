@@ -24,7 +24,7 @@ const client = new PeerClient(
   new RequestIds((length) => new Uint8Array(length)),
 );
 
-test("a snapshot of several parts that is sent again is received again: the first one may have been refused", async () => {
+test("a multi-part snapshot can be received a second time", async () => {
   const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
   await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
   const ended: string[] = [];
@@ -57,7 +57,7 @@ test("a snapshot of several parts that is sent again is received again: the firs
   assert.deepEqual(ended, [...once, ...once]);
 });
 
-test("a newer snapshot does not go beside one that is on its way: each would have the other begin anew, without end", async () => {
+test("a newer snapshot is not sent while another one is in transit", async () => {
   const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
   await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
   const received: number[] = [];
@@ -95,7 +95,7 @@ test("a newer snapshot does not go beside one that is on its way: each would hav
   assert.deepEqual(received, [5]);
 });
 
-test("a part that a cut of the network swallowed is sent again soon: nothing may be committed until it is there", async () => {
+test("a snapshot part that is lost in a partition is resent soon", async () => {
   const blobs = new MemoryBlobs();
   await blobs.write(NAME, new Uint8Array(8));
   const clock = new VirtualClock();
@@ -131,7 +131,7 @@ test("a part that a cut of the network swallowed is sent again soon: nothing may
   assert.deepEqual(timeouts, [2000, 2000, 4000, 8000, 8000, 8000, 8000, 8000, 8000, 8000]);
 });
 
-test("a server that holds nothing takes a snapshot when it is new, not when it had a vote and has lost its disk", async () => {
+test("an empty server accepts a snapshot if it is new, but not if it is a voter that lost its disk", async () => {
   const blobs = new MemoryBlobs();
   const received: number[] = [];
   const receiver = new SnapshotReceiver({
@@ -148,7 +148,7 @@ test("a server that holds nothing takes a snapshot when it is new, not when it h
   assert.deepEqual(received, [5]);
 });
 
-test("of a snapshot whose sender was lost on the way nothing stays once another one's has come", async () => {
+test("a partial snapshot from a lost sender is deleted when another sender's snapshot arrives", async () => {
   const blobs = new MemoryBlobs();
   const create = blobs.create.bind(blobs);
   const aborted: string[] = [];
@@ -175,7 +175,7 @@ test("of a snapshot whose sender was lost on the way nothing stays once another 
   assert.deepEqual(aborted, [older]);
 });
 
-test("a snapshot that is refused, since all of it is here, does not take this server's own of the same entry with it", async () => {
+test("refusing a redundant snapshot does not delete the server's own snapshot of that index", async () => {
   const blobs = new MemoryBlobs();
   const replication = new RaftTransport({
     platform: { blobs, now: () => 0 },

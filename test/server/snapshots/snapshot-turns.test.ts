@@ -28,26 +28,26 @@ async function encodeLargeRows(timers, count) {
   for await (const chunk of encodeSnapshot(timers, POINT, view)) count(chunk.length);
 }
 
-test("a turn encodes a bounded number of bytes, also of large rows that are not keys", async () => {
+test("each event loop turn encodes a limited number of bytes, even for large non-KV rows", async () => {
   const turns = await bytesByTurn(encodeLargeRows);
   assert.ok(turns.reduce((sum, bytes) => sum + bytes) > 500 * 4096);
   assert.ok(Math.max(...turns) <= TURN_BYTES_MAX, String(turns));
 });
 
-test("several snapshots share the turns", async () => {
+test("concurrent snapshots share the event loop turns", async () => {
   const turns = await bytesByTurn((timers, count) => Promise.all([1, 2, 3].map(() => encodeLargeRows(timers, count))));
   // Each has started at once.
   assert.ok(Math.max(...turns.slice(1)) <= TURN_BYTES_MAX, String(turns));
 });
 
-test("a turn decodes a bounded number of bytes", async () => {
+test("each event loop turn decodes a limited number of bytes", async () => {
   const turns = await bytesByTurn((timers, count) =>
     pushInTurns({ push: ({ length }) => count(length) }, new Uint8Array(1024 * 1024), pacer(timers)),
   );
   assert.deepEqual(turns.filter(Boolean), Array(4).fill(256 * 1024));
 });
 
-test("a snapshot lets waiting connections in first, but goes on in a flood of them", async () => {
+test("a snapshot yields to waiting connections, but is not starved by a flood of them", async () => {
   const turnsUntilResumed = async (waiting) => {
     let [now, accepted, isResumed] = [0, 0, false];
     const timers = new Timers({ now: () => now, wakeAt: () => {}, accepted: () => accepted });

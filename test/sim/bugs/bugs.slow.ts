@@ -15,12 +15,12 @@ import { askedWhileStarting, heldQuery, tokenInSnapshot } from "./start-scripts.
 import { BUGS } from "./table.ts";
 
 const run = promisify(execFile);
-test("bugs: there are at least thirty, each with a name of its own", () => {
+test("bugs: there are at least thirty planted bugs, with unique names", () => {
   assert.ok(BUGS.length >= 30, `${BUGS.length}`);
   assert.equal(new Set(BUGS.map(({ name }) => name)).size, BUGS.length);
 });
 
-test("bugs: what each replaces is there exactly once in today's source, and the result can be read", () => {
+test("bugs: each planted bug matches the source exactly once, and the result parses", () => {
   for (const bug of BUGS) {
     // Throws with the bug's name if its search text no longer matches the source.
     const texts = mutated(bug);
@@ -76,12 +76,12 @@ const SEEDS = 4;
 /** Soon after this seed comes one in which both servers campaign in the same term and the crash loses the vote. */
 const RACE_SEED = 20;
 
-test("consul's raft #695: a follower of a new leader takes nothing from the old one", async () => {
+test("hashicorp/raft #695: a follower of a new leader accepts nothing from the old one", async () => {
   await right(heartbeatRace, 1);
   assert.match(await planted("heartbeat-race", 1), /state machine safety|log matching|applied prefix/);
 });
 
-test("consul's raft #661: a server that crashes while it votes does not vote again in that term", async () => {
+test("hashicorp/raft #661: a server that crashes while voting does not vote again in that term", async () => {
   await right(twoWriteVote, RACE_SEED);
   assert.equal(await planted("two-write-vote", RACE_SEED), "election safety");
 });
@@ -99,7 +99,7 @@ for (const [script, bug, checker] of [
   [heldQuery, "hold-adds-to-wait", "wait"],
   [tokenInSnapshot, "deleted-token-returns", "revoked rights end"],
 ] as const)
-  test(`bugs: ${script.name}: right, and with ${bug} it is found`, async () => {
+  test(`bugs: the script "${script.name}" passes, and detects ${bug}`, async () => {
     const { isComplete, violation } = await runScript(script, 1);
     assert.equal(violation, null, violation?.message);
     assert.ok(isComplete, "it did not come to where the bug would show");

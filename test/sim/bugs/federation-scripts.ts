@@ -75,7 +75,7 @@ const COPIED_MS = 60_000;
 
 /** A copy must match its source, whatever it contained before. */
 export const copyBegins: Directed = {
-  name: "a copy of keys begins where others are already",
+  name: "key replication starts on a prefix that already has keys",
   settings: { datacenters: 2, linkMs: LINK_MS, isReplicating: true, isCopying: false },
   async run(script) {
     const [source, copy] = script.worlds as [World, World];
@@ -143,7 +143,7 @@ export const replicatedRestore: Directed = {
 
 /** A write is applied once, even if its receiver restarts before replying and the network delivers it again. */
 export const callComesAgain: Directed = {
-  name: "a call comes again after its receiver was restarted",
+  name: "a call is repeated after its receiver restarts",
   settings: { datacenters: 2, linkMs: LINK_MS },
   async run(script) {
     const [here, there] = script.worlds as [World, World];

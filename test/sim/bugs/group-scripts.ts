@@ -15,7 +15,7 @@ async function joined(script: Script, isVoter: boolean): Promise<SimAgent | null
 }
 
 const serverWithoutVote: Directed = {
-  name: "a leader is cut off with a server that has no vote",
+  name: "a leader is partitioned together with a non-voter",
   async run(script) {
     const [a, ...others] = await script.settled();
     if ((await joined(script, false)) === null) return false;
@@ -42,7 +42,7 @@ const twoChanges: Directed = {
 };
 
 const changeTakenBack: Directed = {
-  name: "a leader that is cut off changes the group, and comes back",
+  name: "a partitioned leader changes the membership, then reconnects",
   async run(script) {
     const [a, ...others] = await script.settled();
     const heal = script.part(a, others);
@@ -59,7 +59,7 @@ const changeTakenBack: Directed = {
 };
 
 const groupInSnapshot: Directed = {
-  name: "the group changes, snapshots are taken, and a server is restarted",
+  name: "a server restarts after membership changes and snapshots",
   settings: { snapshotThreshold: 10, snapshotIntervalMs: 400, trailingLogs: 2 },
   async run(script) {
     const [a, b] = await script.settled();
@@ -73,7 +73,7 @@ const groupInSnapshot: Directed = {
 };
 
 const joinsAtElection: Directed = {
-  name: "a server joins when the next leader has committed nothing",
+  name: "a server joins before the new leader has committed anything",
   settings: { servers: 5 },
   async run(script) {
     const { world } = script;
@@ -94,7 +94,7 @@ const joinsAtElection: Directed = {
 };
 
 const joinsEmpty: Directed = {
-  name: "a server joins that cannot take the log yet",
+  name: "a server joins before it can accept the log",
   async run(script) {
     const { world } = script;
     const nodes = await script.settled();
@@ -108,7 +108,7 @@ const joinsEmpty: Directed = {
 };
 
 const handsOverUnderWrites: Directed = {
-  name: "leadership is handed over while much is written",
+  name: "leadership is transferred under heavy writes",
   async run(script) {
     for (let i = 0; i < 5; i += 1) {
       const [a, b] = await script.settled();
@@ -150,7 +150,7 @@ async function renewed(script: Script, at: SimAgent, id: string, forMs: number):
 }
 
 const sessionLives: Directed = {
-  name: "a session is renewed for long, under one leader and the next, and then no more",
+  name: "a session is renewed under two leaders, then abandoned",
   async run(script) {
     const { world } = script;
     const [a, b] = await script.settled();
@@ -177,7 +177,7 @@ const sessionLives: Directed = {
 };
 
 const sessionOutlivesLeader: Directed = {
-  name: "a leader dies just before a session is twice its TTL old, which was renewed all the time",
+  name: "a leader dies just before a renewed session is twice its TTL old",
   async run(script) {
     const [a, b] = await script.settled();
     const id = await session(script, b, { TTL: "10s", LockDelay: "0s" });
@@ -192,7 +192,7 @@ const sessionOutlivesLeader: Directed = {
 };
 
 const lockDelayed: Directed = {
-  name: "a lock is asked for while its delay lasts",
+  name: "a lock is requested during its lock delay",
   async run(script) {
     const [, b] = await script.settled();
     const one = await session(script, b, { LockDelay: "10s" });

@@ -29,7 +29,7 @@ async function acknowledged(script: Script, at: SimAgent, asked: readonly Asked[
 }
 
 const suffixReplaced: Directed = {
-  name: "a leader comes back with entries that nobody else has",
+  name: "an old leader returns with unreplicated entries",
   async run(script) {
     const start = await parted(script, 8);
     if (start === null) return false;
@@ -66,7 +66,7 @@ const suffixIsLonger: Directed = {
 };
 
 const suffixReplacedSoon: Directed = {
-  name: "a leader comes back at once with entries that nobody else has",
+  name: "an old leader returns at once with unreplicated entries",
   async run(script) {
     const start = await parted(script, 8);
     if (start === null) return false;
@@ -81,7 +81,7 @@ const suffixReplacedSoon: Directed = {
 };
 
 const suffixOfTwoTerms: Directed = {
-  name: "a leader comes back with entries that nobody else has, when the next one has handed over",
+  name: "an old leader returns with unreplicated entries after a leadership transfer",
   async run(script) {
     const start = await parted(script, 20);
     if (start === null) return false;
@@ -103,7 +103,7 @@ const suffixOfTwoTerms: Directed = {
 const COMPACTING: ScriptSettings = { snapshotThreshold: 10, snapshotIntervalMs: 400, trailingLogs: 2 };
 
 const suffixUnderSnapshot: Directed = {
-  name: "a leader comes back with entries that nobody else has, and needs a snapshot",
+  name: "an old leader returns with unreplicated entries, and needs a snapshot",
   settings: COMPACTING,
   async run(script) {
     const start = await parted(script, 120);
@@ -123,7 +123,7 @@ const suffixUnderSnapshot: Directed = {
 };
 
 const snapshotLate: Directed = {
-  name: "a snapshot of an old leader arrives when the next one's is installed",
+  name: "an old leader's snapshot arrives after the new leader's is installed",
   settings: COMPACTING,
   async run(script) {
     const [a, b, f] = await script.settled();
@@ -184,7 +184,7 @@ const snapshotsUnderWrites: Directed = {
 };
 
 const answersLost: Directed = {
-  name: "a leader's entries arrive, and the answers get lost until another one leads",
+  name: "a leader's acknowledgements are lost until another server leads",
   async run(script) {
     const [a, ...others] = await script.settled();
     await script.done(a, "PUT", "/v1/kv/before", "x");
@@ -279,7 +279,7 @@ const slowLeader: Directed = {
 };
 
 const messagesMixed: Directed = {
-  name: "messages come twice and late",
+  name: "messages are duplicated and delayed",
   async run(script) {
     const nodes = await script.settled();
     const hosts = new Set(nodes.map(({ host }) => host));

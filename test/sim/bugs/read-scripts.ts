@@ -21,7 +21,7 @@ function judge(script: Script, reads: readonly Asked[], what: string): void {
 }
 
 const leaderThaws: Directed = {
-  name: "a leader stands still until another one has written, and is asked when it goes on",
+  name: "a paused leader gets a read after a new leader has written",
   async run(script) {
     const [a, ...others] = await script.settled();
     await script.done(a, "PUT", KEY, "old");
@@ -52,7 +52,7 @@ const leaderThaws: Directed = {
 };
 
 const leaderIsolated: Directed = {
-  name: "a leader is cut off for long, and asked all the time",
+  name: "a partitioned leader gets reads for a long time",
   async run(script) {
     const [a, ...others] = await script.settled();
     await script.done(a, "PUT", KEY, "old");
@@ -82,7 +82,7 @@ function campaigns(script: Script, c: SimAgent): Promise<boolean> {
 }
 
 const promiseKept: Directed = {
-  name: "one server hears no leader, and asks another one that does",
+  name: "a server loses the leader, and asks a follower that still hears it",
   async run(script) {
     const [a, , c] = await script.settled();
     const heal = script.part(a, [c]);
@@ -95,7 +95,7 @@ const promiseKept: Directed = {
 };
 
 const promiseRemembered: Directed = {
-  name: "one server hears no leader, and asks another one that was just restarted",
+  name: "a server loses the leader, and asks a follower that just restarted",
   async run(script) {
     let isComplete = false;
     for (let i = 0; i < 6 && script.world.violation === null; i += 1) {
@@ -114,7 +114,7 @@ const promiseRemembered: Directed = {
 };
 
 const transferUnheard: Directed = {
-  name: "a leader hands over, and does not hear that it was done",
+  name: "a leader does not hear that its leadership transfer succeeded",
   async run(script) {
     const [a, b, c] = await script.settled();
     await script.pass(1000);

@@ -15,7 +15,7 @@ function powerCut(script: Script, [first, ...others]: readonly [SimAgent, ...Sim
 
 /** The server hears of its leader a moment before it gets the entries that it missed. */
 export const askedWhileStarting: Directed = {
-  name: "a server that missed a write is asked all the time while it starts",
+  name: "a server that missed a write gets reads while it starts",
   async run(script) {
     const [a, b] = await script.settled();
     b.crash();
@@ -36,7 +36,7 @@ export const askedWhileStarting: Directed = {
 
 /** A query that is held for a leader must still end in time. */
 export const heldQuery: Directed = {
-  name: "a blocking query comes to a server whose leader returns late",
+  name: "a blocking query reaches a server whose leader returns late",
   async run(script) {
     const [a, b, c] = await script.settled();
     if (!(await powerCut(script, [a, b, c]))) return false;

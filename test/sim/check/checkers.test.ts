@@ -136,7 +136,7 @@ const passes = (sim: Sim, ...checkers: Checker[]): void => {
 const fails = (sim: Sim, name: RegExp, ...checkers: Checker[]): void =>
   assert.throws(() => passes(sim, ...checkers), name);
 
-test("reference: servers that commit and apply the same pass, whatever their order", () => {
+test("reference: servers that commit and apply the same entries pass, in any order", () => {
   const [a, b] = [new FakeServer().with(null, set("x", "1")), new FakeServer().with(null)];
   const reference = new Reference();
   const sim = world(a, b);
@@ -148,12 +148,12 @@ test("reference: servers that commit and apply the same pass, whatever their ord
   assert.equal(reference.logIndex, 3);
 });
 
-test("reference: two entries committed at one index are found, by their term and by their data", () => {
+test("reference: two different entries committed at one index are detected, by term or by data", () => {
   for (const other of [new FakeServer().with(null, set("x", "2")), new FakeServer().append(null, 7).settle()])
     fails(world(new FakeServer().with(null, set("x", "1")), other), /^Error: state machine safety/, new Reference());
 });
 
-test("reference: a commit index that falls, and a snapshot of what was never committed, are found", () => {
+test("reference: a falling commit index and a snapshot of uncommitted entries are detected", () => {
   const a = new FakeServer().with(null, set("x", "1"));
   const reference = new Reference();
   passes(world(a), reference);
@@ -168,7 +168,7 @@ test("reference: a commit index that falls, and a snapshot of what was never com
   fails(world(b), /snapshot/, new Reference());
 });
 
-test("reference: a state that is not what the log gives is found", () => {
+test("reference: a state that does not match the log is detected", () => {
   const a = new FakeServer().with(null, set("x", "1"));
   const wrong = new FakeServer().with(null);
   wrong.append(set("x", "1"));
@@ -177,7 +177,7 @@ test("reference: a state that is not what the log gives is found", () => {
   fails(world(a, wrong), /applied prefix/, new Reference());
 });
 
-test("leaders: two in one term, and one that lacks a committed entry, are found", () => {
+test("leaders: two leaders in one term, or a leader without a committed entry, are detected", () => {
   const [a, b] = [new FakeServer(), new FakeServer()];
   a.role = b.role = "leader";
   fails(world(a, b), /election safety/, new Leaders(new Reference()));
@@ -195,14 +195,14 @@ test("leaders: two in one term, and one that lacks a committed entry, are found"
   passes(world(old, whole), fresh, new Leaders(fresh));
 });
 
-test("logs: one that differs below an entry on which two agree is found", () => {
+test("logs: logs that differ before a matching entry are detected", () => {
   const a = new FakeServer().append(null, 1).append(null, 1).append(null, 3);
   const b = new FakeServer().append(null, 1).append(null, 2).append(null, 3);
   fails(world(a, b), /log matching/, new LogMatching());
   passes(world(a, new FakeServer().append(null, 1).append(null, 1).append(null, 4)), new LogMatching());
 });
 
-test("quorums: a leader that has long heard nobody is found, one that hears is not", () => {
+test("quorums: a leader that stays in office long after losing contact is detected", () => {
   const a = new FakeServer();
   a.role = "leader";
   const sim = world(a);
@@ -218,7 +218,7 @@ test("quorums: a leader that has long heard nobody is found, one that hears is n
   fails(sim, /check-quorum/, checker);
 });
 
-test("terms: many that nobody leads are found", () => {
+test("terms: many terms without a leader are detected", () => {
   const a = new FakeServer();
   const checker = new Terms();
   a.role = "leader";
@@ -230,7 +230,7 @@ test("terms: many that nobody leads are found", () => {
   fails(world(a), /pre-vote/, checker);
 });
 
-test("stores: a lock whose session is gone is found", () => {
+test("stores: a lock without its session is detected", () => {
   const whole = new FakeServer().with(null, host, session("s"), lock("x", "s"));
   assert.equal(storeProblem(whole.state), null);
   assert.equal(whole.state.kvGet("x").value?.Session, "s");
@@ -244,7 +244,7 @@ test("stores: a lock whose session is gone is found", () => {
   assert.match(storeProblem(without as unknown as StateStore) ?? "", /which is gone/);
 });
 
-test("reads: what is older than what was committed at the call is found, and what never was", () => {
+test("reads: an outdated value and a value that was never written are detected", () => {
   const a = new FakeServer().with(null, set("register/1", "old"));
   const reference = new Reference();
   const reads = new Reads(reference);
@@ -267,7 +267,7 @@ test("reads: what is older than what was committed at the call is found, and wha
   assert.equal(reads.judged, 5);
 });
 
-test("reads: a stale one may be old, but not older than what the same server has shown", () => {
+test("reads: a stale read may be old, but not older than the same server's earlier answers", () => {
   const a = new FakeServer().with(null, set("register/1", "a"), set("register/2", "b"), set("register/1", "c"));
   const reference = new Reference();
   const reads = new Reads(reference, false);
@@ -282,7 +282,7 @@ test("reads: a stale one may be old, but not older than what the same server has
   fails(sim, /prefix of stale reads/, reads);
 });
 
-test("reads: a server may lag, but after a restart it shows no less than was committed before", () => {
+test("reads: a restarted server must show everything that was committed before the restart", () => {
   const [a, b] = [new FakeServer().with(null), new FakeServer().with(null)];
   const reference = new Reference();
   const reads = new Reads(reference);
@@ -312,7 +312,7 @@ const KEY = "kv watch/a";
 const first = "watch/a@2=MQ==";
 const second = "watch/a@3=Mg==";
 
-test("watches: an answer that comes when the key changes passes, and so does one at the end of the wait", () => {
+test("watches: an answer passes if it comes on a change or at the end of the wait", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   let asked = watches.begin(sim, KEY, node, "&stale", 2, 1000);
@@ -328,7 +328,7 @@ test("watches: an answer that comes when the key changes passes, and so does one
   assert.ok(watches.hasSeenAll(KEY, 3) && !watches.hasSeenAll(KEY, 2));
 });
 
-test("watches: each of the invariants is found when it is broken", () => {
+test("watches: each broken invariant is detected", () => {
   const judge = (
     index: number,
     digest: string,
@@ -357,7 +357,7 @@ test("watches: each of the invariants is found when it is broken", () => {
   judge(2, first, 1020, change, "")();
 });
 
-test("watches: an index that goes back, a read of the past, and a busy loop are found", () => {
+test("watches: a falling index, an outdated read and a busy loop are detected", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   a.with(set("watch/a", "2"));
@@ -376,7 +376,7 @@ test("watches: an index that goes back, a read of the past, and a busy loop are 
   assert.throws(early, /busy loop/);
 });
 
-test("watches: readers who wait at one time and are all let go are no busy loop", () => {
+test("watches: many readers that wake together are not reported as a busy loop", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   a.with(set("watch/a", "2"));
@@ -390,7 +390,7 @@ test("watches: readers who wait at one time and are all let go are no busy loop"
   }
 });
 
-test("sessions: one that ends early, one that never ends, and a lock taken within its delay are found", () => {
+test("sessions: early expiry, missing expiry and a lock taken within its delay are detected", () => {
   const start = (...commands: Command[]) => {
     const reference = new Reference();
     const lives = new SessionLives(reference);

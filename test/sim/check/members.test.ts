@@ -29,11 +29,11 @@ function agent(name: string, lies: Record<string, unknown> = {}): Present {
 const problem = (lies: Record<string, unknown>, liar = "s1"): Promise<string | null> =>
   membersProblem(NAMES.map((name) => agent(name, name === liar ? lies : {})));
 
-test("members: no problem when all agents and the catalog tell the truth, whatever they say of who is gone", async () => {
+test("members: correct agents and a correct catalog pass, whatever they say of departed members", async () => {
   assert.equal(await problem({}), null);
 });
 
-test("members: one agent that misses one, believes in one that is gone, or does not answer", async () => {
+test("members: an agent that misses a member, lists a departed one or is silent is detected", async () => {
   const rows = (names: string[]): unknown => ({
     "/v1/agent/members": names.map((Name) => ({ Name, Status: 1 })),
   });
@@ -42,7 +42,7 @@ test("members: one agent that misses one, believes in one that is gone, or does 
   assert.match((await problem({ "/v1/agent/members": undefined }, "s2")) ?? "", /s2 knows/);
 });
 
-test("members: a catalog that holds somebody to be well who is gone, or the other way round", async () => {
+test("members: a wrong health status in the catalog is detected", async () => {
   const health = (status: string, names: string[]): Record<string, unknown> => ({
     "/v1/health/state/any": names.map((Node) => ({ Node, CheckID: "serfHealth", Status: status })),
   });
@@ -50,7 +50,7 @@ test("members: a catalog that holds somebody to be well who is gone, or the othe
   assert.match((await problem(health("critical", NAMES))) ?? "", /calls  healthy/);
 });
 
-test("members: a server that the service consul lacks", async () => {
+test("members: a server that is missing from the consul service is detected", async () => {
   assert.match(
     (await problem({ "/v1/health/service/consul?passing": [{ Node: { Node: "s2" } }] })) ?? "",
     /consul on s2, the servers are s1,s2/,

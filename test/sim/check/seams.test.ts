@@ -110,7 +110,7 @@ const acknowledge = (term: number, index: number): Said["message"] => ({
   lastIndex: index,
 });
 
-test("promises: what is durable may be said", () => {
+test("promises: messages about durable state pass", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   b.hardState = { term: 2, vote: "a" };
@@ -121,7 +121,7 @@ test("promises: what is durable may be said", () => {
   say({ from: b, to: a, message: acknowledge(2, 2) });
 });
 
-test("promises: a term, a vote or an entry that a power cut would take back is found when it is said", () => {
+test("promises: a message about a term, vote or entry that is not durable is detected", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   b.hardState = { term: 2, vote: null };
@@ -135,7 +135,7 @@ test("promises: a term, a vote or an entry that a power cut would take back is f
   found({ type: "entries", term: 3 }, /term before it is durable/);
 });
 
-test("promises: a second vote in a term, one for who lacks entries, and one by who lost its disk are found", () => {
+test("promises: a double vote, a vote for an outdated log and a vote after disk loss are detected", () => {
   const { a, b, c, sim, say } = world();
   new Promises().step(sim);
   for (const node of [a, b, c]) node.hardState = { term: 2, vote: node.id };
@@ -150,7 +150,7 @@ test("promises: a second vote in a term, one for who lacks entries, and one by w
   assert.throws(() => say({ from: c, to: a, message: vote(2) }), /no vote after a lost disk/);
 });
 
-test("promises: a vote that leaves late, when another leader has filled the log, was right when it was given", () => {
+test("promises: a delayed vote is judged by the log at the time it was granted", () => {
   for (const late of [{ term: 3 }, { leader: "c" }]) {
     const { a, b, sim, say } = world();
     new Promises().step(sim);
@@ -163,7 +163,7 @@ test("promises: a vote that leaves late, when another leader has filled the log,
   }
 });
 
-test("promises: leadership that is handed to a server that lacks entries is found", () => {
+test("promises: a leadership transfer to a server that lacks entries is detected", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   Object.assign(a, { hardState: { term: 1, vote: "a" }, role: "leader", log: [1, 1], transferTarget: "b" });
@@ -178,7 +178,7 @@ test("promises: leadership that is handed to a server that lacks entries is foun
   say({ from: a, to: b, message: { type: "timeout-now", term: 1 } });
 });
 
-test("claims: an entry is committed when it is of the leader's term and on a majority's disks", () => {
+test("claims: a commit is valid only for an entry of the leader's term on a majority's disks", () => {
   for (const [log, stored, what] of [
     [[1, 2], [1, 2], null],
     [[1, 2], [1], /durable on a majority/],
@@ -195,7 +195,7 @@ test("claims: an entry is committed when it is of the leader's term and on a maj
   }
 });
 
-test("claims: a lease that is trusted while another server leads is found", () => {
+test("claims: a lease that is used while another server leads is detected", () => {
   const { a, b, sim } = world();
   const claims = new Claims(new Reference());
   Object.assign(a, { role: "leader", term: 1, hasLease: true });
@@ -204,7 +204,7 @@ test("claims: a lease that is trusted while another server leads is found", () =
   assert.throws(() => claims.step(sim), /lease/);
 });
 
-test("claims: a change of the group before anything of the term is committed is found", () => {
+test("claims: a membership change before the term's first commit is detected", () => {
   const { a, sim } = world();
   const claims = new Claims(new Reference());
   Object.assign(a, { role: "leader", term: 2, log: [1, 2, 2], commitIndex: 1 });

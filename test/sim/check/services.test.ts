@@ -34,24 +34,24 @@ function problem(lies: Record<string, unknown>, ports: readonly number[] = [80])
   return servicesProblem([agent]);
 }
 
-test("services: no problem when catalog, health and DNS say what the agent knows", async () => {
+test("services: the check passes when catalog, health and DNS agree with the agent", async () => {
   assert.equal(await problem({}), null);
 });
 
-test("services: one that the catalog lacks, still has, or has otherwise", async () => {
+test("services: a missing, leftover or different service in the catalog is detected", async () => {
   const services = (rows: unknown[]): unknown => ({ "/v1/catalog/node-services/s1": { Services: rows } });
   assert.match((await problem(services([MAIL]) as never)) ?? "", /the catalog says mail/);
   assert.match((await problem(services([SHOP, MAIL, { ...SHOP, ID: "i-0" }]) as never)) ?? "", /shop i-0:80/);
   assert.match((await problem(services([{ ...SHOP, Port: 81 }, MAIL]) as never)) ?? "", /i-1:81/);
 });
 
-test("services: a check that nobody renews and is well all the same", async () => {
+test("services: a check that still passes without being renewed is detected", async () => {
   const rows = { "service:i-2": { ...CHECK, Status: "passing" } };
   const there = { "/v1/agent/checks": rows, "/v1/health/node/s1": Object.values(rows) };
   assert.match((await problem(there)) ?? "", /which nobody renews/);
 });
 
-test("services: who looks for one finds too little or too much", async () => {
+test("services: a lookup with too few or too many instances is detected", async () => {
   assert.match((await problem({ "/v1/health/service/shop?passing": [] })) ?? "", /shop is found at /);
   assert.match((await problem({}, [])) ?? "", /DNS has shop at , it is at s1:80/);
   assert.match((await problem({}, [80, 81])) ?? "", /DNS has shop at s1:80,s1:81/);

@@ -26,7 +26,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
   const connection = (): RawConnection => new RawConnection(agent().ports.http);
 
   for (const [method, path, bytesMax] of ROUTES) {
-    test(`bodies: ${method} ${path}: one byte more than ${bytesMax} is 413, declared and chunked`, async () => {
+    test(`bodies: ${method} ${path} returns 413 above ${bytesMax} bytes, declared or chunked`, async () => {
       const body = Buffer.alloc(bytesMax + 1, " ");
       for (const headers of ["Content-Length: ", "Transfer-Encoding: chunked"]) {
         const chunked = headers.startsWith("T");
@@ -43,13 +43,13 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     });
   }
 
-  test("bodies: a body at its limit is taken", async () => {
+  test("bodies: a body at the size limit is accepted", async () => {
     assert.equal((await agent().send("PUT", "/v1/kv/input/largest", Buffer.alloc(KIB_512, "x"))).text.trim(), "true");
     assert.equal((await agent().send("PUT", "/v1/event/fire/largest", "x".repeat(300))).status, 200);
     await agent().send("DELETE", "/v1/kv/input/largest");
   });
 
-  test("bodies: ten declared gigabytes are refused before they come", async () => {
+  test("bodies: a Content-Length of 10 GB is refused before the body arrives", async () => {
     for (const path of ["/v1/kv/input/large", "/v1/catalog/register", "/v1/txn"]) {
       const client = connection();
       client.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nContent-Length: 10737418240\r\n\r\nten bytes.`);
@@ -59,26 +59,22 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
   });
 
   const lingers = { skip: runtime === "bun" ? "Bun.serve closes such a connection itself" : false };
-  test(
-    "bodies: who says Connection: close can send all of a body that is too large, and then read why",
-    lingers,
-    async () => {
-      const client = connection();
-      const body = Buffer.alloc(2 * 1024 * 1024, "x");
-      client.write(
-        `PUT /v1/kv/input/large HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n`,
-      );
-      client.write(body.subarray(0, 1_000_000));
-      assert.equal((await client.next())?.status, 413);
-      // The connection must stay open, because many clients read the reply only after sending the whole body.
-      await agent().send("GET", "/v1/status/leader");
-      assert.equal(client.closed, false);
-      client.write(body.subarray(1_000_000));
-      assert.equal(await client.ended(), true);
-    },
-  );
+  test("bodies: a client with Connection: close can send an oversized body and read the error", lingers, async () => {
+    const client = connection();
+    const body = Buffer.alloc(2 * 1024 * 1024, "x");
+    client.write(
+      `PUT /v1/kv/input/large HTTP/1.1\r\nHost: h\r\nConnection: close\r\nContent-Length: ${body.length}\r\n\r\n`,
+    );
+    client.write(body.subarray(0, 1_000_000));
+    assert.equal((await client.next())?.status, 413);
+    // The connection must stay open, because many clients read the reply only after sending the whole body.
+    await agent().send("GET", "/v1/status/leader");
+    assert.equal(client.closed, false);
+    client.write(body.subarray(1_000_000));
+    assert.equal(await client.ended(), true);
+  });
 
-  test("bodies: chunks without end are refused at the limit, and cost no memory", async () => {
+  test("bodies: an endless chunked body is refused at the limit without buffering", async () => {
     const client = connection();
     client.write("PUT /v1/kv/input/endless HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n");
     const chunk = Buffer.concat([Buffer.from("10000\r\n"), Buffer.alloc(65_536, "x"), Buffer.from("\r\n")]);
@@ -93,7 +89,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal((await agent().send("GET", "/v1/kv/input/endless")).status, 404);
   });
 
-  test("bodies: a length that is too small ends the request there, and what follows is no part of it", async () => {
+  test("bodies: bytes beyond Content-Length are not part of the request", async () => {
     const client = connection();
     client.write(
       "PUT /v1/kv/input/short HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello, and this is no request\r\n\r\n",
@@ -105,7 +101,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal((await agent().send("GET", "/v1/kv/input/short?raw")).text, "hello");
   });
 
-  test("bodies: a client that sends less than it declared and goes away has written nothing", async () => {
+  test("bodies: a client that disconnects in the middle of a body writes nothing", async () => {
     for (const path of ["/v1/kv/input/cut", "/v1/txn", "/v1/catalog/register"]) {
       const declared = connection();
       declared.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nContent-Length: 100\r\n\r\nhalf`);
@@ -119,7 +115,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal((await agent().send("GET", "/v1/kv/input/cut")).status, 404);
   });
 
-  test("bodies: a GET with a body is a GET, and the body is not the next request", async () => {
+  test("bodies: the body of a GET is not parsed as the next request", async () => {
     const client = connection();
     client.write(
       requestBytes(

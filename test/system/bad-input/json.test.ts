@@ -62,14 +62,14 @@ before(async () => {
 after(() => agent.stop());
 
 for (const [method, path] of JSON_ROUTES) {
-  test(`${method} ${path}: a body that is no JSON is 400, and the answer says what is wrong`, async () => {
+  test(`${method} ${path}: invalid JSON gets 400 with the reason`, async () => {
     for (const [what, body] of [...MALFORMED, ...WRONG])
       assertRefused(await agent.fetch(method, path, body), 400, what);
     await assertSound(agent);
   });
 }
 
-test("a body cut short says so, in the words of Consul's decoder", async () => {
+test("a truncated body gets the same error as in Consul", async () => {
   assertRefused(
     await agent.fetch("PUT", "/v1/catalog/register", "{"),
     400,
@@ -80,7 +80,7 @@ test("a body cut short says so, in the words of Consul's decoder", async () => {
   assertRefused(await agent.fetch("PUT", "/v1/txn", "["), 400, "[", /^Failed to parse body: /);
 });
 
-test("fields of the wrong type are 400, and the answer names the field", async () => {
+test("a field of the wrong type gets 400 with the field's name", async () => {
   const rows: readonly (readonly [method: string, path: string, body: string, field: RegExp])[] = [
     ["PUT", "/v1/agent/service/register", '{"Name": 1}', /Name/],
     ["PUT", "/v1/agent/service/register", '{"Name": "a", "Port": "many"}', /Port/],
@@ -168,7 +168,7 @@ const UNKNOWN: readonly (readonly [method: string, path: string, body: object, f
 /** Consul ignores unknown fields in a session. */
 const LENIENT = "/v1/session/create";
 
-test("a field that a body does not have is 400, the answer names it, and nothing is written", async () => {
+test("an unknown field gets 400 with the field's name, and nothing is written", async () => {
   const before = agent.agent.server.appliedIndex;
   for (const [method, path, body, field] of UNKNOWN) {
     const text = JSON.stringify(body);
@@ -218,7 +218,7 @@ const AS_CLIENTS_SEND: readonly (readonly [method: string, path: string, body: s
   ],
 ];
 
-test("what Consul's clients send though it says nothing is taken", async () => {
+test("the redundant fields that Consul's clients send are accepted", async () => {
   for (const [method, path, body] of AS_CLIENTS_SEND) {
     const reply = await agent.fetch(method, path, body);
     assert.equal(reply.status, 200, `${path} ${body}: ${reply.text}`);
@@ -253,7 +253,7 @@ test("a record that was read can be sent back", async () => {
   }
 });
 
-test("a number that no float can be is 400 wherever free-form data is kept", async () => {
+test("a number outside the float range gets 400 in all free-form data", async () => {
   for (const [path, body] of [
     ["/v1/config", '{"Kind":"proxy-defaults","Name":"global","Config":{"a":1e400}}'],
     ["/v1/config", '{"Kind":"service-splitter","Name":"a","Splits":[{"Weight":1e400}]}'],
@@ -264,7 +264,7 @@ test("a number that no float can be is 400 wherever free-form data is kept", asy
     assertRefused(await agent.fetch("PUT", path, body), 400, body, /cannot unmarshal number -?1e400/);
 });
 
-test("a value in a transaction that is no base64 is 400, and the answer says where it goes wrong", async () => {
+test("invalid base64 in a transaction gets 400 with the position of the error", async () => {
   for (const Value of ["!!!", "YQ=", "YQ===", "Y Q==", "YQ==YQ==", "YQ==\u0000", "é", "Y"]) {
     const reply = await agent.fetch("PUT", "/v1/txn", [{ KV: { Verb: "set", Key: "input/base64", Value } }]);
     assertRefused(reply, 400, Value, /base64/);
@@ -278,7 +278,7 @@ test("a value in a transaction that is no base64 is 400, and the answer says whe
   assert.equal((await agent.fetch("GET", "/v1/kv/input/base64?raw")).text, "abc");
 });
 
-test("every route that is written to takes any body without a bug", async () => {
+test("no request body causes an internal error on any write route", async () => {
   const bodies = [
     ...MALFORMED,
     ...WRONG,
@@ -307,7 +307,7 @@ test("every route that is written to takes any body without a bug", async () => 
   await assertSound(agent);
 });
 
-test("keys that differ in case only, and keys twice: the last one counts, as in Go", async () => {
+test("the last duplicate key wins regardless of case, as in Go", async () => {
   const body = '{"Node": "first", "node": "second", "NODE": "third", "Address": "10.0.0.9"}';
   assert.equal((await agent.fetch("PUT", "/v1/catalog/register", body)).status, 200);
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/third")).json().Node.Node, "third");

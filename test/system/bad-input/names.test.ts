@@ -40,7 +40,7 @@ const own = (record: object, name: string): unknown => Object.getOwnPropertyDesc
 const escaped = (name: string): string => encodeURIComponent(name);
 
 for (const name of NAMES) {
-  test(`a key of ${title(name)}: written, read, listed, locked, in a transaction, deleted`, async () => {
+  test(`KV operations work with the key ${title(name)}`, async () => {
     const key = `input/${name}`;
     for (const path of [`/v1/kv/${name}`, `/v1/kv/${key}`]) {
       assert.equal((await agent.fetch("PUT", path, name)).text.trim(), "true");
@@ -57,7 +57,7 @@ for (const name of NAMES) {
     assert.equal((await agent.fetch("DELETE", `/v1/kv/${name}`)).text.trim(), "true");
   });
 
-  test(`a node, a service, a tag, meta and a check of ${title(name)}: all come back as they were sent`, async () => {
+  test(`the catalog preserves names, tags and meta set to ${title(name)}`, async () => {
     const text = JSON.stringify(name);
     // Keys of metadata may have 128 characters.
     const key = name.slice(0, 128);
@@ -94,7 +94,7 @@ for (const name of NAMES) {
     assertPrototypesClean();
   });
 
-  test(`a service and a check of the agent of ${title(name)}: registered, listed, removed`, async () => {
+  test(`the agent registers, lists and removes a service and a check named ${title(name)}`, async () => {
     const text = JSON.stringify(name);
     const registered = await agent.fetch(
       "PUT",
@@ -117,7 +117,7 @@ for (const name of NAMES) {
     assert.equal(own((await agent.fetch("GET", "/v1/agent/services")).json(), name), undefined);
   });
 
-  test(`a session and a prepared query of ${title(name)}, and an event`, async () => {
+  test(`sessions, prepared queries and events accept the name ${title(name)}`, async () => {
     const text = JSON.stringify(name);
     const { ID } = (await agent.fetch("PUT", "/v1/session/create", `{"Name": ${text}}`)).json();
     assert.equal((await agent.fetch("GET", `/v1/session/info/${ID}`)).json()[0].Name, name);
@@ -140,7 +140,7 @@ for (const name of NAMES) {
   });
 }
 
-test("a body whose every object has __proto__ and constructor changes nothing but what it names", async () => {
+test("__proto__ and constructor keys in a body have no side effects", async () => {
   const poison = '"__proto__": {"polluted": "yes", "Port": 666}, "constructor": {"prototype": {"polluted": "yes"}}';
   const rows: readonly (readonly [method: string, path: string, body: string])[] = [
     [
@@ -173,7 +173,7 @@ test("a body whose every object has __proto__ and constructor changes nothing bu
   await assertSound(agent);
 });
 
-test("parameters and headers with such names are ignored like any other", async () => {
+test("parameters and headers named after prototype properties are ignored", async () => {
   for (const name of ["__proto__", "constructor", "toString"]) {
     assert.equal((await agent.fetch("GET", `/v1/kv/none?${name}=1&${name}`)).status, 404);
     assert.equal((await agent.fetch("GET", "/v1/catalog/nodes", undefined, { [name]: "x" })).status, 200);

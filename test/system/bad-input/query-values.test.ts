@@ -66,7 +66,7 @@ for (const [method, target, status, words] of REFUSED)
     assertRefused(reply, /filter=/.test(target) ? [400, 500] : status, target, words);
   });
 
-test("what Consul ignores is ignored: unknown parameters, empty values, a node that is nobody", async () => {
+test("unknown parameters, empty values and unknown nodes are ignored, as in Consul", async () => {
   for (const query of [
     "unknown=1",
     "",
@@ -102,7 +102,7 @@ test("what Consul ignores is ignored: unknown parameters, empty values, a node t
     assert.equal((await agent.fetch("GET", `/v1/health/service/consul?${query}`)).status, 200, query);
 });
 
-test("the largest 64-bit number is taken, with as many zeros before it as anybody likes", async () => {
+test("the largest 64-bit number is accepted with any number of leading zeros", async () => {
   assert.equal(
     (await agent.fetch("PUT", `/v1/kv/input/zeros?flags=${"0".repeat(500)}18446744073709551615`, "x")).text.trim(),
     "true",
@@ -110,7 +110,7 @@ test("the largest 64-bit number is taken, with as many zeros before it as anybod
   assert.match((await agent.fetch("GET", "/v1/kv/input/zeros")).text, /"Flags": ?18446744073709551615,/);
 });
 
-test("an index past every index waits for a second, however large it is", async () => {
+test("a query with a huge index blocks for only one second", async () => {
   for (const index of ["9007199254740993", "18446744073709551615"]) {
     let answered = false;
     const waiting = agent.send("GET", `/v1/kv/input/here?index=${index}&wait=10s`);
@@ -122,7 +122,7 @@ test("an index past every index waits for a second, however large it is", async 
   }
 });
 
-test("no parameter of any route takes a value that is a bug", async () => {
+test("no parameter value causes an internal error on any route", async () => {
   const values = [
     "",
     "0",
@@ -172,7 +172,7 @@ test("no parameter of any route takes a value that is a bug", async () => {
   await assertSound(agent);
 });
 
-test("a filter of ten thousand brackets, and patterns that make other engines wait for ever, answer at once", async () => {
+test("deeply nested filters and pathological regular expressions return at once", async () => {
   const from = performance.now();
   const filters = [
     "(".repeat(10_000),

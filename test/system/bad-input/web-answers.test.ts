@@ -25,7 +25,7 @@ const get = (signal?: AbortSignal): Request => new Request("http://h/x", signal 
 const statusOf = async (answer: Response | Promise<Response>): Promise<number> => (await answer).status;
 const isHeld = (answer: Response | Promise<Response>): boolean => answer instanceof Promise;
 
-test("an address that holds its share is refused everything until one is answered; another address is not", async () => {
+test("an address at its limit gets 429 until a request ends, and other addresses are unaffected", async () => {
   const { answers, held, silent } = setUp(2);
   const [one, two] = [answers.answer(get(), "/wait", "a"), answers.answer(get(), "/wait", "a")];
   assert.ok(isHeld(one) && isHeld(two));
@@ -40,13 +40,13 @@ test("an address that holds its share is refused everything until one is answere
   assert.deepEqual(silent, ["a true", "a true", "b true", "a false", "a true"]);
 });
 
-test("what is answered at once is never counted", async () => {
+test("requests that are answered at once do not count against the limit", async () => {
   const { answers, silent } = setUp(1);
   for (let i = 0; i < 5; i++) assert.equal(await statusOf(answers.answer(get(), "/now", "a")), 200);
   assert.deepEqual(silent, []);
 });
 
-test("a client that goes away is counted no longer, and its request ends, whatever the agent says later", async () => {
+test("a disconnect ends the request and frees its slot, even if a reply comes later", async () => {
   const { answers, held } = setUp(1);
   const leaving = new AbortController();
   const waiting = answers.answer(get(leaving.signal), "/wait", "a");
@@ -58,8 +58,8 @@ test("a client that goes away is counted no longer, and its request ends, whatev
   await new Promise<void>((cancel) => held[0]?.answer(reply(200, [], new ReadableStream({ cancel: () => cancel() }))));
 });
 
-for (const end of ["closed by the agent", "given up by its reader"])
-  test(`a stream is counted until it is ${end}`, async () => {
+for (const end of ["closed by the agent", "cancelled by its reader"])
+  test(`a stream counts against the limit until it is ${end}`, async () => {
     const { answers, held } = setUp(1);
     let close: () => void = () => {};
     const body = new ReadableStream<Uint8Array<ArrayBuffer>>({
@@ -80,7 +80,7 @@ for (const end of ["closed by the agent", "given up by its reader"])
     assert.equal(await statusOf(answers.answer(get(), "/now", "a")), 200);
   });
 
-test("a changed limit counts from then on, and 0 is none", async () => {
+test("a new limit applies at once, and 0 means unlimited", async () => {
   const { answers } = setUp(1);
   void answers.answer(get(), "/wait", "a");
   assert.equal(await statusOf(answers.answer(get(), "/now", "a")), 429);

@@ -170,7 +170,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     assert.doesNotMatch(outputFiles[0]?.text ?? "", /serfHealth|AppendEntries/);
   });
 
-  test("package: the manual's Hono app and test have types, and the client on the context is not `any`", async () => {
+  test("package: the manual's Hono app and test type-check, and the client is not `any`", async () => {
     const { dir } = built();
     const programs = ["hono", "testing"].map((page) => {
       const text = readFileSync(join(tests, `../docs/${page}.md`), "utf8");

@@ -92,7 +92,7 @@ clusters: [{name: c, cluster: {server: "http://127.0.0.1:${(api.address() as Add
   assert.match(run(["members", `-http-addr=${server.base}`]), /joined .* alive/);
 });
 
-test("the executable starts itself again to prove a backup", async (t) => {
+test("the executable spawns itself to verify a backup", async (t) => {
   const to = `file://${folder("archive")}`;
   const { base } = await start(t, { config: { backup: { to } } });
   const status = async () => (await fetch(`${base}/v1/operator/backup`)).text();

@@ -90,7 +90,7 @@ describe("a fresh clone", () => {
     }
   });
 
-  test("starts at the same moment install once and all run", async () => {
+  test("concurrent starts install only once, and all succeed", async () => {
     const { clone, words } = await machineWith("bun");
     // An empty node_modules turns off Bun's own installing.
     mkdirSync(join(clone, "node_modules/.cache"), { recursive: true });
@@ -108,7 +108,7 @@ describe("a fresh clone", () => {
     ["bun", "BUN_CONFIG_REGISTRY=http://127.0.0.1:1 bun agent.ts", /Cannot install[^]*Check the network[^\n]*\n$/],
   ];
   for (const [runtime, command, expected] of refusals)
-    test(`\`${command}\` says what it lacks, and leaves nothing behind`, async () => {
+    test(`\`${command}\` reports what is missing, and leaves no files behind`, async () => {
       const { clone, words } = await machineWith(runtime);
       const [program, ...args] = words(command);
       const { status, stderr } = spawnSync(program, args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });

@@ -77,7 +77,7 @@ console.log(typeof createClient, typeof createAgent);`;
     { title: "bun add --trust", words: ["bun", "add", "--trust"], runtime: "bun" },
   ] as const;
   for (const { title, words, runtime } of ways)
-    test(`package: \`${title}\` of a git address gives the command and the exports`, async () => {
+    test(`package: \`${title}\` from a git URL installs the command and the exports`, async () => {
       const path = emptyFolder(runtime);
       await succeed([...words, address], path);
       assert.match(await succeed([join(path, "node_modules/.bin/proconsul"), "version"], path), /^Proconsul v\d/);

@@ -32,7 +32,7 @@ describe("package", () => {
   releasedTypesTest(() => built);
   workerProjectTests(() => built);
 
-  test("package: it has the built files and what a reader needs, and nothing else", () => {
+  test("package: it contains only the built files and the documentation", () => {
     const expected =
       /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
     assert.deepEqual(
@@ -51,7 +51,7 @@ describe("package", () => {
     assert.ok(built.unpackedBytes < UNPACKED_BYTES_MAX, `${built.unpackedBytes} bytes`);
   });
 
-  test("package: the links of its README and manual lead to its own files", () => {
+  test("package: links in the README and the manual point to packaged files", () => {
     const pages = built.files.filter((path) => /^(?:docs\/.*|[A-Z]+)\.md$/.test(path));
     const links = pages.flatMap((page) => {
       const text = readFileSync(join(built.dir, "node_modules/proconsul", page), "utf8");
@@ -81,7 +81,7 @@ describe("package", () => {
   });
 
   for (const runtime of RUNTIMES) {
-    test(`package: on ${runtime}, the command runs an agent and talks to it`, async () => {
+    test(`package: on ${runtime}, the command starts an agent and queries it`, async () => {
       const command = [...runtimeCommand(runtime), join(built.dir, "node_modules/proconsul/dist/cli.js")];
       const agent = await startAgentProcess(command);
       try {
@@ -104,7 +104,7 @@ describe("package", () => {
       }
     });
 
-    test(`package: on ${runtime}, the exports make an agent inside another program`, async () => {
+    test(`package: on ${runtime}, the exports embed an agent in another program`, async () => {
       const file = join(built.dir, `embedded-${runtime}.ts`);
       const withPage = AGENT_FROM_PARTS.replace('"-server",', '"-server", "-ui",').replace(
         "await http.close();",
@@ -143,7 +143,7 @@ process.exit(0);
   }
 
   for (const page of ["README.md", "docs/client.md"])
-    test(`package: the client's program on ${page} prints what it finds, and ends`, async () => {
+    test(`package: the client example on ${page} prints its results and exits`, async () => {
       const command = [...runtimeCommand("node"), join(built.dir, "node_modules/proconsul/dist/cli.js")];
       const agent = await startAgentProcess(command);
       try {
@@ -179,18 +179,18 @@ process.exit(0);
       options: { ...strict, module: "NodeNext", lib: ["ES2023", "DOM", "DOM.Iterable"], types: ["node"] },
     },
     {
-      what: "of a page, which has no types of Node's",
+      what: "for a browser, without Node's types",
       program: snippet("README.md"),
       options: { ...strict, module: "ESNext", moduleResolution: "Bundler", lib: ["ES2022", "DOM"], types: [] },
     },
     {
-      what: "that puts an agent together from its parts",
+      what: "that assembles an agent from its parts",
       program: AGENT_FROM_PARTS,
       options: { ...strict, module: "NodeNext", lib: ["ES2023", "DOM", "DOM.Iterable"], types: ["node"] },
     },
   ];
   for (const { what, program, options } of typed)
-    test(`package: its types serve a strictly checked program ${what}`, async () => {
+    test(`package: its types pass strict checks in a program ${what}`, async () => {
       writeFileSync(join(built.dir, "program.ts"), program);
       writeFileSync(
         join(built.dir, "tsconfig.json"),

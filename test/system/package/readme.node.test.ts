@@ -19,7 +19,7 @@ const missing = ["bash", "curl", "dig"].filter(
 );
 
 test(
-  "manual: the tour and the quick start print what the pages say",
+  "manual: the tour and the quick start print the documented output",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}` },
   async () => {
     const agent = await startAgentProcess(toolCommand("node"), { node: "vm" });
@@ -32,7 +32,7 @@ test(
 );
 
 test(
-  "manual: a datacenter on Cloudflare, run from a clone and used as the page says",
+  "manual: the steps for a datacenter on Cloudflare work from a clone",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}`, timeout: 180_000 },
   async () => {
     const page = section("docs/operating/cloudflare.md", "Run it locally");
@@ -110,7 +110,7 @@ const anyRun = (text: string): string =>
     .join("\n");
 
 test(
-  "manual: a datacenter of three runtimes, started and used as the page says",
+  "manual: the steps for a datacenter on three runtimes work",
   { skip: missing.length > 0 && `not on this machine: ${missing.join(", ")}`, timeout: 120_000 },
   async () => {
     const page = section("docs/operating/cluster.md", "Try it on one machine");

@@ -56,7 +56,7 @@ function deployed(storages: Storages): Asked {
   return { fetch: (path, init) => answer(new Request(`http://localhost${path}`, init), environment) };
 }
 
-test("the tables that 0.1.0 wrote open whole, and again after this version has written to them", async () => {
+test("tables from 0.1.0 open intact, before and after this version writes to them", async () => {
   const storages = recorded();
   const worker = deployed(storages);
   await assertAnswers(worker, recording.answers);
@@ -72,7 +72,7 @@ test("the tables that 0.1.0 wrote open whole, and again after this version has w
   await assertAnswers(deployed(storages), recording.answers);
 });
 
-test("a checker goes on with the checks that 0.1.0 gave it", async () => {
+test("a checker continues the checks that 0.1.0 gave it", async () => {
   const name = "dc1:c:weur:0";
   const storage = recorded().get(name) as FakeStorage;
   const state = { storage, id: { name } } as unknown as ObjectState;
@@ -88,7 +88,7 @@ test("a checker goes on with the checks that 0.1.0 gave it", async () => {
   );
 });
 
-test("tables that a newer version wrote are left as they are, and who asks is told to upgrade", async () => {
+test("tables from a newer version are left untouched, and requests get an upgrade error", async () => {
   const storages = recorded();
   for (const storage of storages.values()) storage.sql.exec("INSERT INTO meta (k, v) VALUES ('format', 2)");
   const contents = (): unknown[] =>

@@ -29,7 +29,7 @@ async function startWeb(t: TestContext): Promise<{ url: string; turn(isWell: boo
   return { url, turn: (isWell) => void (status = isWell ? 200 : 503) };
 }
 
-test("a Worker that is taken back to 0.1.0 has all that this version wrote, and has it again when it is upgraded", async (t) => {
+test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgrade", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const bindings = { ...VARIABLES };
@@ -50,7 +50,7 @@ for (const [what, isReleased] of [
   ["an agent of 0.1.0 is a client of this version's Worker", true],
   ["an agent of this version is a client of 0.1.0's Worker", false],
 ] as const)
-  test(`${what}: catalog, keys, events, an end and a return, leaving`, async (t) => {
+  test(`${what}: catalog, keys, events, failure, rejoin and leave`, async (t) => {
     const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
     const leaf = await Leaf.make({
       anchor: worker.base,
@@ -122,7 +122,7 @@ for (const [what, isReleased] of [
     await until("the check is critical", shows("critical"));
   });
 
-test("the witness of two servers of 0.1.0 is upgraded on its data and taken back: it is the same one, and the loss of a server does no harm", async (t) => {
+test("a 0.1.0 witness keeps its identity and still works after an upgrade and a downgrade", async (t) => {
   const token = "a-token-of-the-worker";
   const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));

@@ -19,12 +19,12 @@ function assertText(reply: TestReply, status: number, phrase: RegExp): void {
   assert.match(reply.header("content-type") ?? "none", /^text\/plain/);
 }
 
-test("W6: a session's TTL out of range: the body starts with Invalid Session TTL", async () => {
+test("an out-of-range session TTL gets an error that starts with 'Invalid Session TTL'", async () => {
   for (const TTL of ["1s", "9.98s", "25h"])
     assertText(await agent.fetch("PUT", "/v1/session/create", { TTL }), 500, /^Invalid Session TTL/);
 });
 
-test("W6: a lock for a session that is gone says invalid session", async () => {
+test("locking with a missing session gets 'invalid session'", async () => {
   assertText(
     await agent.fetch("PUT", `/v1/kv/w6?acquire=${NO_SUCH_ID}`, "x"),
     500,
@@ -38,7 +38,7 @@ test("W6: a lock for a session that is gone says invalid session", async () => {
   assert.match(txn.json().Errors[0].What, /^invalid session "/);
 });
 
-test("W6: a failed transaction is 409, with the operation and the reason of each failure", async () => {
+test("a failed transaction gets 409, with the operation and reason of each failure", async () => {
   const reply = await agent.fetch("PUT", "/v1/txn", [
     { KV: { Verb: "set", Key: "w6/fine", Value: "eA==" } },
     { KV: { Verb: "check-index", Key: "w6/absent", Index: 7 } },
@@ -50,7 +50,7 @@ test("W6: a failed transaction is 409, with the operation and the reason of each
   assert.equal((await agent.fetch("GET", "/v1/kv/w6/fine")).status, 404);
 });
 
-test("W6: a value past its limit is 413 and too large", async () => {
+test("an oversized value gets 413 and 'too large'", async () => {
   const value = new Uint8Array(KIB_512 + 1);
   assertText(await agent.fetch("PUT", "/v1/kv/w6/large", value), 413, /too large/);
   assert.equal((await agent.fetch("PUT", "/v1/kv/w6/large", value.subarray(1))).text.trim(), "true");
@@ -62,13 +62,13 @@ test("W6: a value past its limit is 413 and too large", async () => {
   );
 });
 
-test("W6: a transaction of too many operations is 413 and too many", async () => {
+test("a transaction with too many operations gets 413 and 'too many'", async () => {
   const operations = Array.from({ length: 129 }, (_, at) => ({ KV: { Verb: "get-or-empty", Key: `w6/${at}` } }));
   assertText(await agent.fetch("PUT", "/v1/txn", operations), 413, /too many operations \(129 > 128\)/);
   assert.equal((await agent.fetch("PUT", "/v1/txn", operations.slice(1))).status, 200);
 });
 
-test("a faulty regular expression is called that once", async () => {
+test("the error for an invalid regular expression does not repeat itself", async () => {
   const Template = { Type: "name_prefix_match", Regexp: "[" };
   const replies = [
     await agent.fetch("PUT", "/v1/event/fire/deploy?node=%5B"),
@@ -77,7 +77,7 @@ test("a faulty regular expression is called that once", async () => {
   for (const reply of replies) assertText(reply, 500, /^[^:]+: error parsing regexp: missing closing \]: `\[`$/);
 });
 
-test("W6: without a leader, reads and writes are told No cluster leader", async () => {
+test("without a leader, reads and writes get 'No cluster leader'", async () => {
   const alone = await startLeaderlessAgent();
   try {
     for (const [method, path] of [
@@ -97,6 +97,6 @@ test("W6: without a leader, reads and writes are told No cluster leader", async 
   }
 });
 
-test("W6: with ACLs off, their routes are told so", async () => {
+test("ACL routes report that ACLs are disabled", async () => {
   assertText(await agent.fetch("PUT", "/v1/agent/token/default", { Token: "x" }), 401, /^ACL support disabled/);
 });

@@ -10,7 +10,7 @@ before(async () => {
 });
 after(() => agent.stop());
 
-test("W5: every read says that there is a leader, and how long ago it was heard, as an integer", async () => {
+test("every read reports a known leader, and the last contact as an integer", async () => {
   for (const path of blockingPaths) {
     for (const mode of ["", "stale", "consistent"]) {
       const reply = await agent.fetch("GET", mode === "" ? path : withParam(path, mode));
@@ -22,7 +22,7 @@ test("W5: every read says that there is a leader, and how long ago it was heard,
   }
 });
 
-test("W15: /v1/status/leader is a JSON string: an address with a leader, empty without one", async () => {
+test("/v1/status/leader returns the leader's address as a JSON string, or an empty one", async () => {
   assert.match((await agent.fetch("GET", "/v1/status/leader")).text, /^"127\.0\.0\.1:\d+"$/);
   const alone = await startTestAgent();
   try {
@@ -36,7 +36,7 @@ test("W15: /v1/status/leader is a JSON string: an address with a leader, empty w
   }
 });
 
-test("W16: every read takes stale, consistent and cached, and says how it was read", async () => {
+test("every read accepts stale, consistent and cached, and reports the mode that it used", async () => {
   for (const path of blockingPaths) {
     const { status } = await agent.fetch("GET", path);
     for (const mode of ["stale", "consistent", "cached", "stale=true", "max_stale=10s", "cached&stale"]) {
@@ -48,7 +48,7 @@ test("W16: every read takes stale, consistent and cached, and says how it was re
   }
 });
 
-test("W16: the catalog and health say the consistency that they had", async () => {
+test("catalog and health reads report their effective consistency", async () => {
   const told = new Map([
     ["", "leader"],
     ["stale", "stale"],
@@ -63,7 +63,7 @@ test("W16: the catalog and health say the consistency that they had", async () =
       );
 });
 
-test("W16: leader asks the leader, also where discovery_max_stale would have a stale answer do", async () => {
+test("?leader overrides discovery_max_stale", async () => {
   const lax = await startTestAgent({ settings: { discovery_max_stale: "10s" } });
   for (const [path, consistency] of [
     ["/v1/catalog/nodes", "stale"],
@@ -73,7 +73,7 @@ test("W16: leader asks the leader, also where discovery_max_stale would have a s
   await lax.stop();
 });
 
-test("W16: a cached read says whether it was a hit, and of a hit its age in seconds", async () => {
+test("a cached read reports a hit or a miss, and a hit's age in seconds", async () => {
   for (const path of [
     "/v1/health/service/consul",
     "/v1/catalog/service/consul",
@@ -93,7 +93,7 @@ test("W16: a cached read says whether it was a hit, and of a hit its age in seco
   }
 });
 
-test("W16: cached counts where the operator lets it, and takes no Cache-Control that cannot be read", async () => {
+test("?cached obeys use_cache, and refuses an invalid Cache-Control header", async () => {
   const path = "/v1/health/service/consul?cached";
   const bad = await agent.fetch("GET", path, undefined, { "Cache-Control": "max-age=soon" });
   assert.deepEqual([bad.status, bad.text], [400, "Invalid Cache-Control header."]);

@@ -11,7 +11,7 @@ before(async () => {
 });
 after(() => agent.stop());
 
-test("W2: every blocking route says an index of 1 or more, also with 404", async () => {
+test("every blocking route returns an index of at least 1, even with 404", async () => {
   const notFound: string[] = [];
   for (const path of blockingPaths) {
     const reply = await agent.fetch("GET", path);
@@ -22,11 +22,11 @@ test("W2: every blocking route says an index of 1 or more, also with 404", async
   assert.ok(notFound.includes("/v1/kv/absent") && notFound.includes("/v1/kv/absent?keys"), notFound.join());
 });
 
-test("W2: /v1/event/list says an index of 1 or more before the first event", async () => {
+test("/v1/event/list returns an index of at least 1 before the first event", async () => {
   assert.match((await agent.fetch("GET", "/v1/event/list")).header("x-consul-index") ?? "none", /^[1-9]\d*$/);
 });
 
-test("W3: a query that times out says the index that it was asked with", async () => {
+test("a query that times out returns the index that it was given", async () => {
   for (const path of blockingPaths) {
     // A prepared query never blocks, whatever the index.
     if (path.startsWith("/v1/query")) continue;
@@ -42,7 +42,7 @@ test("W3: a query that times out says the index that it was asked with", async (
   }
 });
 
-test("W3: the index of no answer goes back, whatever is written and deleted", async () => {
+test("no index goes backwards after any writes and deletions", async () => {
   const random = new Random(7);
   const last = new Map<string, number>();
   const paths = [
@@ -91,7 +91,7 @@ test("W3: the index of no answer goes back, whatever is written and deleted", as
   }
 });
 
-test("W3: the index of a deleted key is past the one it had, so that its watcher wakes", async () => {
+test("deleting a key advances its index, so that its watcher wakes", async () => {
   await agent.fetch("PUT", "/v1/kv/w3-deleted", "x");
   const index = await indexOf(agent, "/v1/kv/w3-deleted");
   const waiting = agent.send("GET", `/v1/kv/w3-deleted?index=${index}&wait=60s`);
@@ -109,7 +109,7 @@ for (const [wait, ms] of [
   ["", 300_000],
   ["20m", 600_000],
 ] as const) {
-  test(`W4: a query is held for at least its wait, and at most a sixteenth more: ${wait === "" ? "the default" : wait}`, async () => {
+  test(`a query blocks for its wait, plus at most a sixteenth: ${wait === "" ? "the default" : wait}`, async () => {
     const index = await indexOf(agent, "/v1/kv/w4");
     const held: number[] = [];
     for (let i = 0; i < 12; i++) {

@@ -10,7 +10,7 @@ before(async () => {
 });
 after(() => agent.stop());
 
-test("W7: keys of a body count in any case, as python-consul sends them", async () => {
+test("body keys are case-insensitive, as python-consul needs", async () => {
   const created = await agent.fetch("PUT", "/v1/session/create", {
     name: "lower",
     lockdelay: "5s",
@@ -52,7 +52,7 @@ test("W7: keys of a body count in any case, as python-consul sends them", async 
   assert.equal((await agent.fetch("PUT", "/v1/txn", [{ kv: { verb: "set", key: "w7", value: "eA==" } }])).status, 200);
 });
 
-test("W7: durations take fractions and small units, as Patroni sends them", async () => {
+test("durations accept fractions and small units, as Patroni sends them", async () => {
   for (const TTL of ["10.5s", "15000ms", "0.25m", "15000000us"])
     assert.equal((await agent.fetch("PUT", "/v1/session/create", { TTL })).status, 200, TTL);
   const { ID } = (await agent.fetch("PUT", "/v1/session/create", { LockDelay: "0.001s" })).json();
@@ -67,7 +67,7 @@ test("W7: durations take fractions and small units, as Patroni sends them", asyn
   }
 });
 
-test("W7: wait is taken in milliseconds, as the Go client sends it, and with fractions", async () => {
+test("wait accepts fractions, and milliseconds as the Go client sends them", async () => {
   for (const [wait, ms] of [
     ["9980ms", 9980],
     ["9.98s", 9980],
@@ -84,7 +84,7 @@ test("W7: wait is taken in milliseconds, as the Go client sends it, and with fra
   }
 });
 
-test("W8: ids with slashes are taken from the rest of the path, raw or escaped", async () => {
+test("an ID with slashes is read from the rest of the path, raw or escaped", async () => {
   const id = "batman/postgresql0";
   for (const escaped of [id, encodeURIComponent(id)]) {
     const registered = await agent.fetch("PUT", "/v1/agent/service/register", {
@@ -104,7 +104,7 @@ test("W8: ids with slashes are taken from the rest of the path, raw or escaped",
   }
 });
 
-test("W11: repeated tag, node-meta and filter all count, also on the list of services", async () => {
+test("repeated tag, node-meta and filter parameters all apply, also to the service list", async () => {
   const register = (Node: string, rack: string, Service: string, Tags: string[]): Promise<unknown> =>
     agent.fetch("PUT", "/v1/catalog/register", {
       Node,

@@ -19,7 +19,7 @@ const txn = (...operations: object[]): Promise<TestReply> => agent.fetch("PUT", 
 const kv = (Verb: string, Key: string, more: object = {}): object => ({ KV: { Verb, Key, ...more } });
 const value = (text: string): { Value: string } => ({ Value: Buffer.from(text).toString("base64") });
 
-test("W13: cas=0 creates and never replaces; another cas only what it names", async () => {
+test("cas=0 only creates, and any other cas replaces only that index", async () => {
   assert.equal(await put("w13/cas?cas=0"), "true");
   assert.equal(await put("w13/cas?cas=0"), "false");
   const index = await modified("w13/cas");
@@ -28,7 +28,7 @@ test("W13: cas=0 creates and never replaces; another cas only what it names", as
   assert.equal(await put(`w13/cas?cas=${index}`, "z"), "false");
 });
 
-test("W13: a delete with cas deletes only what it names", async () => {
+test("a delete with cas needs the matching index", async () => {
   await put("w13/delete");
   const index = await modified("w13/delete");
   assert.equal(await remove("w13/delete?cas=0"), "false");
@@ -38,7 +38,7 @@ test("W13: a delete with cas deletes only what it names", async () => {
   assert.equal(await has("w13/delete"), false);
 });
 
-test("W13: delete-tree, by path and as a verb, takes everything below a prefix and nothing else", async () => {
+test("delete-tree removes exactly the keys under a prefix, by path and in a transaction", async () => {
   for (const way of ["path", "verb"]) {
     for (const key of ["w13/tree/a", "w13/tree/b/c", "w13/treehouse", "w13/other"]) await put(key);
     if (way === "path") assert.equal(await remove("w13/tree/?recurse"), "true");
@@ -50,7 +50,7 @@ test("W13: delete-tree, by path and as a verb, takes everything below a prefix a
   }
 });
 
-test("W13: every KV verb of a transaction does what it says", async () => {
+test("every KV verb works in a transaction", async () => {
   const { ID: Session } = (await agent.fetch("PUT", "/v1/session/create", {})).json();
   const set = await txn(
     kv("set", "w13/v/a", value("1")),
@@ -106,7 +106,7 @@ test("W13: every KV verb of a transaction does what it says", async () => {
   }
 });
 
-test("W13: a fenced write of Vault's kind: nothing is written once the lock has another holder", async () => {
+test("a Vault-style fenced write fails once the lock has another holder", async () => {
   const [mine, other] = [
     (await agent.fetch("PUT", "/v1/session/create", { LockDelay: "1ms" })).json().ID,
     (await agent.fetch("PUT", "/v1/session/create", {})).json().ID,
@@ -121,7 +121,7 @@ test("W13: a fenced write of Vault's kind: nothing is written once the lock has 
   assert.equal((await fenced()).status, 409);
 });
 
-test("W13: transactions write nodes, services and checks beside keys", async () => {
+test("transactions write nodes, services and checks along with keys", async () => {
   const reply = await txn(
     { Node: { Verb: "set", Node: { Node: "w13", Address: "10.0.0.13" } } },
     { Service: { Verb: "set", Node: "w13", Service: { Service: "w13", ID: "w13-1", Port: 13 } } },

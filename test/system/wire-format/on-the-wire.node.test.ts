@@ -24,7 +24,7 @@ for (const runtime of RUNTIMES) {
       return Number(answer.header("X-Consul-Index"));
     };
 
-    test("a configured header comes as the UTF-8 that it was written in, whatever the answer is", async () => {
+    test("a configured header is sent as UTF-8 with every kind of reply", async () => {
       for (const target of ["/v1/status/leader", "/v1/kv/none", "/v1/watch/kv/none", "/nothing"])
         for (const headers of [[], ["X-Sent: 1", "X-Sent: 2"]]) {
           const connection = new RawConnection(agent.ports.http);
@@ -35,7 +35,7 @@ for (const runtime of RUNTIMES) {
         }
     });
 
-    test("W1: flags past 2^53 and 2^63 come back digit by digit", async () => {
+    test("flags above 2^53 and 2^63 round-trip exactly", async () => {
       for (const flags of FLAGS) {
         assert.equal((await send("PUT", `/v1/kv/w1?flags=${flags}`, "x")).body.toString().trim(), "true");
         assert.match((await send("GET", "/v1/kv/w1")).body.toString(), new RegExp(`"Flags": ?${flags},`));
@@ -44,7 +44,7 @@ for (const runtime of RUNTIMES) {
       }
     });
 
-    test("W2, W5, W16: a 404 has every header of a read, and no body", async () => {
+    test("a 404 has every header of a read, and no body", async () => {
       const answer = await send("GET", "/v1/kv/absent");
       assert.equal(answer.status, 404);
       assert.equal(answer.body.length, 0);
@@ -55,7 +55,7 @@ for (const runtime of RUNTIMES) {
       assert.equal(answer.header("X-Consul-Default-ACL-Policy"), "allow");
     });
 
-    test("W3, W4: a wait that ends without a change: the same index, after the wait and a sixteenth at most", async () => {
+    test("a query that times out returns the same index, at most a sixteenth after its wait", async () => {
       const before = index(await send("GET", "/v1/kv/absent"));
       const from = performance.now();
       const answer = await send("GET", `/v1/kv/absent?index=${before}&wait=800ms`);
@@ -66,7 +66,7 @@ for (const runtime of RUNTIMES) {
       assert.ok(heldMs < 800 + 800 / 16 + 450, `${heldMs} ms`);
     });
 
-    test("W6: errors are plain text, whole and unwrapped", async () => {
+    test("errors are plain text, whole and unwrapped", async () => {
       const ttl = await send("PUT", "/v1/session/create", '{"TTL":"1s"}');
       assert.equal(ttl.status, 500);
       assert.match(ttl.body.toString(), /^Invalid Session TTL '1000000000', must be between /);
@@ -76,7 +76,7 @@ for (const runtime of RUNTIMES) {
       assert.match(large.body.toString(), /too large/);
     });
 
-    test("W7: keys of a body in lower case, a duration with a fraction", async () => {
+    test("lower-case body keys and fractional durations are accepted", async () => {
       const created = await send("PUT", "/v1/session/create", '{"name":"w7","lockdelay":"0.001s","ttl":"10.5s"}');
       const { ID } = JSON.parse(created.body.toString()) as { ID: string };
       const [session] = JSON.parse((await send("GET", `/v1/session/info/${ID}`)).body.toString()) as [
@@ -85,7 +85,7 @@ for (const runtime of RUNTIMES) {
       assert.deepEqual([session.Name, session.LockDelay, session.TTL], ["w7", 1e6, "10.5s"]);
     });
 
-    test("W8: an id with a slash, raw and escaped", async () => {
+    test("an ID with a slash works raw and escaped", async () => {
       for (const id of ["scope/name", "scope%2Fname", "scope%2fname"]) {
         assert.equal((await send("PUT", "/v1/agent/service/register", '{"Name":"w8","ID":"scope/name"}')).status, 200);
         assert.equal((await send("GET", `/v1/agent/service/${id}`)).status, 200, id);
@@ -94,7 +94,7 @@ for (const runtime of RUNTIMES) {
       }
     });
 
-    test("W9, W15: the agent's own description, and the leader as a JSON string", async () => {
+    test("the agent describes itself, and returns the leader as a JSON string", async () => {
       const { Config, Member } = JSON.parse((await send("GET", "/v1/agent/self")).body.toString()) as {
         Config: Record<string, unknown>;
         Member: Record<string, unknown>;
@@ -106,7 +106,7 @@ for (const runtime of RUNTIMES) {
       assert.equal((await send("GET", "/v1/status/leader")).body.toString(), `"127.0.0.1:${agent.ports.server}"`);
     });
 
-    test("W12: acquire answers with a bare true or false", async () => {
+    test("acquire answers with a bare true or false", async () => {
       const session = async (): Promise<string> =>
         (JSON.parse((await send("PUT", "/v1/session/create", "{}")).body.toString()) as { ID: string }).ID;
       const [one, two] = [await session(), await session()];
@@ -114,7 +114,7 @@ for (const runtime of RUNTIMES) {
       assert.match((await send("PUT", `/v1/kv/w12?acquire=${two}`, "x")).body.toString(), /^false\n?$/);
     });
 
-    test("W16: consistency and cache are told", async () => {
+    test("headers report the consistency mode and the cache status", async () => {
       const consistent = await send("GET", "/v1/health/service/consul?consistent");
       assert.equal(consistent.header("X-Consul-Effective-Consistency"), "consistent");
       await send("GET", "/v1/health/service/consul?cached");

@@ -17,7 +17,7 @@ before(async () => {
 });
 after(() => agent.stop());
 
-test("W9: /v1/agent/self has what Prometheus, Vault and Nomad read without looking", async () => {
+test("/v1/agent/self has the fields that Prometheus, Vault and Nomad rely on", async () => {
   const { Config, Member, Stats, DebugConfig } = (await agent.fetch("GET", "/v1/agent/self")).json();
   assert.equal(Config.Datacenter, "dc1");
   assert.equal(Config.NodeName, "n1");
@@ -43,7 +43,7 @@ test("W9: /v1/agent/self has what Prometheus, Vault and Nomad read without looki
   assert.equal(typeof DebugConfig, "object");
 });
 
-test("W10: the catalog and health list a service's instances in the same order, under every filter", async () => {
+test("the catalog and health list a service's instances in the same order, under every filter", async () => {
   const key = (node: string, service: string): string => `${node}/${service}`;
   for (const query of [
     "",
@@ -65,7 +65,7 @@ test("W10: the catalog and health list a service's instances in the same order, 
   }
 });
 
-test("W14: an address that nobody gave is an empty string, and a check is in a state that clients know", async () => {
+test("an unset address is an empty string, and a check has a status that clients know", async () => {
   await agent.fetch("PUT", "/v1/agent/service/register", {
     Name: "w14",
     Checks: [{ TTL: "10s" }, { TTL: "10s", Status: "warning" }],

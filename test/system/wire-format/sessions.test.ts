@@ -16,7 +16,7 @@ const alive = async (id: string): Promise<boolean> =>
 const acquire = async (key: string, id: string): Promise<string> =>
   (await agent.fetch("PUT", `/v1/kv/${key}?acquire=${id}`, "x")).text.trim();
 
-test("W12: a session lives for its TTL, and twice it at most", async () => {
+test("a session lives for at least its TTL, and at most twice as long", async () => {
   const id = await create({ TTL: "10s" });
   await agent.advance(9999);
   assert.equal(await alive(id), true);
@@ -24,7 +24,7 @@ test("W12: a session lives for its TTL, and twice it at most", async () => {
   assert.equal(await alive(id), false);
 });
 
-test("W12: a renewal answers with the session and its TTL, and starts it anew", async () => {
+test("a renewal returns the session and restarts its TTL", async () => {
   const id = await create({ TTL: "10s", Name: "w12" });
   for (let i = 0; i < 5; i++) {
     await agent.advance(9000);
@@ -39,7 +39,7 @@ test("W12: a renewal answers with the session and its TTL, and starts it anew", 
   assert.equal(gone.text, `Session id '${id}' not found`);
 });
 
-test("W12: acquire and release answer with a bare true or false", async () => {
+test("acquire and release answer with a bare true or false", async () => {
   const [one, two] = [await create({}), await create({})];
   assert.equal(await acquire("w12/lock", one), "true");
   assert.equal(await acquire("w12/lock", two), "false");
@@ -51,7 +51,7 @@ test("W12: acquire and release answer with a bare true or false", async () => {
   assert.equal(await acquire("w12/lock", two), "true", "no delay after a release");
 });
 
-test("W12: the behaviour delete removes what the session held, release only frees it", async () => {
+test("the delete behavior removes a session's keys, and release only unlocks them", async () => {
   const [deleting, releasing] = [await create({ Behavior: "delete" }), await create({ Behavior: "release" })];
   await acquire("w12/delete", deleting);
   await acquire("w12/release", releasing);
@@ -67,7 +67,7 @@ for (const [LockDelay, ms] of [
   ["15s", 15_000],
   [undefined, 15_000],
 ] as const) {
-  test(`W12: after its session ends, a key cannot be locked for the lock delay: ${LockDelay ?? "the default of 15s"}`, async () => {
+  test(`the lock delay blocks a key after its session ends: ${LockDelay ?? "the default of 15s"}`, async () => {
     const key = `w12/delay-${LockDelay ?? "default"}`;
     const [old, next] = [await create(LockDelay === undefined ? {} : { LockDelay }), await create({})];
     await acquire(key, old);

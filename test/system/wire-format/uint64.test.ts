@@ -21,7 +21,7 @@ before(async () => {
 after(() => agent.stop());
 
 for (const flags of FLAGS) {
-  test(`W1: flags of ${flags} come back digit by digit, from a key, a list and a transaction`, async () => {
+  test(`flags of ${flags} round-trip exactly in a key, a list and a transaction`, async () => {
     assert.equal((await agent.fetch("PUT", `/v1/kv/w1/${flags}?flags=${flags}`, "x")).text.trim(), "true");
     const shown = new RegExp(`"Flags": ?${flags},`);
     assert.match((await agent.fetch("GET", `/v1/kv/w1/${flags}`)).text, shown);
@@ -39,7 +39,7 @@ for (const flags of FLAGS) {
   });
 }
 
-test("W1: a lock with the Go client's flag keeps it, through acquire and release", async () => {
+test("a lock keeps the Go client's flags through acquire and release", async () => {
   const { ID } = (await agent.fetch("PUT", "/v1/session/create", { Name: "go-lock" })).json();
   for (const step of ["acquire", "release"]) {
     assert.equal(
@@ -50,7 +50,7 @@ test("W1: a lock with the Go client's flag keeps it, through acquire and release
   }
 });
 
-test("W1: the index of events, past 2^53, is written whole and accepted back", async () => {
+test("an event index above 2^53 is written exactly and accepted back", async () => {
   // The index derives from the event's random ID, so one of several is practically certain to exceed 2^53.
   const seen: bigint[] = [];
   for (let i = 0; i < 8; i++) {
@@ -68,7 +68,7 @@ test("W1: the index of events, past 2^53, is written whole and accepted back", a
   assert.ok(seen.some((index) => index > 2n ** 53n));
 });
 
-test("W1: indexes and lock counts past 2^53 are compared, not rounded", async () => {
+test("indexes and lock counts above 2^53 are compared without rounding", async () => {
   await agent.fetch("PUT", "/v1/kv/w1/cas", "x");
   const modified = (await agent.fetch("GET", "/v1/kv/w1/cas")).json()[0].ModifyIndex;
   for (const wrong of ["18446744073709551615", String(2n ** 64n - 2n ** 32n + BigInt(modified))])

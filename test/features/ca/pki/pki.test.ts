@@ -88,7 +88,7 @@ XcHmucC9UmWRq9CPE0dLuTGd8S3X
   });
 });
 
-test("a signing request that was changed or cut short is refused", async () => {
+test("a modified or truncated signing request is refused", async () => {
   const [{ label, der }] = fromPem(await pki.createRequest(await pki.generateKey(), { commonName: "web" }), "REQUEST");
   assert.equal((await pki.readRequest(toPem(label, der))).commonName, "web");
   const renamed = der.with(Buffer.from(der).indexOf("web"), 0x78);

@@ -13,7 +13,7 @@ const AGENT = { Node: "old", Address: "10.9.0.1", Check: { CheckID: "serfHealth"
 const MANAGER = { Policies: [{ Name: "global-management" }] };
 const AUTOPILOT = "/v1/operator/autopilot/configuration";
 
-test("new and deleted tokens count at once, and a slow snapshot does not undo that", async (t) => {
+test("token changes apply at once, and a slow snapshot does not undo them", async (t) => {
   const w = await World.start(t, { acl: true });
   const { cluster, client, consul } = w;
   const has = ({ AccessorID }: { AccessorID: string }) => w.leader.server.state.aclToken(AccessorID).value !== null;
@@ -44,7 +44,7 @@ test("new and deleted tokens count at once, and a slow snapshot does not undo th
   await w.ok(w.client, "GET", "/v1/agent/self", undefined, SecretID);
 });
 
-test("stray writes of nodes and checks, and stray deletions, are found", async (t) => {
+test("stray node writes, check writes and deletions are detected", async (t) => {
   const w = await World.start(t);
   const { client, consul, cluster } = w;
   const put = (node: typeof client, Node: string, more: object = {}) =>
@@ -78,7 +78,7 @@ test("stray writes of nodes and checks, and stray deletions, are found", async (
   await w.refused("back", /Use -ignore=stray-writes/);
 });
 
-test("stray changes to moved machines, locks, sessions and built-in policies are found, and expiry is not", async (t) => {
+test("stray changes to moved machines, locks, sessions and policies are detected, but not expiry", async (t) => {
   const w = await World.start(t, { acl: true });
   const { client, consul, cluster } = w;
   const put = async (path: string, body?: object | string) => (await w.ok(consul, "PUT", `/v1/${path}`, body)).json();
@@ -128,7 +128,7 @@ test("stray changes to moved machines, locks, sessions and built-in policies are
   ]);
 });
 
-test("a stray CA configuration, peering or restore is found", async (t) => {
+test("a stray CA configuration, peering or restore is detected", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   const newer = { CreateIndex: 900, ModifyIndex: 900 };
   const state = stateOf([
@@ -160,7 +160,7 @@ test("the status says what to do if Consul removes the node of a moved machine",
   assert.match((await errors()).join(), new RegExp(`consul force-leave -prune ${client.name}"`));
 });
 
-test("autopilot's settings move in both directions, but Consul's defaults replace nothing", async (t) => {
+test("autopilot settings migrate both ways, but Consul's defaults overwrite nothing", async (t) => {
   const w = await World.start(t, { steps: [] });
   const logs = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().MaxTrailingLogs;
   await w.ok(w.client, "PUT", AUTOPILOT, { MaxTrailingLogs: 11 });
@@ -174,7 +174,7 @@ test("autopilot's settings move in both directions, but Consul's defaults replac
   assert.equal(await logs(w.consul), 33);
 });
 
-test("autopilot's Enterprise settings move in both directions", async (t) => {
+test("autopilot's Enterprise settings migrate both ways", async (t) => {
   const w = await World.start(t, { steps: [] });
   const tag = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().RedundancyZoneTag;
   await w.ok(w.consul, "PUT", AUTOPILOT, { RedundancyZoneTag: "zone" });
@@ -199,7 +199,7 @@ test("ignore overrides only the checks that it names, and force overrides all", 
   assert.equal((await w.step("switch?force")).json().Obstacles.length, 2);
 });
 
-test("a derived gateway does not block the switch, but intentions that would stop working do", async (t) => {
+test("intentions that would stop working block the switch, but a derived gateway does not", async (t) => {
   const w = await World.start(t, { hasMesh: false });
   const indexes = { CreateIndex: 900, ModifyIndex: 900 };
   const checksWith = async (Kind: string) => {
@@ -220,7 +220,7 @@ test("a derived gateway does not block the switch, but intentions that would sto
   await w.refused("switch", /connect.enabled is false here/);
 });
 
-test("Consul gets named ports without a port, and an older Consul only the default port", async () => {
+test("Consul is sent named ports first, and only the default port if it refuses them", async () => {
   const Ports = [{ Name: "http", Port: 81, Default: true }];
   const sent: unknown[] = [];
   const registration = { node: { Node: "n" }, service: { Service: "web", Port: 81, Ports }, checks: [] };

@@ -42,7 +42,7 @@ test("the copy is read-only, expires nothing, and stops before a mass deletion",
   await cluster.untilEqual();
 });
 
-test("services, locks, indexes and blocking queries survive the switch and the way back", async (t) => {
+test("services, locks, indexes and blocking queries survive the switch and the switch back", async (t) => {
   const w = await World.start(t);
   const { cluster, consul, client } = w;
   await w.ok(client, "PUT", "/v1/agent/service/register", { Name: "web", Port: 80 });
@@ -81,7 +81,7 @@ test("services, locks, indexes and blocking queries survive the switch and the w
   assert.equal(follower.server.state.lastIndex, w.leader.server.state.lastIndex);
 });
 
-test("equal blocking queries share a request, and a failed machine loses its sessions", async (t) => {
+test("identical blocking queries share a request, and a failed machine loses its sessions", async (t) => {
   const w = await World.start(t);
   const path = `/v1/kv/a?raw&index=${indexOf(await w.ok(w.client, "GET", "/v1/kv/a"))}`;
   const blocked = Array.from({ length: 5 }, () => w.send(w.client, "GET", path));
@@ -95,7 +95,7 @@ test("equal blocking queries share a request, and a failed machine loses its ses
   await w.cluster.until(() => w.consul.server.state.sessions().value.length === 0, "the session ends");
 });
 
-test("a leader that cannot reach Consul hands over", async (t) => {
+test("a leader that cannot reach Consul transfers leadership", async (t) => {
   const w = await World.start(t);
   const { name } = w.leader;
   w.override = (_line, server) => {
@@ -145,7 +145,7 @@ test("a deposed leader neither acknowledges a late write nor serves Consul's old
   await w.refused("back", /would be lost: key late/);
 });
 
-test("a leader that dies during a step leaves the source of truth where it was", async (t) => {
+test("a leader crash during a step does not change the source of truth", async (t) => {
   const w = await World.start(t);
   for (const [step, during, phase] of [
     ["switch", "switching", "front"],

@@ -9,7 +9,7 @@ import { FakeIo } from "../../../cli/fake-io.ts";
 import { keysOf, MemoryObjects } from "../../backup/support.ts";
 import { World } from "./world.ts";
 
-test("the archive and the journal follow a migration there and back", async (t) => {
+test("the archive and the journal record a migration in both directions", async (t) => {
   const storage = new MemoryObjects();
   const archive = storage.archive();
   const w = await World.start(t, { acl: true, archive: storage });
@@ -22,7 +22,7 @@ test("the archive and the journal follow a migration there and back", async (t) 
   for (let n = 0; n < 40; n++) await w.ok(w.consul, "PUT", "/v1/kv/a", `${n}`);
   const inConsul = w.consul.server.state.lastIndex - 10;
   await put("front");
-  await t.test("Consul's present does not pass for the past", async () => {
+  await t.test("a read of the past never returns Consul's current data", async () => {
     assert.notEqual((await read(copied)).status, 200);
   });
   await w.step("switch");
@@ -41,10 +41,10 @@ test("the archive and the journal follow a migration there and back", async (t) 
   await t.test("the journal refuses an index that only Consul had", async () => {
     assert.equal((await read(inConsul)).status, 410);
   });
-  await t.test("so does the archive", async () => {
+  await t.test("the archive refuses an index that only Consul had", async () => {
     await assert.rejects(replay(archive, { at: { index: inConsul } }), /not in the archive/);
   });
-  await t.test("a backup of the copy says what it is", async () => {
+  await t.test("a backup of the copy is labelled as a copy", async () => {
     const io = new FakeIo(["backup", "verify", `-at=${copied}`, "s3://bucket"]);
     assert.equal(await runCli(Object.assign(io, { archive: async () => storage.access() })), 0);
     assert.match(io.err, /only a copy of Consul/);

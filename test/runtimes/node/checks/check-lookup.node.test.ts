@@ -9,7 +9,7 @@ import { httpProbeBy } from "../../../../runtimes/node/checks/http-probe.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 
-test("a check of localhost asks nobody for its address", async () => {
+test("a check of localhost makes no DNS lookup", async () => {
   const server = createServer((_request, response) => response.end("well"));
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
   const { port } = server.address() as AddressInfo;
@@ -44,7 +44,7 @@ test("a check of localhost asks nobody for its address", async () => {
   }
 });
 
-test("a name that is being looked up is not looked up again, though the check has given up: lookups would pile up", async () => {
+test("a pending DNS lookup is not repeated, even after its check has timed out", async () => {
   const asked: ((error: Error) => void)[] = [];
   const busy = mock.method(dns, "lookup", (_host: string, _options: object, done: (error: Error) => void) => {
     asked.push(done);

@@ -43,7 +43,7 @@ const to = (port: number, more: Partial<Http2Place> = {}): Http2Place => ({
   ...more,
 });
 
-test("a post gives headers, trailers and body, with and without TLS", async () => {
+test("a POST returns headers, trailers and body, with and without TLS", async () => {
   const places = [to(plain), to(plain, { address: `localhost:${plain}` }), to(secure, { tls: skip })];
   for (const place of places) {
     const { headers, body } = await http2Probe.post(place, "/a", { te: "trailers" }, Uint8Array.of(1, 2));
@@ -57,7 +57,7 @@ test("a ping is answered", async () => {
   await http2Probe.ping(to(secure, { tls: skip }));
 });
 
-test("nobody there, a certificate that nobody vouches for, and an abort are rejections", async () => {
+test("a closed port, an untrusted certificate and an abort are errors", async () => {
   await assert.rejects(http2Probe.ping(to(1)), Error);
   await assert.rejects(http2Probe.ping(to(secure, { tls: verify })), Error);
   for (const ask of [
@@ -70,7 +70,7 @@ test("nobody there, a certificate that nobody vouches for, and an abort are reje
   }
 });
 
-test("a TCP check with TLS shakes hands", async () => {
+test("a TCP check with TLS performs a handshake", async () => {
   const platform = new NodePlatform({
     log: new MemoryLogStore(),
     blobs: new MemoryBlobs(),

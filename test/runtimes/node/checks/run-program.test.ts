@@ -36,13 +36,13 @@ function isRunning(pidFile: string): boolean {
   }
 }
 
-test("a program's exit code and its output, both streams, come back", async () => {
+test("a program's exit code, stdout and stderr are returned", async () => {
   const { exitCode, timedOut, output, outputTotal } = await sh("echo out; echo err >&2; exit 3");
   assert.deepEqual([exitCode, timedOut, outputTotal], [3, false, 8]);
   assert.deepEqual(text(output).trim().split("\n").sort(), ["err", "out"]);
 });
 
-test("the last bytes of a long output are kept, and all of them counted", async () => {
+test("long output keeps its last bytes and its total length", async () => {
   const { output, outputTotal } = await sh("i=0; while [ $i -lt 5000 ]; do echo line $i; i=$((i+1)); done", {
     outputBytes: 20,
   });
@@ -58,12 +58,12 @@ test("standard input and environment reach the program", async () => {
   assert.equal(text(output), `[1] 42 ${process.env["HOME"] ?? ""}\n`);
 });
 
-test("a program that does not read its standard input is no failure", async () => {
+test("a program may ignore its standard input", async () => {
   const { exitCode } = await sh("exit 0", { stdin: new Uint8Array(1 << 20) });
   assert.equal(exitCode, 0);
 });
 
-test("a child that holds the output open does not hold the run, and lives on", async () => {
+test("a child process that keeps the output open does not delay the result, and keeps running", async () => {
   const pidFile = join(folder, "background");
   const { exitCode, timedOut, output } = await sh(`sleep 30 & echo $! > ${pidFile}; echo done`);
   try {
@@ -74,14 +74,14 @@ test("a child that holds the output open does not hold the run, and lives on", a
   }
 });
 
-test("what holds the output open when the program has ended is ended at the timeout", async () => {
+test("a leftover child process that keeps the output open is killed at the timeout", async () => {
   const pidFile = join(folder, "left");
   const { exitCode, timedOut } = await sh(`sleep 30 & echo $! > ${pidFile}`, { timeoutMs: 1000 });
   assert.deepEqual([exitCode, timedOut], [0, false]);
   await until(() => !isRunning(pidFile));
 });
 
-test("at the timeout the program ends with what it started", async () => {
+test("a timeout kills the program and its children", async () => {
   const pidFile = join(folder, "child");
   const { exitCode, timedOut, output } = await sh(`echo begun; sleep 30 & echo $! > ${pidFile}; wait`, {
     timeoutMs: 300,
@@ -90,7 +90,7 @@ test("at the timeout the program ends with what it started", async () => {
   await until(() => !isRunning(pidFile));
 });
 
-test("an abort ends the program with what it started, also one that came before", async () => {
+test("an abort kills the program and its children, even if it came before the start", async () => {
   const pidFile = join(folder, "aborted");
   const controller = new AbortController();
   const run = sh(`sleep 30 & echo $! > ${pidFile}; wait`, { signal: controller.signal });

@@ -30,7 +30,7 @@ async function run(target: object, environment: Record<string, string> = {}) {
   }
 }
 
-test("UDP: silence and a reply pass, and a closed port fails; Deno refuses the check", async () => {
+test("UDP: a reply or silence passes, a closed port fails, and Deno refuses the check", async () => {
   if ("Deno" in globalThis) return assert.match(await run({ kind: "udp", address: "" }), /^critical: Deno does not/);
   const socket = createSocket("udp4");
   await once(socket.bind(0, "127.0.0.1"), "listening");

@@ -37,14 +37,14 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     });
   };
 
-  suiteTest("what is not there is null, and deleting it is no error", async (blobs) => {
+  suiteTest("a missing blob reads as null, and deleting it is not an error", async (blobs) => {
     assert.equal(await blobs.read("node-id"), null);
     assert.equal(await blobs.open("node-id"), null);
     assert.deepEqual(await blobs.list(""), []);
     await blobs.delete("node-id");
   });
 
-  suiteTest("what was written is read, also after reopening, until it is replaced or deleted", async (blobs, place) => {
+  suiteTest("a blob stays readable until it is replaced or deleted, even after reopening", async (blobs, place) => {
     await blobs.write("node-id", bytes("one"));
     assert.equal(await readText(blobs, "node-id"), "one");
     await blobs.write("node-id", bytes("the second, longer"));
@@ -55,7 +55,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(await place.open(), "node-id"), null);
   });
 
-  suiteTest("the bytes are the store's own, in and out", async (blobs) => {
+  suiteTest("bytes are copied on both write and read", async (blobs) => {
     const mine = bytes("abc");
     await blobs.write("a", mine);
     mine.fill(0);
@@ -70,7 +70,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(blobs, "b"), "def");
   });
 
-  suiteTest("writes of one blob take effect in the order of the calls", async (blobs) => {
+  suiteTest("writes to one blob take effect in call order", async (blobs) => {
     const reused = new Uint8Array(20_000);
     const all: Promise<void>[] = [];
     for (let i = 1; i <= 20; i += 1) {
@@ -82,7 +82,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(blobs, "a"), "last");
   });
 
-  suiteTest("names are listed by prefix, sorted, with slashes as they are", async (blobs, place) => {
+  suiteTest("names are listed by prefix in sorted order, with slashes unchanged", async (blobs, place) => {
     const names = ["services/b", "services/a", "services", "services-old", "checks/x.y_z-1", "services/a/deep"];
     for (const one of names) await blobs.write(one, bytes(one));
     const again = await place.open();
@@ -99,7 +99,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     for (const one of names) assert.equal(await readText(again, one), one);
   });
 
-  suiteTest("names that are none are refused, by every method", async (blobs) => {
+  suiteTest("every method refuses invalid names", async (blobs) => {
     const bad = [
       "",
       "/",
@@ -145,7 +145,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     }
   });
 
-  suiteTest("a large blob is written and read in pieces, and is not there before commit", async (blobs, place) => {
+  suiteTest("a large blob is written and read in pieces, and is invisible until commit", async (blobs, place) => {
     const expected: Uint8Array[] = [];
     const writer = await blobs.create("snapshots/1");
     for (let i = 0; i < 30; i += 1) {
@@ -163,7 +163,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.ok(Buffer.concat(expected).equals((await again.read("snapshots/1")) as Uint8Array));
   });
 
-  suiteTest("an empty blob has no pieces and is there", async (blobs) => {
+  suiteTest("an empty blob exists and has no pieces", async (blobs) => {
     const writer = await blobs.create("empty");
     await writer.commit();
     const found = await blobs.open("empty");
@@ -188,7 +188,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.deepEqual(await blobs.list(""), ["a"]);
   });
 
-  suiteTest("two writers of one blob do not mix, and the later commit stays", async (blobs) => {
+  suiteTest("two writers of one blob do not mix, and the later commit wins", async (blobs) => {
     const [one, two] = [await blobs.create("a"), await blobs.create("a")];
     await Promise.all([one.write(bytes("one ")), two.write(bytes("two "))]);
     await Promise.all([one.write(bytes("more one")), two.write(bytes("more two"))]);
@@ -197,14 +197,14 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(blobs, "a"), "one more one");
   });
 
-  suiteTest("writes of a writer that are not waited for keep their order", async (blobs) => {
+  suiteTest("a writer's writes stay in order even if they are not awaited", async (blobs) => {
     const writer = await blobs.create("a");
     for (let i = 0; i < 50; i += 1) void writer.write(bytes(`${i} `));
     await writer.commit();
     assert.equal(await readText(blobs, "a"), Array.from({ length: 50 }, (_, i) => `${i} `).join(""));
   });
 
-  suiteTest("a blob that is being read stays as it was, replaced or deleted", async (blobs) => {
+  suiteTest("a reader still sees the old blob after it is replaced or deleted", async (blobs) => {
     await blobs.write("a", new Uint8Array(600_000).fill(1));
     await blobs.write("b", new Uint8Array(600_000).fill(2));
     const [a, b] = [await blobs.open("a"), await blobs.open("b")];
@@ -216,7 +216,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.ok(read.length === 600_000 && read.every((byte) => byte === 2));
   });
 
-  suiteTest("reading can be left off in the middle", async (blobs) => {
+  suiteTest("a reader can stop in the middle of a blob", async (blobs) => {
     await blobs.write("a", new Uint8Array(600_000).fill(1));
     const pieces = await blobs.open("a");
     assert.ok(pieces !== null);

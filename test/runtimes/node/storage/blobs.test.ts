@@ -73,48 +73,43 @@ test("blobs: a power cut at any operation leaves the old bytes or the new ones",
   for (const cut of cuts) assert.ok(cut.possible.includes(await contents(cut.disk)), cut.what);
 });
 
-test(
-  "blobs: a failed operation rejects, leaves the old bytes and no leftovers, and the next one works",
-  SLOW,
-  async () => {
-    for (const code of ["EIO", "ENOSPC"]) {
-      for (const kind of ["create", "write", "sync", "rename"] as OperationKind[]) {
-        for (const streamed of [false, true]) {
-          const disk = new FaultDisk();
-          const blobs = await openBlobs(DIR, { fileSystem: disk });
-          await blobs.write("a", bytes("old"));
-          disk.before = (what) => {
-            if (what === kind) throw diskError(code);
-          };
-          const attempt = async (): Promise<void> => {
-            if (!streamed) return await blobs.write("a", bytes("new"));
-            const writer = await blobs.create("a");
-            try {
-              await writer.write(bytes("new"));
-              await writer.commit();
-            } finally {
-              await writer.abort();
-            }
-          };
-          const expected = code === "ENOSPC" ? "disk-full" : "storage-failed";
-          await assert.rejects(
-            attempt,
-            (error) =>
-              error instanceof OperationalError && error.code === expected && error.message.includes("/blobs/a"),
-          );
-          assert.equal(disk.openFiles, 0);
-          assert.deepEqual(disk.paths(), [`${DIR}/a`], `${kind} ${code}`);
-          disk.before = null;
-          assert.equal(await contents(disk), "a=old");
-          await blobs.write("a", bytes("newer"));
-          assert.equal(await contents(disk.powerCut([])), "a=newer");
-        }
+test("blobs: a failed operation keeps the old bytes, leaves no files, and the next one works", SLOW, async () => {
+  for (const code of ["EIO", "ENOSPC"]) {
+    for (const kind of ["create", "write", "sync", "rename"] as OperationKind[]) {
+      for (const streamed of [false, true]) {
+        const disk = new FaultDisk();
+        const blobs = await openBlobs(DIR, { fileSystem: disk });
+        await blobs.write("a", bytes("old"));
+        disk.before = (what) => {
+          if (what === kind) throw diskError(code);
+        };
+        const attempt = async (): Promise<void> => {
+          if (!streamed) return await blobs.write("a", bytes("new"));
+          const writer = await blobs.create("a");
+          try {
+            await writer.write(bytes("new"));
+            await writer.commit();
+          } finally {
+            await writer.abort();
+          }
+        };
+        const expected = code === "ENOSPC" ? "disk-full" : "storage-failed";
+        await assert.rejects(
+          attempt,
+          (error) => error instanceof OperationalError && error.code === expected && error.message.includes("/blobs/a"),
+        );
+        assert.equal(disk.openFiles, 0);
+        assert.deepEqual(disk.paths(), [`${DIR}/a`], `${kind} ${code}`);
+        disk.before = null;
+        assert.equal(await contents(disk), "a=old");
+        await blobs.write("a", bytes("newer"));
+        assert.equal(await contents(disk.powerCut([])), "a=newer");
       }
     }
-  },
-);
+  }
+});
 
-test("blobs: a writer's failed write that was not waited for fails the commit", SLOW, async () => {
+test("blobs: a failed write that was not awaited fails the commit", SLOW, async () => {
   const disk = new FaultDisk();
   const blobs = await openBlobs(DIR, { fileSystem: disk });
   const writer = await blobs.create("a");
@@ -130,7 +125,7 @@ test("blobs: a writer's failed write that was not waited for fails the commit", 
   assert.equal(await contents(disk), "");
 });
 
-test("blobs: a directory that cannot be used is named", SLOW, async () => {
+test("blobs: the error for an unusable directory names it", SLOW, async () => {
   const dir = fs.mkdtempSync(join(tmpdir(), "proconsul-blobs-"));
   try {
     fs.writeFileSync(join(dir, "file"), "");

@@ -67,29 +67,25 @@ function plant(dir: string, changes: Record<string, unknown>): string {
   return path;
 }
 
-test(
-  "data directory: it is made, held against a second agent of the same process, and free after release",
-  SLOW,
-  async () => {
-    await inDir(async (parent) => {
-      const dir = join(parent, "a", "b");
-      const lock = await acquireDataDir(dir);
-      await assertRefused(
-        "conflict",
-        new RegExp(`${dir} is in use by process ${process.pid} on ${hostname()}, as .*agent.lock.1 says`),
-        acquireDataDir(dir),
-      );
-      await lock.release();
-      await lock.release();
-      const second = await acquireDataDir(dir);
-      await assertRefused("conflict", /agent.lock.2/, acquireDataDir(dir));
-      assert.deepEqual(lockFiles(dir), ["agent.lock.2"]);
-      await second.release();
-    });
-  },
-);
+test("data directory: it is created, and locked against a second agent until released", SLOW, async () => {
+  await inDir(async (parent) => {
+    const dir = join(parent, "a", "b");
+    const lock = await acquireDataDir(dir);
+    await assertRefused(
+      "conflict",
+      new RegExp(`${dir} is in use by process ${process.pid} on ${hostname()}, as .*agent.lock.1 says`),
+      acquireDataDir(dir),
+    );
+    await lock.release();
+    await lock.release();
+    const second = await acquireDataDir(dir);
+    await assertRefused("conflict", /agent.lock.2/, acquireDataDir(dir));
+    assert.deepEqual(lockFiles(dir), ["agent.lock.2"]);
+    await second.release();
+  });
+});
 
-test("data directory: another living process keeps it, and loses it when it is killed", SLOW, async () => {
+test("data directory: another process holds the lock until it is killed", SLOW, async () => {
   await inDir(async (dir) => {
     const other = contender(dir);
     try {
@@ -107,7 +103,7 @@ test("data directory: another living process keeps it, and loses it when it is k
   });
 });
 
-test("data directory: of many that find a dead holder's lock at once, one gets it", SLOW, async () => {
+test("data directory: only one of many contenders takes over a dead holder's lock", SLOW, async () => {
   for (let round = 0; round < 20; round += 1) {
     await inDir(async (dir) => {
       await (await acquireDataDir(dir)).release();
@@ -122,7 +118,7 @@ test("data directory: of many that find a dead holder's lock at once, one gets i
   }
 });
 
-test("data directory: a contender that was overtaken twice while it made its file gives way", SLOW, async () => {
+test("data directory: a contender backs off if it was overtaken twice while creating its file", SLOW, async () => {
   await inDir(async (dir) => {
     await (await acquireDataDir(dir)).release();
     const link = fs.promises.link;
@@ -144,7 +140,7 @@ test("data directory: a contender that was overtaken twice while it made its fil
   });
 });
 
-test("data directory: it is never held twice, however fast it is taken and let go", SLOW, async () => {
+test("data directory: it never has two holders, however fast it is locked and released", SLOW, async () => {
   await inDir(async (dir) => {
     let holders = 0;
     let taken = 0;
@@ -171,7 +167,7 @@ test("data directory: it is never held twice, however fast it is taken and let g
   });
 });
 
-test("data directory: of several processes that find it free at once, one gets it", SLOW, async () => {
+test("data directory: only one of several concurrent processes gets the lock", SLOW, async () => {
   await inDir(async (dir) => {
     const all = Array.from({ length: 5 }, () => contender(dir));
     const answers = await Promise.all(all.map(({ answer }) => answer));
@@ -180,19 +176,15 @@ test("data directory: of several processes that find it free at once, one gets i
   });
 });
 
-test(
-  "data directory: a lock of a process number that is another process by now is taken over",
-  { skip: !hasProc },
-  async () => {
-    await inDir(async (dir) => {
-      await acquireDataDir(dir);
-      plant(dir, { start: "1" });
-      await (await acquireDataDir(dir)).release();
-    });
-  },
-);
+test("data directory: a lock whose PID was reused by another process is taken over", { skip: !hasProc }, async () => {
+  await inDir(async (dir) => {
+    await acquireDataDir(dir);
+    plant(dir, { start: "1" });
+    await (await acquireDataDir(dir)).release();
+  });
+});
 
-test("data directory: a lock from before the machine was started anew is taken over", SLOW, async () => {
+test("data directory: a lock from before a reboot is taken over", SLOW, async () => {
   await inDir(async (dir) => {
     await acquireDataDir(dir);
     plant(dir, { boot: "another boot" });
@@ -200,7 +192,7 @@ test("data directory: a lock from before the machine was started anew is taken o
   });
 });
 
-test("data directory: a holder in another container keeps it as long as it touches its file", SLOW, async () => {
+test("data directory: a holder in another container keeps the lock while it touches its file", SLOW, async () => {
   await inDir(async (dir) => {
     // This process keeps touching the file, although the file names another container.
     const lock = await acquireDataDir(dir, { touchMs: 20 });
@@ -210,7 +202,7 @@ test("data directory: a holder in another container keeps it as long as it touch
   });
 });
 
-test("data directory: a holder in another container that has gone silent loses it", SLOW, async () => {
+test("data directory: a silent holder in another container loses the lock", SLOW, async () => {
   await inDir(async (dir) => {
     await acquireDataDir(dir, { touchMs: 1_000_000 });
     const path = plant(dir, { namespace: "another container", pid: process.pid });
@@ -228,7 +220,7 @@ test("data directory: a holder in another container that has gone silent loses i
   });
 });
 
-test("data directory: a lock file that says nothing is waited for, and then taken over", SLOW, async () => {
+test("data directory: an empty lock file is taken over after a wait", SLOW, async () => {
   await inDir(async (dir) => {
     fs.writeFileSync(join(dir, "agent.lock.4"), "");
     const lock = await acquireDataDir(dir, { silentMs: 300 });
@@ -237,7 +229,7 @@ test("data directory: a lock file that says nothing is waited for, and then take
   });
 });
 
-test("data directory: what is no directory, or cannot be written to, is refused by name", SLOW, async () => {
+test("data directory: a path that is not a writable directory is refused by name", SLOW, async () => {
   await inDir(async (dir) => {
     const file = join(dir, "file");
     fs.writeFileSync(file, "");
@@ -262,6 +254,6 @@ test("data directory: what is no directory, or cannot be written to, is refused 
 });
 
 // mkdir under /proc fails with "no such file", as it does in automounted directories.
-test("data directory: one that cannot be made ends in an error", { timeout: 5_000, skip: !hasProc }, () =>
+test("data directory: a directory that cannot be created is an error", { timeout: 5_000, skip: !hasProc }, () =>
   assertRefused("storage-failed", /^Cannot make the data directory /, acquireDataDir("/proc/proconsul/data")),
 );

@@ -101,7 +101,7 @@ test("log damage: the fixture has several segments and loads", SLOW, async () =>
   assert.ok((await outcome(pristine.copy())) === WHOLE);
 });
 
-test("log damage: a last record torn at any byte, the rest never written, is cut", SLOW, async () => {
+test("log damage: a last record that is torn at any byte is truncated", SLOW, async () => {
   const { start, end } = recordsOf(LAST).at(-1) as { start: number; end: number };
   const payloadEnd = start + 16 + new DataView(bytesOf(LAST).buffer).getUint32(start + 4, true);
   for (let at = start; at < end; at += 1) {
@@ -118,7 +118,7 @@ test("log damage: a last record torn at any byte, the rest never written, is cut
   }
 });
 
-test("log damage: a last record of which any sectors were not written is cut", SLOW, async () => {
+test("log damage: a last record with unwritten sectors is truncated", SLOW, async () => {
   const calls: Call[] = [append(entry(1, 1, "one")), append(entry(2, 1, filler(2500, 2)))];
   const source = new FaultDisk();
   await makeCalls(source, calls, { segmentBytes: 8192, allocateBytes: 4096 });
@@ -141,7 +141,7 @@ test("log damage: a last record of which any sectors were not written is cut", S
   }
 });
 
-test("log damage: of a torn write that was cut nothing is left to confuse the next start", SLOW, async () => {
+test("log damage: a truncated torn write leaves nothing to confuse the next start", SLOW, async () => {
   // If a record's first sector is lost but its later ones were written, the next record covers the gap.
   for (let length = 0; length < 520; length += 8) {
     const disk = new FaultDisk();
@@ -154,7 +154,7 @@ test("log damage: of a torn write that was cut nothing is left to confuse the ne
   }
 });
 
-test("log damage: a record of another history of the same log is noticed", SLOW, async () => {
+test("log damage: a record from a different history of the same log is detected", SLOW, async () => {
   // Two diverging copies of one disk, with the same salt and offsets but different content.
   const options = { segmentBytes: 8192, allocateBytes: 4096 };
   const one = new FaultDisk();
@@ -172,7 +172,7 @@ test("log damage: a record of another history of the same log is noticed", SLOW,
   assert.equal(error.offset, end);
 });
 
-test("log damage: a flipped bit anywhere is noticed or without effect", SLOW, async () => {
+test("log damage: any flipped bit is either detected or harmless", SLOW, async () => {
   for (const path of FILES) {
     const length = bytesOf(path).length;
     const used = (recordsOf(path).at(-1) as { end: number }).end;
@@ -187,7 +187,7 @@ test("log damage: a flipped bit anywhere is noticed or without effect", SLOW, as
   }
 });
 
-test("log damage: a record made zero or garbage, with good ones after it, is no torn tail", SLOW, async () => {
+test("log damage: a corrupt record before valid ones is not mistaken for a torn tail", SLOW, async () => {
   for (const path of FILES) {
     const records = recordsOf(path);
     for (const [i, { start, end }] of records.entries()) {
@@ -206,7 +206,7 @@ test("log damage: a record made zero or garbage, with good ones after it, is no 
   }
 });
 
-test("log damage: a missing segment is named", SLOW, async () => {
+test("log damage: a missing segment is reported by name", SLOW, async () => {
   for (const [i, path] of FILES.entries()) {
     const error = await assertDamaged(diskWith([path, null]), `without ${path}`);
     // If the first file is missing, the error names the next one and the entries that should precede it.
@@ -215,7 +215,7 @@ test("log damage: a missing segment is named", SLOW, async () => {
   }
 });
 
-test("log damage: segments that changed places are noticed", SLOW, async () => {
+test("log damage: swapped segments are detected", SLOW, async () => {
   for (let a = 0; a < FILES.length; a += 1) {
     for (let b = a + 1; b < FILES.length; b += 1) {
       const [one, two] = [FILES[a] as string, FILES[b] as string];
@@ -225,7 +225,7 @@ test("log damage: segments that changed places are noticed", SLOW, async () => {
   }
 });
 
-test("log damage: an older copy of a segment that others follow is noticed", SLOW, async () => {
+test("log damage: an outdated copy of an earlier segment is detected", SLOW, async () => {
   // What each file was like after each call.
   const disk = new FaultDisk();
   const copies = new Map<string, Uint8Array[]>();
@@ -248,23 +248,19 @@ test("log damage: an older copy of a segment that others follow is noticed", SLO
   assert.ok(tried > 10);
 });
 
-test(
-  "log damage: a segment of another log is noticed, and so is one with a header of another log's",
-  SLOW,
-  async () => {
-    const other = new FaultDisk();
-    await makeCalls(other, CALLS);
-    for (const path of FILES) {
-      const foreign = (other.file(path) as Uint8Array).slice();
-      await assertDamaged(diskWith([path, foreign]), `${path} of another log`);
-      const mixed = bytesOf(path);
-      mixed.set(foreign.subarray(0, (recordsOf(path)[0] as { end: number }).end));
-      await assertDamaged(diskWith([path, mixed]), `${path} with the header of another log`);
-    }
-  },
-);
+test("log damage: a segment or header from another log is detected", SLOW, async () => {
+  const other = new FaultDisk();
+  await makeCalls(other, CALLS);
+  for (const path of FILES) {
+    const foreign = (other.file(path) as Uint8Array).slice();
+    await assertDamaged(diskWith([path, foreign]), `${path} of another log`);
+    const mixed = bytesOf(path);
+    mixed.set(foreign.subarray(0, (recordsOf(path)[0] as { end: number }).end));
+    await assertDamaged(diskWith([path, mixed]), `${path} with the header of another log`);
+  }
+});
 
-test("log damage: a file cut short is noticed, unless nothing but spare zeros went", SLOW, async () => {
+test("log damage: a truncated file is detected, unless only zero padding was lost", SLOW, async () => {
   for (const path of FILES) {
     const length = bytesOf(path).length;
     for (let to = 0; to < length; to += 1) {
@@ -276,32 +272,28 @@ test("log damage: a file cut short is noticed, unless nothing but spare zeros we
   }
 });
 
-test(
-  "log damage: what a user wrote cannot pass for a record, so it does not turn a torn write into damage",
-  SLOW,
-  async () => {
-    // A value with forged records at the correct offsets, from an attacker who knows everything except the log's salt.
-    const { end } = recordsOf(LAST).at(-1) as { end: number };
-    const key = recordKey(new Uint8Array(8), FILES.length);
-    const value = new Uint8Array(3000).fill(7);
-    const valueAt = end + 16 + 13 + 13;
-    for (let offset = Math.ceil(valueAt / 8) * 8; offset + 64 <= valueAt + value.length; offset += 64) {
-      encodeRecord(value.subarray(offset - valueAt), [{ type: "reset", index: 1, term: 1 }], {
-        offset,
-        previous: 0,
-        key,
-      });
-    }
-    const disk = pristine.copy();
-    await makeCalls(disk, [append(entry(21, 2, value))], { segmentBytes: 1024 * 1024 });
-    const torn = disk.file(LAST) as Uint8Array;
-    assert.ok(torn[valueAt + 2500] !== 0, "the value is where it was thought to be");
-    torn.fill(0, valueAt + 2500);
-    assert.ok((await outcome(disk)) === WHOLE);
-  },
-);
+test("log damage: user data that looks like a record does not make a torn write look corrupt", SLOW, async () => {
+  // A value with forged records at the correct offsets, from an attacker who knows everything except the log's salt.
+  const { end } = recordsOf(LAST).at(-1) as { end: number };
+  const key = recordKey(new Uint8Array(8), FILES.length);
+  const value = new Uint8Array(3000).fill(7);
+  const valueAt = end + 16 + 13 + 13;
+  for (let offset = Math.ceil(valueAt / 8) * 8; offset + 64 <= valueAt + value.length; offset += 64) {
+    encodeRecord(value.subarray(offset - valueAt), [{ type: "reset", index: 1, term: 1 }], {
+      offset,
+      previous: 0,
+      key,
+    });
+  }
+  const disk = pristine.copy();
+  await makeCalls(disk, [append(entry(21, 2, value))], { segmentBytes: 1024 * 1024 });
+  const torn = disk.file(LAST) as Uint8Array;
+  assert.ok(torn[valueAt + 2500] !== 0, "the value is where it was thought to be");
+  torn.fill(0, valueAt + 2500);
+  assert.ok((await outcome(disk)) === WHOLE);
+});
 
-test("log damage: a newer format is refused with another error than damage", SLOW, async () => {
+test("log damage: a newer format gets its own error, not a corruption error", SLOW, async () => {
   const salt = new Uint8Array(8).fill(3);
   const state = { hardState: null, base: { index: 0, term: 0 }, last: 0 };
   const { bytes } = encodeHeader({ salt, sequence: 1, previousBytes: 0, state }, 0);
@@ -318,7 +310,7 @@ test("log damage: a newer format is refused with another error than damage", SLO
   );
 });
 
-test("log damage: a file that cannot be read stops with its name", SLOW, async () => {
+test("log damage: an unreadable file stops the load, and is named", SLOW, async () => {
   for (const path of FILES) {
     const disk = pristine.copy();
     disk.before = (kind, at) => {

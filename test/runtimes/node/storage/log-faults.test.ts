@@ -34,81 +34,73 @@ function vote(store: LogStore, term: number): Promise<OperationalError | null> {
   return failure(store.append({ entries: [], hardState: { term, vote: `server-${term}` } }));
 }
 
-test(
-  `log faults: after a failed write or sync every call fails, and what was durable is still there`,
-  SLOW,
-  async () => {
-    for (const kind of ["write", "sync"] as const) {
-      for (const code of ["EIO", "EROFS", "EDQUOT"]) {
-        if (kind === "write" && code === "EDQUOT") continue;
-        const disk = new FaultDisk();
-        const { store } = await openOn(disk);
-        await store.append({ entries: [entry(1)], hardState: { term: 1, vote: "a" } });
-        disk.before = (what) => {
-          if (what === kind) throw diskError(code);
-        };
-        const [first, sameTurn] = [put(store, 2), put(store, 3)];
-        assert.equal((await first)?.code, "storage-failed");
-        assert.equal((await sameTurn)?.code, "storage-failed");
-        disk.before = null;
-        await assertFails("storage-failed", store.append({ entries: [entry(2)], hardState: null }));
-        await assertFails("storage-failed", store.append({ entries: [entry(9)], hardState: null }));
-        await assertFails("storage-failed", store.compact(1, 1));
-        await assertFails("storage-failed", store.compact(0, 0));
-        await assertFails("storage-failed", store.reset(5, 1));
-        await store.close();
-        assert.equal(disk.openFiles, 0);
-        const { entries } = await loadAndGoOn(disk.powerCut([]));
-        assert.deepEqual(entries, [entry(1)]);
-      }
+test(`log faults: after a failed write or sync, every call fails and durable data is kept`, SLOW, async () => {
+  for (const kind of ["write", "sync"] as const) {
+    for (const code of ["EIO", "EROFS", "EDQUOT"]) {
+      if (kind === "write" && code === "EDQUOT") continue;
+      const disk = new FaultDisk();
+      const { store } = await openOn(disk);
+      await store.append({ entries: [entry(1)], hardState: { term: 1, vote: "a" } });
+      disk.before = (what) => {
+        if (what === kind) throw diskError(code);
+      };
+      const [first, sameTurn] = [put(store, 2), put(store, 3)];
+      assert.equal((await first)?.code, "storage-failed");
+      assert.equal((await sameTurn)?.code, "storage-failed");
+      disk.before = null;
+      await assertFails("storage-failed", store.append({ entries: [entry(2)], hardState: null }));
+      await assertFails("storage-failed", store.append({ entries: [entry(9)], hardState: null }));
+      await assertFails("storage-failed", store.compact(1, 1));
+      await assertFails("storage-failed", store.compact(0, 0));
+      await assertFails("storage-failed", store.reset(5, 1));
+      await store.close();
+      assert.equal(disk.openFiles, 0);
+      const { entries } = await loadAndGoOn(disk.powerCut([]));
+      assert.deepEqual(entries, [entry(1)]);
     }
-  },
-);
+  }
+});
 
-test(
-  `log faults: an error at any one operation ends in a refusal or goes unharmed, and nothing acknowledged is lost`,
-  SLOW,
-  async () => {
-    const calls = new RandomCalls(5, { dataBytesMax: 200, compactEvery: 9, resetEvery: 25 });
-    const all = Array.from({ length: 60 }, () => calls.next());
-    const kinds: OperationKind[] = ["write", "sync", "create", "open", "rename", "unlink", "sync-directory"];
-    let refusals = 0;
-    for (const kind of kinds) {
-      for (let countdown = 0; countdown < 400; countdown += 1) {
-        const disk = new FaultDisk();
-        const { store } = await openOn(disk);
-        let left = countdown;
-        disk.before = (what) => {
-          if (what === kind && left-- === 0) throw diskError("EIO");
-        };
-        const acknowledged = new LogModel();
-        let firstError: OperationalError | null = null;
-        const attempted = new LogModel();
-        for (const call of all) {
-          if (firstError === null) attempted.apply(call);
-          const error = await failure(callStore(store, call));
-          if (error !== null) assert.equal(error.code, "storage-failed");
-          if (firstError !== null) assert.notEqual(error, null, "a call worked after a failure");
-          firstError ??= error;
-          if (error === null) acknowledged.apply(call);
-        }
-        await store.close();
-        assert.equal(disk.openFiles, 0);
-        disk.before = null;
-        const loaded = printLog(await loadAndGoOn(disk.copy()));
-        const possible = [printLog(acknowledged.state), printLog(attempted.state)];
-        assert.ok(possible.includes(loaded), `${kind} ${countdown}`);
-        const cut = printLog(await loadAndGoOn(disk.powerCut([])));
-        assert.ok(possible.includes(cut), `${kind} ${countdown}, and power lost`);
-        if (left >= 0) break;
-        if (firstError !== null) refusals += 1;
+test(`log faults: an I/O error at any operation loses nothing that was acknowledged`, SLOW, async () => {
+  const calls = new RandomCalls(5, { dataBytesMax: 200, compactEvery: 9, resetEvery: 25 });
+  const all = Array.from({ length: 60 }, () => calls.next());
+  const kinds: OperationKind[] = ["write", "sync", "create", "open", "rename", "unlink", "sync-directory"];
+  let refusals = 0;
+  for (const kind of kinds) {
+    for (let countdown = 0; countdown < 400; countdown += 1) {
+      const disk = new FaultDisk();
+      const { store } = await openOn(disk);
+      let left = countdown;
+      disk.before = (what) => {
+        if (what === kind && left-- === 0) throw diskError("EIO");
+      };
+      const acknowledged = new LogModel();
+      let firstError: OperationalError | null = null;
+      const attempted = new LogModel();
+      for (const call of all) {
+        if (firstError === null) attempted.apply(call);
+        const error = await failure(callStore(store, call));
+        if (error !== null) assert.equal(error.code, "storage-failed");
+        if (firstError !== null) assert.notEqual(error, null, "a call worked after a failure");
+        firstError ??= error;
+        if (error === null) acknowledged.apply(call);
       }
+      await store.close();
+      assert.equal(disk.openFiles, 0);
+      disk.before = null;
+      const loaded = printLog(await loadAndGoOn(disk.copy()));
+      const possible = [printLog(acknowledged.state), printLog(attempted.state)];
+      assert.ok(possible.includes(loaded), `${kind} ${countdown}`);
+      const cut = printLog(await loadAndGoOn(disk.powerCut([])));
+      assert.ok(possible.includes(cut), `${kind} ${countdown}, and power lost`);
+      if (left >= 0) break;
+      if (firstError !== null) refusals += 1;
     }
-    assert.ok(refusals > 100, `${refusals} refusals`);
-  },
-);
+  }
+  assert.ok(refusals > 100, `${refusals} refusals`);
+});
 
-test("log faults: short writes are gone on with", SLOW, async () => {
+test("log faults: short writes are continued", SLOW, async () => {
   const calls = new RandomCalls(11, { dataBytesMax: 300, compactEvery: 12, resetEvery: 50 });
   const disk = new FaultDisk();
   let turn = 0;
@@ -120,7 +112,7 @@ test("log faults: short writes are gone on with", SLOW, async () => {
   assert.ok(printLog(await loadAndGoOn(disk.copy())) === printLog(calls.model.state));
 });
 
-test("log faults: a file that takes no bytes is a failure, not an endless loop", SLOW, async () => {
+test("log faults: a write of zero bytes fails instead of looping forever", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   disk.before = (kind) => (kind === "write" ? 0 : undefined);
@@ -128,7 +120,7 @@ test("log faults: a file that takes no bytes is a failure, not an endless loop",
   await store.close();
 });
 
-test("log faults: a full disk refuses entries, and the store goes on with what it had", SLOW, async () => {
+test("log faults: a full disk refuses new entries, and the store keeps its data", SLOW, async () => {
   const options: LogStoreOptions = { segmentBytes: 4096, allocateBytes: 1024, reserveBytes: 512 };
   const disk = new FaultDisk();
   const { store } = await openOn(disk, options);
@@ -162,7 +154,7 @@ test("log faults: a full disk refuses entries, and the store goes on with what i
   assert.equal(loaded.entries.length, 1);
 });
 
-test(`log faults: the reserve ends too, and then votes are refused, with all before in place`, SLOW, async () => {
+test(`log faults: once the reserve is used up, votes are refused and earlier ones are kept`, SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   disk.capacity = 0;
@@ -207,7 +199,7 @@ test(`log faults: at any capacity, nothing acknowledged is lost and nothing refu
   }
 });
 
-test("log faults: a disk that is full for a write inside the file is undone", SLOW, async () => {
+test("log faults: a write that hits a full disk inside the file is rolled back", SLOW, async () => {
   // As on file systems that never write in place.
   for (const taken of [0, 1, 40, 100]) {
     const disk = new FaultDisk();
@@ -229,7 +221,7 @@ test("log faults: a disk that is full for a write inside the file is undone", SL
   }
 });
 
-test("log faults: a full disk that cannot be undone ends the store", SLOW, async () => {
+test("log faults: the store fails if a write to a full disk cannot be rolled back", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   assert.equal(await put(store, 1), null);
@@ -256,30 +248,26 @@ function fit(call: Call, model: LogModel): Call | null {
   return { type: "append", batch: { entries, hardState: call.batch.hardState } };
 }
 
-test(
-  "log faults: segments that compaction or reset made worthless are deleted, also after the next start",
-  SLOW,
-  async () => {
-    for (const how of ["compact", "reset"] as const) {
-      const disk = new FaultDisk();
-      const { store } = await openOn(disk);
-      for (let index = 1; index <= 40; index += 1) assert.equal(await put(store, index), null);
-      const before = disk.paths().length;
-      assert.ok(before > 5);
-      // Reset to an early index. This frees segments that compacting to the same index would keep.
-      const done = how === "compact" ? store.compact(38, 1) : store.reset(2, 5);
-      await done;
-      const crashed = disk.killed();
-      await store.close();
-      assert.ok(disk.paths().length <= 2, `${how}: ${disk.paths().join(" ")}`);
-      const next = await openOn(crashed);
-      await next.store.close();
-      assert.ok(crashed.paths().length <= 2, `${how}, after a crash: ${crashed.paths().join(" ")}`);
-    }
-  },
-);
+test("log faults: segments made obsolete by compaction or reset are deleted, also after a restart", SLOW, async () => {
+  for (const how of ["compact", "reset"] as const) {
+    const disk = new FaultDisk();
+    const { store } = await openOn(disk);
+    for (let index = 1; index <= 40; index += 1) assert.equal(await put(store, index), null);
+    const before = disk.paths().length;
+    assert.ok(before > 5);
+    // Reset to an early index. This frees segments that compacting to the same index would keep.
+    const done = how === "compact" ? store.compact(38, 1) : store.reset(2, 5);
+    await done;
+    const crashed = disk.killed();
+    await store.close();
+    assert.ok(disk.paths().length <= 2, `${how}: ${disk.paths().join(" ")}`);
+    const next = await openOn(crashed);
+    await next.store.close();
+    assert.ok(crashed.paths().length <= 2, `${how}, after a crash: ${crashed.paths().join(" ")}`);
+  }
+});
 
-test("log faults: close waits for a write under way, also when something else has failed meanwhile", SLOW, async () => {
+test("log faults: close waits for a pending write, even after another failure", SLOW, async () => {
   const disk = new FaultDisk();
   const plain = await openOn(disk);
   for (let index = 1; index <= 20; index += 1) assert.equal(await put(plain.store, index), null);
@@ -327,7 +315,7 @@ test("log faults: close waits for a write under way, also when something else ha
   assert.ok((await loadAndGoOn(disk.copy())).entries.length >= 1);
 });
 
-test("log faults: calls of one turn share one record and one sync", SLOW, async () => {
+test("log faults: calls in the same tick share one record and one sync", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -339,7 +327,7 @@ test("log faults: calls of one turn share one record and one sync", SLOW, async 
   await store.close();
 });
 
-test("log faults: a record is written only when the one before is durable, however the calls come", SLOW, async () => {
+test("log faults: a record is written only after the previous one is durable", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -388,7 +376,7 @@ test("log faults: calls after close are refused, and calls before load are a bug
   await assertFails("shutting-down", store.compact(0, 0));
 });
 
-test("log faults: without a descriptor for the next segment the log goes on in the one it has", SLOW, async () => {
+test("log faults: without a free file descriptor, the log continues in its current segment", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   disk.before = (what) => {
@@ -402,7 +390,7 @@ test("log faults: without a descriptor for the next segment the log goes on in t
   assert.ok((await disk.list(DIR)).length > 1);
 });
 
-test("log faults: as it comes, the log keeps room for a thousand votes on a full disk", SLOW, async () => {
+test("log faults: by default, the log reserves room for a thousand votes on a full disk", SLOW, async () => {
   const disk = new FaultDisk();
   const store = await openLogStore(DIR, { fileSystem: disk });
   await store.load();

@@ -102,25 +102,18 @@ const RUNS: Run[] = [
 ];
 
 for (const run of RUNS) {
-  test(
-    `power cut: after every operation of run ${run.seed}, what was acknowledged is there and nothing is half there`,
-    SLOW,
-    async () => {
-      const cuts: Cut[] = [];
-      const states = await cutsOf(run, (cut) => cuts.push(cut));
-      assert.ok(cuts.length > 400, `${cuts.length} cuts`);
-      for (const { disk, acknowledged, made, what } of cuts) {
-        const loaded = printLog(await loadAndGoOn(disk, run.options));
-        assert.ok(
-          states.slice(acknowledged, made + 1).includes(loaded),
-          `${what}: of ${acknowledged} to ${made} calls`,
-        );
-      }
-    },
-  );
+  test(`power cut: acknowledged writes survive whole after every operation, seed ${run.seed}`, SLOW, async () => {
+    const cuts: Cut[] = [];
+    const states = await cutsOf(run, (cut) => cuts.push(cut));
+    assert.ok(cuts.length > 400, `${cuts.length} cuts`);
+    for (const { disk, acknowledged, made, what } of cuts) {
+      const loaded = printLog(await loadAndGoOn(disk, run.options));
+      assert.ok(states.slice(acknowledged, made + 1).includes(loaded), `${what}: of ${acknowledged} to ${made} calls`);
+    }
+  });
 }
 
-test("power cut: a second one during the repair loses nothing that the first left", SLOW, async () => {
+test("power cut: a second power cut during the repair loses nothing more", SLOW, async () => {
   const run: Run = { seed: 4, calls: 60, options: SMALL };
   const random = seeded(44);
   const cuts: Cut[] = [];
@@ -152,7 +145,7 @@ test("power cut: a second one during the repair loses nothing that the first lef
   assert.ok(seconds > 300, `${seconds} second cuts`);
 });
 
-test("power cut: what a killed process left and the next one loaded is durable from then on", SLOW, async () => {
+test("power cut: data that is loaded after a process was killed is made durable", SLOW, async () => {
   // The server acts upon what it loaded, so it counts as acknowledged, whether the killed process had synced it or not.
   for (const { seed, options } of RUNS) {
     const killed: FaultDisk[] = [];
@@ -184,7 +177,7 @@ test("power cut: what a killed process left and the next one loaded is durable f
   }
 });
 
-test("power cut: a seal whose sync failed, and which the kernel took for written, is written again", SLOW, async () => {
+test("power cut: a segment's seal is rewritten if its sync failed", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   const first = `${DIR}/0000000001.log`;

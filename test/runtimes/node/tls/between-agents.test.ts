@@ -57,7 +57,7 @@ async function withStreams(tls: NodeTls, address: string): Promise<{ peers: Stre
   return { peers };
 }
 
-test("servers exchange large calls, as requests and on streams", async () => {
+test("servers exchange large calls, as requests and over streams", async () => {
   const tls = holder({ ...server.files, ...STRICT });
   const address = await serve(tls);
   await call(tls, address, SNAPSHOT, undefined, 3_000_000);

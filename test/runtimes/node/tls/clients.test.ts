@@ -103,7 +103,7 @@ test("HTTP/2: bodies, limits and streamed replies work beside a blocking query",
   await eventually("the blocking query to end", () => events.includes("ended /block"));
 });
 
-test("HTTP/2: an interrupted upload is not taken for a whole one", async () => {
+test("HTTP/2: an interrupted upload is not mistaken for a complete one", async () => {
   const session = openHttp2(await serve(holder(server.files)));
   for (const path of ["/reset", "/disconnect"]) {
     const stream = session.request({ ":path": path, ":method": "PUT" }).on("error", () => {});
@@ -114,7 +114,7 @@ test("HTTP/2: an interrupted upload is not taken for a whole one", async () => {
   }
 });
 
-test("connections count against the limit before their handshake, and no longer once they are closed", async () => {
+test("connections count against the limit from before the handshake until they close", async () => {
   const port = await serve(holder(server.files), { connectionsPerClientMax: 1 });
   const silent = connectTcp(port, "127.0.0.1");
   await once(silent, "connect");
@@ -193,7 +193,7 @@ test("a reload changes the certificate for new connections and keeps open ones",
   assert.match(await ask(session, "/a"), /^200/);
 });
 
-test("DNS over TLS answers length-prefixed messages, and no plain ones", async () => {
+test("DNS over TLS answers length-prefixed messages, and refuses plain text", async () => {
   const port = await portOf(
     listenDnsTcp((_packet, _transport, from) => Buffer.from(from), LOCAL, holder(server.files).dnsAcceptor()),
   );

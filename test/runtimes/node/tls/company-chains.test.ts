@@ -231,7 +231,7 @@ test("the verifier checks the signature and the time of every link, and the root
     assert.equal(inHours(36, links(...[0, 1, 2].map((at) => (at === short ? ["-days 1"] : [])))), false);
 });
 
-test("Deno refuses a genuine certificate in another encoding, since it then checks neither key nor constraints", () => {
+test("Deno refuses a re-encoded genuine certificate, since it would skip key and constraint checks", () => {
   const recoded = (der: Buffer): Buffer[] => [
     Buffer.concat([der, Buffer.alloc(2)]),
     Buffer.concat([Buffer.from([0x30, 0x83, 0]), der.subarray(2)]),
