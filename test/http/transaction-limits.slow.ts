@@ -30,7 +30,7 @@ async function assertLimit(agent: TestAgent, full: object[], limit: number, othe
   assert.deepEqual([at.status, JSON.parse(at.text).Results.length], [200, limit + others.length]);
 }
 
-test("a transaction returns 500,000 keys, or 100,000 if it writes", async (t) => {
+test("a transaction returns at most 500,000 keys, or 100,000 if it writes", async (t) => {
   const agent = await startTestAgent();
   t.after(() => agent.stop());
   const [some, more] = [await trees(agent, "a/", 25_000), await trees(agent, "b/", 100_000)];
@@ -39,7 +39,7 @@ test("a transaction returns 500,000 keys, or 100,000 if it writes", async (t) =>
   assert.equal((await agent.fetch("GET", "/v1/kv/written")).status, 200);
 });
 
-test("on a Worker's storage, a transaction returns 100,000 keys", async (t) => {
+test("on a Worker's storage, a transaction returns at most 100,000 keys", async (t) => {
   const storage = new FakeStorage();
   createTables(storage.sql);
   const [log, blobs, tables] = [new SqlLogStore(storage), new SqlBlobs(storage), new SqlTables(storage)];

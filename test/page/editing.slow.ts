@@ -105,7 +105,7 @@ test("page: a configuration entry is created, and undone", async () => {
   await visitor.sees("service-defaults/api deleted");
 });
 
-test("page: an entry has no Undo if another write follows at once", async () => {
+test("page: Undo is not offered if another write follows at once", async () => {
   await using visitor = await open("config/service-defaults/raced?edit");
   await visitor.page.route(/\/v1\/config\?/, async (route) => {
     const response = await route.fetch();
@@ -130,7 +130,7 @@ test("page: maintenance is not sent to an agent that would ignore ?node=", async
   assert.doesNotMatch(await read("agent/checks"), /maintenance/);
 });
 
-test("page: an instance that left is shown as gone, and its service as changed today", async () => {
+test("page: a deregistered instance is shown as gone, and its service is marked as changed", async () => {
   for (const ID of ["mail-1", "mail-10"]) await put("agent/service/register", { ID, Name: "mail", Port: 2525 });
   await using visitor = await open("services/mail");
   await visitor.click("link", "mail-1");
@@ -169,7 +169,7 @@ test("page: reads and writes a second datacenter", async (t) => {
   await visitor.sees("Run this on server-2");
 });
 
-test("page: stored text is never markup, secrets are hidden, and ?look has no controls that write", async () => {
+test("page: stored text is escaped, secrets are hidden, and ?look is read-only", async () => {
   const odd = "<img src=x onerror=alert(1)>?#%";
   await fail(odd, "javascript:alert(1)", odd);
   await put(`kv/odd/${encodeURIComponent(odd)}`, odd);
@@ -226,7 +226,7 @@ const proxy = (prefix: string, missing: RegExp) =>
     });
   });
 
-test("page: works below a proxy's prefix, and from Consul's links", async (t) => {
+test("page: works under a proxy's path prefix, and with Consul's links", async (t) => {
   const server = await proxy("/ops/eu", /^$/);
   t.after(() => server.close());
   await using visitor = await Visitor.open(

@@ -70,7 +70,7 @@ test("page: problems are grouped by output, with outages first and maintenance l
   );
 });
 
-test("page: the hint is the last related change in the minute before a failure", () => {
+test("page: a failure's hint is the last related change in the minute before it", () => {
   const failing = check("a", "web", "critical");
   const catalog = build(failing).read();
   const history = new History();
@@ -85,7 +85,7 @@ test("page: the hint is the last related change in the minute before a failure",
   assert.deepEqual(history.outByMinute(catalog, 200_000), [0, 0, 1, 1]);
 });
 
-test("page: all terms of a filter must hold for one instance", () => {
+test("page: an instance matches a filter only if it matches every term", () => {
   const services = [
     ...build(check("a", "web", "critical"))
       .read()

@@ -17,7 +17,7 @@ const start = { index: 0, term: 0 };
 const termsOf = (log: Log): (number | null)[] =>
   Array.from({ length: log.lastIndex - log.baseIndex + 1 }, (_, i) => log.termAt(log.baseIndex + i));
 
-test("an empty log ends at its base", () => {
+test("an empty log's last index is its base index", () => {
   const log = logOf({ index: 7, term: 3 }, []);
   assert.deepEqual([log.lastIndex, log.lastTerm, log.termAt(7), log.termAt(6), log.termAt(8)], [7, 3, 3, null, null]);
 });

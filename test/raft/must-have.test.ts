@@ -352,7 +352,7 @@ test("overload: proposals are rejected above the uncommitted limit, but one batc
   assert.equal(only(machine.propose("a text of more than ten bytes"), "rejected")[0]?.reason, "overloaded");
 });
 
-test("overload: a committed membership change does not skew the count of uncommitted bytes", () => {
+test("overload: a membership change keeps the count of uncommitted bytes correct", () => {
   const machine = new Machine({ limits: { maxUncommittedBytes: 10 } });
   machine.lead("b");
   machine.from("b", ok(2));

@@ -7,14 +7,14 @@ import { Rounds } from "../../src/raft/rounds.ts";
 
 const limits = { ...RAFT_DEFAULTS.limits, maxInflight: 2, maxInflightBytes: 100 };
 
-test("a probe sends one message and waits", () => {
+test("in the probe state, the leader sends one message and waits", () => {
   const progress = new Progress("b", 8, 0, limits);
   assert.equal(progress.isBlocked, false);
   progress.sent(9, 10, 1);
   assert.deepEqual([progress.next, progress.isBlocked], [8, true]);
 });
 
-test("replication sends ahead until the window is full", () => {
+test("in the replicate state, the leader sends until the window is full", () => {
   const progress = new Progress("b", 8, 0, limits);
   progress.acknowledge(7, 1);
   progress.becomeReplicate();

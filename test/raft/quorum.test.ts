@@ -22,12 +22,12 @@ for (const [values, reached] of [
   [[-Infinity, 10, 20], 10],
   [[-Infinity, -Infinity, 20], -Infinity],
 ] as const) {
-  test(`a majority of [${values.join(", ")}] has reached ${reached}`, () => {
+  test(`the quorum value of [${values.join(", ")}] is ${reached}`, () => {
     assert.equal(reachedByMajority([...values]), reached);
   });
 }
 
-test("the quorum value matches its definition for all sets of five values up to 4", () => {
+test("the quorum value is correct for every combination of five small values", () => {
   for (let code = 0; code < 5 ** 5; code += 1) {
     const values = [0, 1, 2, 3, 4].map((place) => Math.floor(code / 5 ** place) % 5);
     const reached = reachedByMajority([...values]);

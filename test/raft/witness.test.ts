@@ -73,7 +73,7 @@ test("a witness starts a pre-vote when a candidate's log is older than its own",
   assert.equal(w.raft.deadline, null);
 });
 
-test("entries committed with only the witness survive the leader, and the other server leads", () => {
+test("entries committed with only the witness survive the loss of the leader", () => {
   const group = new Group();
   group.add("a", diskOf(configuration, [1, 2, 2, 2], { term: 2, vote: "a" }));
   group.add("w", diskOf(configuration, [1, 2, 2, 2], { term: 2, vote: "a" }));
@@ -149,7 +149,7 @@ test("while all servers respond, the leader rarely contacts the witness", () => 
   assert.equal(told, 1);
 });
 
-test("the leader turns to the witness before a silent server forces it to step down", () => {
+test("the leader uses the witness before a silent server forces it to step down", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   let beats = 1;
@@ -159,7 +159,7 @@ test("the leader turns to the witness before a silent server forces it to step d
   assert.deepEqual(sent(a.propose("x"), "w").length, 1);
 });
 
-test("the leader also turns to the witness when a server responds but lags", () => {
+test("the leader uses the witness when a server responds but lags", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   a.propose("x");

@@ -169,7 +169,7 @@ test("answer cache: a cached answer that grows counts at its new size", async ()
   assert.ok(setting.cache.size <= 21, `${setting.cache.size}`);
 });
 
-test("answer cache: a cached answer is served when the servers are slow, and dropped when they refuse", async () => {
+test("answer cache: slow servers fall back to the cached answer, and a refusal evicts it", async () => {
   const setting = new Setting(false);
   await setting.ask("a");
   setting.slownessMs = 20_000;

@@ -84,7 +84,7 @@ describe("long lists between agents", () => {
     assert.equal(await text(client!, "PUT", "txn", tree), await text(server!, "PUT", "txn", tree));
   });
 
-  test("a list of keys waits for a slow reader, and breaks off if its pages are lost", async () => {
+  test("a key list waits for a slow reader, and fails if its pages are lost", async () => {
     const expected = await text(server!, "GET", "kv/k/?recurse");
     betweenPages(async () => {
       await server!.fetch("PUT", "/v1/kv/k/0", "newer");

@@ -97,7 +97,7 @@ describe("forwarded lists", () => {
     released = undefined;
   });
 
-  test("a watch reads its state in pages, and finds the changes in pages", async () => {
+  test("a watch fetches both its initial state and its changes in pages", async () => {
     const reader = (await open(client!, "watch/catalog/nodes")).body!.getReader();
     const changes = async (): Promise<string[]> => {
       for (;;) {

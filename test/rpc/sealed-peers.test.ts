@@ -162,7 +162,7 @@ test("sealed: calls continue after the other agent restarts", async () => {
   assert.equal(a.refusals.count, 0);
 });
 
-test("sealed: an agent's own call, sent back to it, is refused", async () => {
+test("sealed: a call that is reflected back to its sender is refused", async () => {
   const { a, sent } = await acquainted();
   await a.door(PATH, sent, "203.0.113.9");
   assert.equal(a.handled.length, 0);

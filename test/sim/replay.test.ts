@@ -37,7 +37,7 @@ const wrong: SimulateOptions["parties"] = () => ({
   ],
 });
 
-test("sim: a violation ends the run and is shrunk to the faults that it needs", async () => {
+test("sim: a violation ends the run, and the scenario shrinks to the faults that cause it", async () => {
   const kinds = ["crash", "freeze", "net-loss", "net-delay", "clock-skew", "leadership-transfer"];
   const scenario = makeScenario(5, faultKinds, { ...SHORT, chaosMs: 60_000, kinds });
   const outcome = await simulate(scenario, { parties: wrong });

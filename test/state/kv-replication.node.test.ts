@@ -77,7 +77,7 @@ test("change feed: a reader can continue after a full scan, even if many keys ch
   assert.equal(log.store.kvChanges({ prefix: "", index: since, after: "", ...LIMITS }).value.Known, true);
 });
 
-test("an answer stays within its byte limit, but always holds at least one version", () => {
+test("an answer respects its byte limit, but always has at least one version", () => {
   const log = new Log();
   for (const key of ["a", "b", "c"]) log.value(kv.set(key, "x".repeat(100)));
   const feed = (bytesMax: number): string =>

@@ -228,7 +228,7 @@ test("a value is shared, not copied", () => {
   assert.equal(log.store.kvGet("k").value?.Value, value);
 });
 
-test("a lock is refused if another session lost it after the leader checked the lock delay", () => {
+test("a lock is refused if its last holder's session ended after the leader's check", () => {
   const take = (seen: LockSeen): Command => ({
     type: "kv.lock",
     key: "k",

@@ -109,7 +109,7 @@ for (const table of TABLES) {
     }
   });
 
-  test(`table ${table.name}: a write reaches the hash, storage and topics, and can be undone`, () => {
+  test(`table ${table.name}: a write updates the hash, storage and topics, and can be undone`, () => {
     const change = firstChange(table);
     const storage = newStorage();
     const tables = tablesAt(table.level, storage);

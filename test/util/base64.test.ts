@@ -37,7 +37,7 @@ test("decodeBase64: line breaks are skipped", () => {
   assert.deepEqual([...decodeBase64("YQ=\n=")], [97]);
 });
 
-test("decodeBase64: bad input names the byte", () => {
+test("decodeBase64: the error for bad input gives the byte's position", () => {
   const bad: readonly [string, number][] = [
     ["YQ", 0],
     ["YQ=", 3],

@@ -124,7 +124,7 @@ test("decode: values of each kind", () => {
   assert.equal(decode(bytes, null).length, 0);
 });
 
-test("decode: a wrong type names the field and what was sent", () => {
+test("decode: a type error names the field and the value that was sent", () => {
   const table: readonly [Decoder<unknown>, unknown, string][] = [
     [service, { Name: 5 }, "json: cannot unmarshal number 5 into field Name of type string"],
     [service, { Port: "80" }, "json: cannot unmarshal string into field Port of type int"],

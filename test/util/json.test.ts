@@ -44,7 +44,7 @@ test("parseJson: __proto__ is an ordinary key in every parser", () => {
   }
 });
 
-test("parseJson: half a surrogate pair is U+FFFD, as in Go, in keys too", () => {
+test("parseJson: a lone surrogate becomes U+FFFD in values and keys, as in Go", () => {
   assert.deepEqual(parseJson('{"a\\uDC00":"\\ud83d\\ude00 \\ud800x"}'), { "a\ufffd": "\u{1f600} \ufffdx" });
 });
 

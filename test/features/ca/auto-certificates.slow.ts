@@ -123,7 +123,7 @@ test("automatic certificates", { timeout: 600_000 }, async (t) => {
     assert.match(await cli(introduced, "connect ca get-config"), /"LeafCertTTL": "72h"/);
   });
 
-  await t.test("a client agent whose certificate the servers reject enrols again", async () => {
+  await t.test("a client agent enrols again if the servers reject its certificate", async () => {
     const { cert: chain, key } = await (await testAuthority(dir.path)).issue("stranger");
     for (const client of clients) {
       await client.signal("SIGKILL");
@@ -145,7 +145,7 @@ test("automatic certificates", { timeout: 600_000 }, async (t) => {
   });
 });
 
-test("auto_encrypt works under a root that the company's root has signed", { timeout: 300_000 }, async (t) => {
+test("auto_encrypt works with a CA that a company root has signed", { timeout: 300_000 }, async (t) => {
   const dir = temporaryDir();
   const agents: ConfiguredAgent[] = [];
   t.after(async () => {

@@ -6,7 +6,7 @@ import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-wo
 import { temporaryDir } from "../../support/process.ts";
 import { chainsTo, CONFIG, LEAF, ROOTS } from "./support.ts";
 
-test("the Worker keeps its authority across a restart, rotates it and renews a leaf", async (t) => {
+test("the Worker's CA survives a restart, rotates and renews a leaf certificate", async (t) => {
   const dir = temporaryDir();
   const options = { code: await bundle(HARNESS), dir: dir.path, bindings: { CONFIG: '{"connect":{"enabled":true}}' } };
   let worker = await LocalWorker.start(options);

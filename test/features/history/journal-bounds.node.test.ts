@@ -169,7 +169,7 @@ for (const optionsOf of [disk, onTables]) {
   });
 }
 
-test("a start with the clock ahead keeps the state that a restore replaced", async () => {
+test("starting with the clock ahead does not delete the state from before a restore", async () => {
   const options = disk();
   let agent = await startTestAgent(options);
   await manage(agent, "PUT", "snapshot", (await manage(agent, "GET", "snapshot")).bytes);

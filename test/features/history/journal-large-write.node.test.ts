@@ -26,7 +26,7 @@ async function filled(options: ReturnType<typeof disk>) {
   };
 }
 
-test("a turn encodes a bounded number of rows", async (t) => {
+test("each event loop turn encodes a limited number of rows", async (t) => {
   const { agent, remove } = await filled(disk());
   const { mock } = t.mock.method(BlockWriter.prototype, "add");
   let most = 0;

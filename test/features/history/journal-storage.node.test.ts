@@ -132,7 +132,7 @@ test("forgotten and newly excluded values are erased from the files, even after 
   await agent.stop();
 });
 
-test("a failing disk stops neither writes nor snapshots, and the journal is written once it works again", async (t) => {
+test("a failing journal disk blocks neither writes nor snapshots, and the journal catches up", async (t) => {
   const options = disk();
   let agent = await startTestAgent(options);
   const failing = t.mock.method(options.blobs, "write", () => Promise.reject(new Error("no space left on device")));

@@ -7,7 +7,7 @@ import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-wo
 
 const ASLEEP_MS = 14_000;
 
-test("Worker: the journal follows writes across a sleep, and keeps the earlier ones", async (t) => {
+test("Worker: the journal streams new writes after a sleep, and keeps its earlier history", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
   t.after(() => worker.stop());
   const { changes, history, kv, snapshot } = createClient({

@@ -12,7 +12,7 @@ const withKey = (more = {}): MethodDefinition => method({ JWTValidationPubKeys: 
 const ISSUER = "https://idp.test";
 const JWKS = method({ JWKSURL: `${ISSUER}/keys` });
 
-test("jwt: static keys of every type and certificates are accepted", async () => {
+test("jwt: certificates and all types of static key are accepted", async () => {
   const { authenticator } = new World();
   const signers = await Promise.all(["RS256", "PS384", "ES256", "ES384", "ES512", "EdDSA"].map((alg) => signer(alg)));
   const { key, cert } = certificate();
@@ -140,7 +140,7 @@ test("jwks: bad, endless and slow replies fail the login", async () => {
   }
 });
 
-test("discovery: finds the keys and binds the issuer", async () => {
+test("discovery: the provider's keys are found, and its issuer is required", async () => {
   const world = new World();
   const discovery = method({ OIDCDiscoveryURL: ISSUER, JWTSupportedAlgs: ["ES256"] });
   const document = { issuer: ISSUER, jwks_uri: `${ISSUER}/keys` };

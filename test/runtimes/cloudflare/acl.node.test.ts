@@ -31,7 +31,7 @@ test("the secret is a management token, and the default policy is deny", async (
   assert.equal((await acl.worker.fetch("/v1/kv/a", { headers })).status, 403);
 });
 
-test("calls between agents need their own secret or the Worker's", async () => {
+test("calls between agents need the agents' secret or the Worker's secret", async () => {
   const { secret } = await acl.token('operator = "write"');
   const paths = {
     "/rpc/1/leaf": "gateway",

@@ -105,7 +105,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
         assert.equal(await acl.status(SECRET, path), 503, path);
     });
 
-  test("objects of 0.1.0 serve nothing to a Worker with ACLs", async (t) => {
+  test("objects that still run 0.1.0 serve nothing to a Worker with ACLs", async (t) => {
     const others = { code: releasedWorker(), classes: ["DatacenterObject", "ReplicaObject"], bindings: { CONFIG: "" } };
     const acl = await start(t, { REPLICA_REGIONS: "enam" }, { others });
     const reads = ["", "?stale", "?index=1"].map((query) => `/v1/catalog/nodes${query}`);
@@ -113,7 +113,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
       assert.equal(await acl.status("", path), 404, path);
   });
 
-  test("a leaf joins with the gateway secret, which gives its clients no rights", async (t) => {
+  test("a leaf agent joins with the gateway secret, but its clients gain no permissions", async (t) => {
     const token = "the-gateway-secret";
     const acl = await start(t, { PROCONSUL_GATEWAY_TOKEN: token });
     await acl.manage("/v1/kv/a", 1);
@@ -127,7 +127,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     assert.match(await leaf.text(`/v1/kv/a?token=${token}`), /ACL not found/);
   });
 
-  test("a connected datacenter without ACLs does not become public", async (t) => {
+  test("a remote datacenter without ACLs is not exposed to anonymous clients", async (t) => {
     const token = "the-far-secret-text";
     const far = await start(t, { DATACENTERS: "far", CONFIG: "", PROCONSUL_TOKEN: token });
     assert.equal(await far.status(token, "/v1/kv/a"), 404);

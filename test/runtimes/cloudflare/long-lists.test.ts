@@ -53,7 +53,7 @@ for (const target of [
   "/v1/kv/k/?keys&at=0s",
   "/v1/watch/kv/k/?recurse",
 ]) {
-  test(`${target} reads few rows ahead of its client, and most rows only once`, async () => {
+  test(`${target} reads only a few rows ahead of its client, and most rows only once`, async () => {
     const { reader, first } = await opened(target);
     const keys = keysIn(first);
     while (keys.length < KEYS.length) {

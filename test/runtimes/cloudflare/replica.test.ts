@@ -176,7 +176,7 @@ class World {
 const valueOf = ({ body }: Kept): string => text(body);
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
-test("identical bodies are stored once, until their last use ends", () => {
+test("identical bodies are stored once, and freed after their last use", () => {
   const bodies = new SharedBodies();
   const kept = ["one", "one", "other"].map((value) => bodies.add(utf8(value)));
   assert.equal(kept[0], kept[1]);
@@ -277,7 +277,7 @@ describe("a replica", () => {
     assert.deepEqual(await waiting, ["two", 0, true]);
   });
 
-  test("resubscribes when the datacenter wakes, and ages its answers until then", async () => {
+  test("resubscribes when the datacenter wakes, and reports staleness until then", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();

@@ -181,7 +181,7 @@ test("a crash at any SQL statement keeps a write atomic, and loses no acknowledg
   assert.ok(cut > 5, `${cut} writes were cut`);
 });
 
-test("evictions under writes lose no acknowledged write", async (t) => {
+test("no acknowledged write is lost when the object is evicted during writes", async (t) => {
   const dc = await Datacenter.start(t);
   const over = new AbortController();
   const acknowledged = new Map<string, number>();

@@ -245,7 +245,7 @@ test("a released version can still read every large value, even after restores",
   }
 });
 
-test("a scan of large values holds few of them at a time", () => {
+test("a scan of large values keeps only a few in memory at a time", () => {
   let decoded = 0;
   const stored = new StoredMap({ ...over(fake()), decode: (bytes) => (decoded++, decode(bytes)) }, "map");
   for (let at = 0; at < 9; at++) stored.set(`k${at}`, new Uint8Array(600_000));

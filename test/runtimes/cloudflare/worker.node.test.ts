@@ -45,7 +45,7 @@ describe("the Worker: the API of a datacenter", () => {
     }
   });
 
-  test("a deleted folder can be undone while other keys change", async () => {
+  test("a folder's deletion can be undone while other keys change", async () => {
     await worker.put("/v1/kv/undone/a", "1");
     const [{ ModifyIndex }] = await worker.json<[{ ModifyIndex: number }]>("/v1/kv/undone/a");
     await worker.fetch("/v1/kv/undone/?recurse", { method: "DELETE" });
@@ -127,7 +127,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.ok(entry.ModifyIndex > ModifyIndex);
   });
 
-  test("a large answer is whole, and compressed at most once", async () => {
+  test("a large answer arrives whole, and is compressed at most once", async () => {
     await worker.put("/v1/kv/large", "x".repeat(100_000));
     const [entry] = await worker.json<[{ Value: string }]>("/v1/kv/large");
     assert.equal(Buffer.from(entry.Value, "base64").length, 100_000);

@@ -71,7 +71,7 @@ for (const runtime of RUNTIMES)
       const port = agent.ports["server"] as number;
       assert.deepEqual([await admitted(port, "127.0.0.1"), await admitted(port, "127.0.0.2")], [3, 2]);
     });
-    await t.test("a changed file turns profiles on, even after a broken one", async () => {
+    await t.test("a reload enables profiling, even after a failed reload", async () => {
       const get = (name: string) => fetch(`${agent.base}/debug/pprof/${name}`);
       writeFileSync(`${agent.dir}/agent.json`, "{");
       await eventually("the error", () => agent.log().includes("Reloading the configuration failed"));

@@ -50,7 +50,7 @@ for (const network of ["tcp", "unix"] as const)
     await assert.rejects(send(address));
   });
 
-test("statsd over Unix datagrams: a full socket does not block, and Node says what to use instead", async () => {
+test("statsd over Unix datagrams: a full socket does not block, and Node suggests an alternative", async () => {
   const address = { network: "unix", path: join(dir.path, "datagrams") } as const;
   const program = `import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); print("ready")

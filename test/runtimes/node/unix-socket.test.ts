@@ -36,7 +36,7 @@ async function put(name: string, bytes: number, scheme = "http"): Promise<number
   return Number(await (await send(`${scheme}://localhost/`, { method: "PUT", body: "x".repeat(bytes) })).text());
 }
 
-test("a Unix socket has its owner and mode, serves requests and is removed at the end", async () => {
+test("a Unix socket gets the configured owner and mode, serves requests and is removed on close", async () => {
   const { username, uid, gid } = userInfo();
   const group = uid === 0 ? 4242 : gid;
   const options = at("a", { mode: "0620", user: uid === 0 ? "root" : username, group: String(group) });
@@ -50,7 +50,7 @@ test("a Unix socket has its owner and mode, serves requests and is removed at th
   assert.match(String(await client.status.leader().catch(errorText)), /dial unix .*none: connect: no such file/);
 });
 
-test("a dead socket is replaced, but a live socket or a file is not", async () => {
+test("a stale socket is replaced, but a live socket or a regular file is not", async () => {
   const first = await listenHttp(count, at("b"));
   linkSync(join(dir, "b"), join(dir, "dead"));
   await first.close();
@@ -76,7 +76,7 @@ test("HTTPS on a Unix socket takes several handshakes at once", async () => {
   assert.deepEqual(await Promise.all([1, 2, 3].map((bytes) => put("tls", bytes, "https"))), [1, 2, 3]);
 });
 
-test("write_timeout drops clients that do not read, but not a request that waits", async () => {
+test("write_timeout disconnects clients that do not read, but not blocking queries", async () => {
   let dropped = 0;
   const endless = () =>
     new ReadableStream({ pull: (body) => body.enqueue(new Uint8Array(1 << 18)), cancel: () => void dropped++ });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { createClient, text } from "../../../src/client/index.ts";
 
-test("test agent: a lock, a key and a service work at once", async () => {
+test("test agent: locks, keys and services work without setup", async () => {
   await using agent = await startTestAgent();
   const { client } = agent;
   await using lock = await client.lock("leader");
@@ -86,7 +86,7 @@ test("test agent: HTTP checks use the given fetch", async () => {
   }
 });
 
-test("test agent: a wrong setting is named", async () => {
+test("test agent: the error for an invalid setting names it", async () => {
   await assert.rejects(startTestAgent({ config: { datacentre: "eu" } }), /datacentre/);
   await assert.rejects(startTestAgent({ config: { server: false } }), /always a server/);
 });

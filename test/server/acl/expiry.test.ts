@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../support/agent.ts";
 
-test("a token's expiry sets the alarm, and the server that wakes up deletes the token", async () => {
+test("an alarm is set for a token's expiry, and the server deletes the token when it wakes", async () => {
   const settings = { acl: { enabled: true, tokens: { initial_management: "root", default: "root" } } };
   let alarm: number | null = null;
   const platform: object = { alarmAt: (at: number | null) => (alarm = at) };

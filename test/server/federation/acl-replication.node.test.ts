@@ -160,7 +160,7 @@ test("a secondary that was down catches up in bounded batches", async (t) => {
   await whileDown(created.map((reply) => `DELETE acl/token/${reply.json().AccessorID}`));
 });
 
-test("moving the primary keeps all tokens, and a datacenter without them cannot become the primary", async (t) => {
+test("moving the primary keeps all tokens, and the new primary must already have them", async (t) => {
   const [dc1, dc2, dc3] = await start(t);
   const { cluster } = dc1;
   const local = await ok(dc1, "PUT acl/token", { ...MANAGEMENT, Local: true });

@@ -269,7 +269,7 @@ test("moving the primary: outdated configuration files are reported, and do not 
   });
 });
 
-test("moving the primary: an unreachable, lagging, unrelated or current primary target is refused", async () => {
+test("moving the primary: the target must be a reachable, up-to-date secondary", async () => {
   const own = (datacenter: string): Partial<AgentConfig> => (datacenter === "dc3" ? { primaryDatacenter: "dc3" } : {});
   await withPrimary({ seed: 22, configOf: own }, async (cluster) => {
     const node = leader(cluster, "dc1");

@@ -36,7 +36,7 @@ async function untilSnapshot(cluster: Cluster): Promise<void> {
   await cluster.until(() => cluster.servers.every(({ server }) => server.raft.snapshotIndex > index), "snapshots");
 }
 
-test("a lone server refuses every kind of stale read, also through a client agent, until it has a leader", () =>
+test("a server without a leader refuses all stale reads after a restart, even via a client agent", () =>
   withCluster(3, {}, async (cluster) => {
     const client = await cluster.join("client");
     await cluster.advance(3000);
@@ -90,7 +90,7 @@ test("a new server never answers from its empty store", () =>
     assert.equal(await said(added, "GET kv/a?stale&raw"), "200 1");
   }));
 
-test("the time that a blocking query is held counts toward its wait", () =>
+test("time spent waiting for a leader counts toward a blocking query's wait", () =>
   withCluster(3, {}, async (cluster) => {
     const lone = await powerCut(cluster);
     const startedMs = cluster.nowMs;
@@ -146,7 +146,7 @@ test("a token deleted after the last snapshot stays deleted, and the error says 
     assert.equal(await said(lone, "GET kv/a?stale", undefined, SecretID), "403 ACL not found");
   }));
 
-test("an ordinary management token recovers a lone server whose log revokes nothing", () =>
+test("a management token can recover a lone server if its log revokes no tokens", () =>
   withCluster(3, { config: withAcls(), raft: SNAPSHOTS }, async (cluster) => {
     const { SecretID } = await ok(await cluster.untilLeader(), "PUT acl/token", JSON.stringify(MANAGEMENT));
     await untilSnapshot(cluster);

@@ -59,7 +59,7 @@ describe("snapshot upload", () => {
     assert.deepEqual(await server!.running!.agent.platform.blobs.list("backups/"), []);
   });
 
-  test("a file that turns out to be damaged at its end changes nothing", async () => {
+  test("a restore changes nothing if the end of the file is damaged", async () => {
     const reply = await restore(server!, file.subarray(0, -100));
     assert.match(`${reply.status} ${await reply.text()}`, /^500 failed to read snapshot file/);
     assert.equal(await marker(), "after");

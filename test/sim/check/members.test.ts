@@ -29,7 +29,7 @@ function agent(name: string, lies: Record<string, unknown> = {}): Present {
 const problem = (lies: Record<string, unknown>, liar = "s1"): Promise<string | null> =>
   membersProblem(NAMES.map((name) => agent(name, name === liar ? lies : {})));
 
-test("members: correct agents and a correct catalog pass, whatever they say of departed members", async () => {
+test("members: the check passes when agents and catalog are right about the live members", async () => {
   assert.equal(await problem({}), null);
 });
 

@@ -164,7 +164,7 @@ for (const [shell, flags, setup] of [
   ["bash", "--norc", "source ./_proconsul"],
   ["zsh", "-f", "fpath=($PWD $fpath); autoload compinit; compinit -uD"],
 ] as const)
-  test(`Tab completes in ${shell}`, needs(shell), () => {
+  test(`Tab completion works in ${shell}`, needs(shell), () => {
     const lines = [
       setup,
       'proconsul() { echo "last"=${@: -1}; }',
@@ -178,7 +178,7 @@ for (const [shell, flags, setup] of [
     );
   });
 
-test("Tab completes in fish", needs("fish"), () => {
+test("Tab completion works in fish", needs("fish"), () => {
   const lines = COMPLETIONS.map(([typed]) => `echo (complete -C 'proconsul ${typed}' | cut -f1)`);
   const output = inShell("fish", ["fish", "--no-config", "-c", `source _proconsul; ${lines.join(";")}`]);
   assert.equal(output, COMPLETIONS.map(([typed, word]) => (typed.endsWith(word) ? "\n" : `${word}\n`)).join(""));

@@ -198,7 +198,7 @@ function evaluate(expectations: [expr: string, labels: string[]][]) {
   assert.equal(status, 0, stdout + stderr);
 }
 
-test("each alert fires for its fault and for no other", () => {
+test("each alert fires only for its own fault", () => {
   const defined = readFileSync(RULES, "utf8").match(/(?<=alert: Proconsul)\w+/g);
   assert.deepEqual(new Set(Object.values(SCENARIOS).flatMap(({ alerts }) => alerts)), new Set(defined));
   evaluate(

@@ -114,7 +114,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
     });
 
     for (const version of ["0.1.0", "0.2.0"])
-      test(`it opens the data of a Worker of ${version} that was deployed from a clone`, async (t) => {
+      test(`it opens the data of a ${version} Worker that was deployed from a clone`, async (t) => {
         const dir = join(folder.path, version);
         // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
         await proconsul(`new worker ${version} -all-objects -name worker`);

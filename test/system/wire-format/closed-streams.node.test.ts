@@ -20,7 +20,7 @@ for (const path of ["/v1/watch/kv/a", "/v1/agent/monitor?loglevel=error", "/v1/a
       await once(socket.end().resume(), "close");
     });
 
-test("a snapshot is sent whole to a client that has only stopped sending", async () => {
+test("a client that has only half-closed its connection gets the whole snapshot", async () => {
   const socket = connect({ port: agent.ports.http, host: "127.0.0.1", allowHalfOpen: true });
   socket.write(requestBytes("GET", "/v1/snapshot"));
   await once(socket, "readable");

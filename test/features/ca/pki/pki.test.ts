@@ -48,7 +48,7 @@ for (const kind of kinds)
     assert.equal(Date.parse(native.validTo), terms.notAfterMs);
   });
 
-test("a cross-signed CA keeps its identity and links its leaves to the old CA", async () => {
+test("a cross-signed CA keeps its identity, and its leaf certificates chain to the old CA", async () => {
   const old = await authorityOf(await pki.generateKey(), "old");
   const next = await authorityOf(await pki.generateKey(), "next");
   const cross = await old.crossSign(next.certificate.pem, { ...terms, serial: 2n });
@@ -64,7 +64,7 @@ test("a cross-signed CA keeps its identity and links its leaves to the old CA", 
   assert.ok(!new X509Certificate(leaf).verify(new X509Certificate(namesake.certificate.pem).publicKey));
 });
 
-test("a signing request shows every name in it (CVE-2022-40716)", async () => {
+test("every name in a signing request is reported (CVE-2022-40716)", async () => {
   // Made by `openssl req`.
   const request = await pki.readRequest(`-----BEGIN CERTIFICATE REQUEST-----
 MIIBMTCB2QIBADAYMQowCAYDVQQDDAFhMQowCAYDVQQDDAFiMFkwEwYHKoZIzj0C
@@ -97,7 +97,7 @@ test("a modified or truncated signing request is refused", async () => {
     await assert.rejects(pki.readRequest(toPem(label, der.subarray(0, length))), { code: "invalid-request" });
 });
 
-test("integers are minimal and positive", () => {
+test("DER integers are encoded as minimal and positive", () => {
   const encoded = (...bytes: number[]): number[] => [...new Uint8Array(toInteger(Uint8Array.from(bytes)))];
   assert.deepEqual(
     [encoded(0, 0, 1), encoded(0, 0, 128), encoded(255, 0), encoded(0, 0)],

@@ -78,7 +78,7 @@ test("stray node writes, check writes and deletions are detected", async (t) => 
   await w.refused("back", /Use -ignore=stray-writes/);
 });
 
-test("stray changes to moved machines, locks, sessions and policies are detected, but not expiry", async (t) => {
+test("stray changes to migrated records are detected, but expiry is not reported", async (t) => {
   const w = await World.start(t, { acl: true });
   const { client, consul, cluster } = w;
   const put = async (path: string, body?: object | string) => (await w.ok(consul, "PUT", `/v1/${path}`, body)).json();
@@ -186,7 +186,7 @@ test("autopilot's Enterprise settings migrate both ways", async (t) => {
   assert.equal(await tag(w.consul), "rack");
 });
 
-test("ignore overrides only the checks that it names, and force overrides all", async (t) => {
+test("ignore skips only the named checks, and force skips all of them", async (t) => {
   const w = await World.start(t);
   await w.ok(w.consul, "PUT", "/v1/catalog/register", AGENT);
   const datacenters = { status: 200, headers: {}, body: utf8('["dc1","dc2"]') };

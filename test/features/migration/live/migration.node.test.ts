@@ -213,7 +213,7 @@ test("after the switch, services still reach Consul and stray writes are reporte
   assert.equal(await w.value(w.consul, "a"), "old");
 });
 
-test("a client has only its own rights in every phase", async (t) => {
+test("a client keeps exactly its own permissions in every phase", async (t) => {
   const w = await World.start(t, { acl: true, steps: [] });
   const { client, consul } = w;
   const Rules = 'key "a" { policy = "read" } service "web" { policy = "write" } operator = "write"';

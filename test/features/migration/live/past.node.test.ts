@@ -38,10 +38,10 @@ test("the archive and the journal record a migration in both directions", async 
   assert.equal(keysOf(await replay(archive)), "a=lead again");
   const found = await survey(archive);
   assert.deepEqual((await verify(archive, found, found.runs, 0)).damage, []);
-  await t.test("the journal refuses an index that only Consul had", async () => {
+  await t.test("the journal refuses an index that existed only in Consul", async () => {
     assert.equal((await read(inConsul)).status, 410);
   });
-  await t.test("the archive refuses an index that only Consul had", async () => {
+  await t.test("the archive refuses an index that existed only in Consul", async () => {
     await assert.rejects(replay(archive, { at: { index: inConsul } }), /not in the archive/);
   });
   await t.test("a backup of the copy is labelled as a copy", async () => {
@@ -51,7 +51,7 @@ test("the archive and the journal record a migration in both directions", async 
   });
 });
 
-test("a leader that ships its predecessor's entries records their true indexes", async (t) => {
+test("a new leader archives its predecessor's entries with the correct indexes", async (t) => {
   const storage = new MemoryObjects();
   const w = await World.start(t, { archive: storage });
   await w.cluster.advance(300);

@@ -112,7 +112,7 @@ test("response headers are available before the body ends, and the reader may ca
   await reader.cancel();
 });
 
-test("redirects are followed, some as GET without the body", async () => {
+test("redirects are followed, and some become a GET without a body", async () => {
   for (const [code, method, then, body] of [
     [301, "POST", "GET", ""],
     [302, "PUT", "GET", ""],

@@ -115,7 +115,7 @@ test("Docker: a missing engine and bad settings are explained", async () => {
   assert.match(await run({ ...check, container: "../web" }), /^critical: .* is not a valid container name/);
 });
 
-test("OS service: the unit's state gives the status", async () => {
+test("OS service: the systemd unit's state determines the check's status", async () => {
   const unit = (service: string, STATE = "") => run({ kind: "os_service", service }, { STATE });
   assert.match(await unit("web"), /^critical: .*systemctl is not in \$PATH/);
   const script = `#!/bin/sh

@@ -171,7 +171,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal((await collect(found)).length, 0);
   });
 
-  suiteTest("an aborted blob leaves the old one, and abort after commit does nothing", async (blobs, place) => {
+  suiteTest("an aborted write keeps the old blob, and an abort after commit does nothing", async (blobs, place) => {
     await blobs.write("a", bytes("old"));
     const writer = await blobs.create("a");
     await writer.write(bytes("new"));

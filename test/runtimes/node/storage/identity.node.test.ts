@@ -8,7 +8,7 @@ import { MemoryBlobs } from "../../../../src/host/memory-store.ts";
 import { testConfig } from "../../../support/agent.ts";
 import { temporaryDir } from "../../../support/eventually.ts";
 
-test("a new node ID comes from the machine only on request, and a stored ID stays", async (t) => {
+test("a node ID is derived from the machine only on request, and a stored ID is kept", async (t) => {
   const { path, remove } = temporaryDir();
   t.after(remove);
   writeFileSync(`${path}/id`, `${"ab".repeat(16)}\n`);

@@ -310,7 +310,7 @@ test("log damage: a newer format gets its own error, not a corruption error", SL
   );
 });
 
-test("log damage: an unreadable file stops the load, and is named", SLOW, async () => {
+test("log damage: loading fails with the name of an unreadable file", SLOW, async () => {
   for (const path of FILES) {
     const disk = pristine.copy();
     disk.before = (kind, at) => {

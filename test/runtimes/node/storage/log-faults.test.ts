@@ -199,7 +199,7 @@ test(`log faults: at any capacity, nothing acknowledged is lost and nothing refu
   }
 });
 
-test("log faults: a write that hits a full disk inside the file is rolled back", SLOW, async () => {
+test("log faults: an in-place write that fails on a full disk is rolled back", SLOW, async () => {
   // As on file systems that never write in place.
   for (const taken of [0, 1, 40, 100]) {
     const disk = new FaultDisk();

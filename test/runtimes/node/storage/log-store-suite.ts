@@ -66,7 +66,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     assert.deepEqual((await session.reopen()).hardState, { term: 5, vote: "" });
   });
 
-  suiteTest("entries at a stored index replace the tail from there on", async (session) => {
+  suiteTest("appending at an existing index replaces the log from that index on", async (session) => {
     const { store } = await session.opened();
     await store.append({ entries: [entry(1), entry(2), entry(3), entry(4)], hardState: null });
     await store.append({ entries: [entry(3, 2, "new 3")], hardState: { term: 2, vote: null } });

@@ -132,7 +132,7 @@ test("CVE-2021-37219: clients and other datacenters cannot make servers' calls, 
   }
 });
 
-test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs exactly one agent URI, and is never a server's", async () => {
+test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI, and is never a server's", async () => {
   const tls = holder({ ...server.files, ...STRICT });
   const address = await serve(tls);
   const [agent, service] = [
@@ -182,7 +182,7 @@ test("a reload applies verify settings to connections that are already open", as
   await refused(call(tls, plainAddress, FORWARD), /handshake failed/);
 });
 
-test("verify_gossip requires certificates in both directions, and servers' certificates on the WAN", async () => {
+test("verify_gossip requires certificates in both directions, and server certificates on the WAN", async () => {
   const tls = holder({ ...server.files, ...STRICT, verify_gossip: true });
   const [lan, wan] = [await serve(tls, LAN), await serve(tls, WAN)];
   await call(holder(client.files), lan, LAN);

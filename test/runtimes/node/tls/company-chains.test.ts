@@ -161,7 +161,7 @@ test("a server name must match, and may be an IP address", async () => {
   assert.deepEqual(await clientsThatTrust(make("agent", a, "subjectAltName=DNS:localhost"), a, ""), []);
 });
 
-test("a certificate that this runtime refuses is named", async () => {
+test("a warning names a certificate that this runtime would refuse", async () => {
   const warnings = async (own: Made) => (await certificateWarnings(agent(own, a).state)).join();
   const constrained = under(make("C", a, CA, "nameConstraints=permitted;DNS:consul,permitted;DNS:localhost"));
   assert.match(await warnings(constrained), /refuses cert_file \S+chain for a server/);

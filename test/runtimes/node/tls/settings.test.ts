@@ -44,7 +44,7 @@ test("ca_path reads a directory tree, unless there is a ca_file", () => {
   assert.equal(holder({ ca_path: path, ca_file: ours.file }).state.https.roots.length, 1);
 });
 
-test("a platform without TLS or files refuses those settings", async () => {
+test("TLS settings are refused on a platform without TLS or files", async () => {
   for (const settings of [
     { ports: { https: 8501 } },
     server.files,
@@ -54,7 +54,7 @@ test("a platform without TLS or files refuses those settings", async () => {
     await assert.rejects(startTestAgent({ settings }), { code: "unsupported", message: /this platform/ });
 });
 
-test("the log and a gauge report a certificate's last ninety days", async () => {
+test("a certificate that expires within ninety days is reported in the log and by a gauge", async () => {
   const notAfterMs = Math.floor(Date.now() / 1000) * 1000 + 100 * DAY_MS;
   const { files } = await ours.issue("a", { notAfterMs });
   let nowMs = notAfterMs - 91 * DAY_MS;
