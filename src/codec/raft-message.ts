@@ -10,9 +10,9 @@ const TYPES: readonly Message["type"][] = [
   "append-entries",
   "append-response",
   "timeout-now",
-  "read-index",
-  "read-index-response",
 ];
+/** Reserved. Versions up to 0.2.0 define them for reads that a follower forwards. A batch is decoded without them. */
+const RESERVED_TYPES: readonly number[] = [5, 6];
 const KINDS: readonly EntryKind[] = ["command", "noop", "config"];
 
 const TWO_32 = 0x1_0000_0000;
@@ -27,8 +27,6 @@ const SIZES: Record<Exclude<Message["type"], "append-entries">, number> = {
   "vote-response": 2 + NUMBER_BYTES,
   "append-response": 2 + 6 * NUMBER_BYTES,
   "timeout-now": 1 + NUMBER_BYTES,
-  "read-index": 1 + 2 * NUMBER_BYTES,
-  "read-index-response": 2 + 3 * NUMBER_BYTES,
 };
 
 /** Followers at the same log position share one message, so it is encoded only once. */
@@ -71,7 +69,9 @@ export function decodeBatch(bytes: Uint8Array): Message[] | null {
   const messages: Message[] = [];
   while (reader.left > 0) {
     const part = reader.part(reader.length());
-    const message = reader.isShort ? null : readWhole(part);
+    if (reader.isShort) return null;
+    if (RESERVED_TYPES.includes(part.peek())) continue;
+    const message = readWhole(part);
     if (message === null) return null;
     messages.push(message);
   }
@@ -103,14 +103,6 @@ function encodeNew(message: Message): Uint8Array<ArrayBuffer> {
       writer.number(message.lastIndex);
       break;
     case "timeout-now":
-      break;
-    case "read-index":
-      writer.number(message.context);
-      break;
-    case "read-index-response":
-      writer.number(message.context);
-      writer.byte(message.index === null ? 0 : 1);
-      writer.number(message.index ?? 0);
       break;
   }
   return writer.written();
@@ -172,14 +164,6 @@ function read(reader: RaftReader): Message | null {
       };
     case "timeout-now":
       return { type, term };
-    case "read-index":
-      return { type, term, context: reader.number() };
-    case "read-index-response": {
-      const context = reader.number();
-      const isGiven = reader.flags(1) === 1;
-      const index = reader.number();
-      return { type, term, context, index: isGiven ? index : null };
-    }
     default:
       return null;
   }
@@ -264,6 +248,11 @@ class RaftReader {
 
   get left(): number {
     return this.#end - this.#at;
+  }
+
+  /** The next byte, which stays unread, or -1. */
+  peek(): number {
+    return this.left > 0 ? this.#bytes[this.#at]! : -1;
   }
 
   byte(): number {

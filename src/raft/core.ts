@@ -3,7 +3,6 @@
 import { assert } from "../util/assert.ts";
 import { Random } from "../util/random.ts";
 import { ConfigurationHistory, isVoter, NO_SERVERS } from "./configuration.ts";
-import { ForwardedReads } from "./forwarded-reads.ts";
 import type { Leadership } from "./leadership.ts";
 import { Log } from "./log.ts";
 import { Persistence } from "./persistence.ts";
@@ -50,7 +49,6 @@ export class RaftCore {
   leadership: Leadership | null = null;
   /** Not part of `leadership`, because the transfer is still tracked after this server steps down. */
   transfer: Transfer | null = null;
-  readonly forwarded: ForwardedReads;
 
   /** When this server will campaign, if it is a voter and hears from no leader. */
   electionDeadlineMs: number = Infinity;
@@ -93,7 +91,6 @@ export class RaftCore {
       index: snapshot?.configurationIndex ?? 0,
     });
     this.persistence = new Persistence(this.log.lastIndex);
-    this.forwarded = new ForwardedReads(this.random);
   }
 
   get configuration(): Configuration {

@@ -8,7 +8,6 @@ import {
   becomePreCandidate,
   restartElectionTimer,
   setElectionDeadline,
-  setLeader,
 } from "./role.ts";
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
@@ -129,7 +128,7 @@ function becomeLeader(core: RaftCore): void {
   core.votes = null;
   core.electionDeadlineMs = Infinity;
   core.campaigns = 0;
-  setLeader(core, core.id);
+  core.leader = core.id;
   const lead = new Leadership(core);
   core.leadership = lead;
   lead.uncommittedBytes = core.log.bytesBetween(core.commitIndex + 1, core.log.lastIndex);

@@ -6,18 +6,6 @@ import { reachedByMajority } from "./quorum.ts";
 import { Rounds } from "./rounds.ts";
 import type { AppendEntries } from "./types.ts";
 
-/** A read index request from another server. */
-export interface RemoteRead {
-  from: string;
-  context: number;
-}
-
-/** Reads that share one round of heartbeats. */
-export interface ReadBatch {
-  refs: number[];
-  remote: RemoteRead[];
-}
-
 export class Leadership {
   /** The index of this term's first entry, a noop. Once it commits, `commitIndex` is up to date (§6.4). */
   readonly termStart: number;
@@ -43,9 +31,9 @@ export class Leadership {
   lastAppend: { message: AppendEntries; bytes: number; logEnd: number } | null = null;
 
   /** Reads that wait for a round. */
-  waitingReads: ReadBatch = { refs: [], remote: [] };
+  waitingReads: number[] = [];
   /** The reads being confirmed, their round, and the commit index at its start. Null if there are none. */
-  reading: { batch: ReadBatch; round: number; index: number } | null = null;
+  reading: { refs: number[]; round: number; index: number } | null = null;
 
   /** Scratch space for one number per voter. */
   readonly #values: number[] = [];

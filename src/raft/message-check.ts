@@ -31,10 +31,6 @@ export function isWellFormed(message: Message): boolean {
         isCount(message.lastIndex) &&
         (message.success || message.hintIndex <= message.index)
       );
-    case "read-index":
-      return isCount(message.context);
-    case "read-index-response":
-      return isCount(message.context) && (message.index === null || isCount(message.index));
     default:
       return false;
   }

@@ -11,7 +11,7 @@ import { canReadLocally, hearsQuorum } from "./lease.ts";
 import { onChange } from "./membership.ts";
 import { isWellFormed, isWellFormedSnapshot } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
-import { onForwardTimeout, onRead, onReadIndex, onReadIndexResponse } from "./read-index.ts";
+import { onRead } from "./read-index.ts";
 import { onRecover } from "./recovery.ts";
 import { onAppendResponse, onPropose, onUnreachable } from "./replication.ts";
 import { becomeFollower, restartElectionTimer, setElectionDeadline } from "./role.ts";
@@ -139,7 +139,6 @@ export class Raft {
 
   #timeout(): void {
     const core = this.#core;
-    if (core.now >= core.forwarded.deadlineMs) onForwardTimeout(core);
     if (core.leadership !== null) this.#leaderTimeout();
     else if (core.isTimed && core.now >= core.electionDeadlineMs) onElectionTimeout(core);
   }
@@ -183,10 +182,6 @@ export class Raft {
         return onAppendResponse(core, from, message);
       case "timeout-now":
         return onTimeoutNow(core, from, message);
-      case "read-index":
-        return onReadIndex(core, from, message);
-      case "read-index-response":
-        return onReadIndexResponse(core, from, message);
       default:
         return unreachable(message);
     }
@@ -250,7 +245,7 @@ export class Raft {
     const core = this.#core;
     const lead = core.leadership;
     if (core.deliveredIndex < core.commitIndex) return core.now;
-    let at = Math.min(core.forwarded.deadlineMs, core.transfer?.deadlineMs ?? Infinity);
+    let at = core.transfer?.deadlineMs ?? Infinity;
     if (core.persistence.hasBacklog) at = Math.min(at, core.persistence.blockedUntilMs);
     if (lead === null) {
       if (core.isStarted && core.isTimed) at = Math.min(at, core.electionDeadlineMs);

@@ -46,7 +46,7 @@ export function becomeFollower(core: RaftCore, term: number, leader: string | nu
   endLeadership(core);
   core.role = "follower";
   core.votes = null;
-  setLeader(core, leader);
+  core.leader = leader;
   if (leader !== null) core.campaigns = 0;
   // A newer term alone does not postpone the next campaign. Only leader contact or a granted vote does.
   if (!wasTimed || leader !== null) restartElectionTimer(core);
@@ -55,7 +55,7 @@ export function becomeFollower(core: RaftCore, term: number, leader: string | nu
 /** Starts a pre-election, which tests for a majority without disrupting the group (thesis §9.6). */
 export function becomePreCandidate(core: RaftCore): void {
   core.role = "pre-candidate";
-  setLeader(core, null);
+  core.leader = null;
   core.votes = new VoteTally();
   core.votes.record(core.id, true);
   core.campaigns += 1;
@@ -66,7 +66,7 @@ export function becomePreCandidate(core: RaftCore): void {
 export function becomeCandidate(core: RaftCore): void {
   setTerm(core, core.term + 1, core.id);
   core.role = "candidate";
-  setLeader(core, null);
+  core.leader = null;
   core.votes = new VoteTally();
   restartCampaignTimer(core);
 }
@@ -77,22 +77,10 @@ function setTerm(core: RaftCore, term: number, vote: string | null): void {
   core.persistence.markHardState();
 }
 
-/** Sets the leader, and fails any reads forwarded to the previous one. */
-export function setLeader(core: RaftCore, leader: string | null): void {
-  if (core.leader === leader) return;
-  core.leader = leader;
-  const refs = core.forwarded.clear();
-  if (refs.length > 0) core.emit({ type: "read-failed", refs, leader });
-}
-
 function endLeadership(core: RaftCore): void {
   const lead = core.leadership;
   if (lead === null) return;
   core.leadership = null;
-  const batches = lead.reading === null ? [lead.waitingReads] : [lead.reading.batch, lead.waitingReads];
-  const refs = batches.flatMap((batch) => batch.refs);
+  const refs = [...(lead.reading?.refs ?? []), ...lead.waitingReads];
   if (refs.length > 0) core.emit({ type: "read-failed", refs, leader: null });
-  for (const { from, context } of batches.flatMap((batch) => batch.remote)) {
-    core.reply(from, { type: "read-index-response", term: core.term, context, index: null });
-  }
 }

@@ -165,30 +165,8 @@ export interface TimeoutNow {
   term: number;
 }
 
-/** A follower asks for the leader's read index (§6.4). `context` is fresh for every attempt. */
-export interface ReadIndex {
-  type: "read-index";
-  term: number;
-  context: number;
-}
-
-export interface ReadIndexResponse {
-  type: "read-index-response";
-  term: number;
-  context: number;
-  /** Reads are linearizable once this index is applied. Null if the request was refused. */
-  index: number | null;
-}
-
 /** A message between servers. One object may go to several peers, so an encoder can cache it by identity. */
-export type Message =
-  | RequestVote
-  | VoteResponse
-  | AppendEntries
-  | AppendResponse
-  | TimeoutNow
-  | ReadIndex
-  | ReadIndexResponse;
+export type Message = RequestVote | VoteResponse | AppendEntries | AppendResponse | TimeoutNow;
 
 export interface Outgoing {
   to: string;
@@ -240,7 +218,7 @@ export type RaftInput =
   | { type: "change"; ref: number; change: ConfigurationChange }
   /** Hand leadership to `to`, or to the best voter. */
   | { type: "transfer"; ref: number; to: string | null }
-  /** Ask for an index that makes a read linearizable without trusting clocks (§6.4), on any server. */
+  /** Ask for an index that makes a read linearizable without trusting clocks (§6.4). It fails on a follower. */
   | { type: "read-index"; ref: number }
   /** Send pending commit notices now, because a request on a follower is waiting for one. */
   | { type: "notice" }

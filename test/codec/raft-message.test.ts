@@ -32,9 +32,6 @@ const messages: readonly Message[] = [
   { type: "append-response", term: 4, round: 9, success: true, index: 12, hintIndex: 0, hintTerm: 0, lastIndex: 13 },
   { type: "append-response", term: 4, round: 9, success: false, index: 12, hintIndex: 5, hintTerm: 2, lastIndex: 6 },
   { type: "timeout-now", term: 5 },
-  { type: "read-index", term: 5, context: 2 ** 40 + 1 },
-  { type: "read-index-response", term: 5, context: 1, index: 77 },
-  { type: "read-index-response", term: 5, context: 1, index: null },
 ];
 
 test("raft message: every type comes back as it was", () => {
@@ -44,6 +41,12 @@ test("raft message: every type comes back as it was", () => {
 test("raft message: a batch comes back in its order, and an empty one is empty", () => {
   assert.deepEqual(decodeBatch(encodeBatch(messages.map(encodeMessage))), messages);
   assert.deepEqual(decodeBatch(encodeBatch([])), []);
+});
+
+test("raft message: a batch skips the forwarded reads of version 0.2.0, and keeps the rest", () => {
+  const [request, response] = [new Uint8Array(17).fill(5, 0, 1), new Uint8Array(26).fill(6, 0, 1)];
+  assert.deepEqual(decodeBatch(encodeBatch([request, encodeMessage(append), response])), [append]);
+  assert.equal(decodeBatch(encodeBatch([new Uint8Array(17).fill(7, 0, 1)])), null);
 });
 
 test("raft message: entries are encoded once for all peers", () => {

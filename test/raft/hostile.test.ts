@@ -22,8 +22,6 @@ const malformed: [string, Message][] = [
     [`acknowledged index ${value}`, ok(value)],
     [`acknowledged round ${value}`, ok(1, { round: value })],
     [`hint ${value}`, ok(1, { success: false, hintIndex: value })],
-    [`context ${value}`, { type: "read-index", term: 2, context: value }],
-    [`read index ${value}`, { type: "read-index-response", term: 2, context: 1, index: value }],
   ]),
   ["a lease of a day", append({ leaseMs: 86_400_000 })],
   ["a lease that is no number", append({ leaseMs: NaN })],
@@ -164,8 +162,6 @@ test("no well-typed input throws or undoes a commit, in any state", () => {
           lastIndex: small(),
         }),
       () => ({ type: "timeout-now", term: small() }),
-      () => ({ type: "read-index", term: small(), context: small() }),
-      () => ({ type: "read-index-response", term: small(), context: small(), index: pick(null, small()) }),
     )();
   const input = (machine: Machine): RaftInput =>
     pick<() => RaftInput>(

@@ -193,44 +193,20 @@ test("read index (etcd #20418): a response to an earlier round does not confirm 
   );
 });
 
-test("read index (etcd #20418): every attempt has a unique context, even across restarts", () => {
-  const contexts = new Set<number>();
-  for (let seed = 1; seed <= 50; seed += 1) {
-    const machine = new Machine({ seed });
-    machine.from("b", append({}));
-    for (let ref = 0; ref < 5; ref += 1) {
-      const [message] = sent(machine.step({ type: "read-index", ref }));
-      assert.ok(message?.type === "read-index");
-      contexts.add(message.context);
-      machine.from("b", { type: "read-index-response", term: 2, context: message.context, index: 1 });
-    }
-  }
-  assert.equal(contexts.size, 250);
-});
-
-test("read index: a response with the wrong context, server or term is ignored", () => {
+test("read index: a follower fails a read at once, and names its leader", () => {
   const machine = new Machine();
   machine.from("b", append({}));
-  const [message] = sent(machine.step({ type: "read-index", ref: 1 }));
-  assert.ok(message?.type === "read-index");
-  const answer = { type: "read-index-response", term: 2, context: message.context, index: 1 } as const;
-  for (const [from, wrong] of [
-    ["b", { ...answer, context: answer.context + 1 }],
-    ["c", answer],
-    ["b", { ...answer, term: 1 }],
-  ] as const) {
-    assert.deepEqual(machine.from(from, wrong), []);
-  }
-  assert.deepEqual(machine.from("b", answer), [{ type: "read-ready", refs: [1], index: 1 }]);
+  assert.deepEqual(machine.step({ type: "read-index", ref: 1 }), [{ type: "read-failed", refs: [1], leader: "b" }]);
 });
 
-test("read index: pending reads fail when the leader loses leadership", () => {
+test("read index: confirming and waiting reads fail when the leader steps down", () => {
   const machine = new Machine();
-  machine.from("b", append({}));
+  machine.lead("b");
+  machine.from("b", ok(2));
   machine.step({ type: "read-index", ref: 1 });
   machine.step({ type: "read-index", ref: 2 });
   const effects = machine.from("c", append({ term: 3 }));
-  assert.deepEqual(only(effects, "read-failed"), [{ type: "read-failed", refs: [1, 2], leader: "c" }]);
+  assert.deepEqual(only(effects, "read-failed"), [{ type: "read-failed", refs: [1, 2], leader: null }]);
 });
 
 test("membership changes run one at a time, and only after the leader commits in its term", () => {

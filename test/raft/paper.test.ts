@@ -38,7 +38,7 @@ test("§3.3: responses from an earlier term are dropped", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2, { term: 1 }));
-  machine.from("b", { type: "read-index-response", term: 1, context: 1, index: 1 });
+  machine.from("b", { type: "vote-response", term: 1, preVote: false, granted: true });
   assert.equal(machine.raft.dropped.stale, 2);
   assert.equal(machine.raft.progress[0]!.match, 0);
 });
@@ -445,7 +445,7 @@ test("§6.4: a follower cannot serve a read from the leader's commit index alone
   const machine = new Machine();
   machine.from("b", append({ commit: 1 }));
   assert.equal(machine.raft.canReadLocally(machine.now), false);
-  assert.deepEqual(sent(machine.step({ type: "read-index", ref: 1 })).length, 1);
+  assert.deepEqual(machine.step({ type: "read-index", ref: 1 }), [{ type: "read-failed", refs: [1], leader: "b" }]);
 });
 
 test("§9.6: granting a pre-vote does not change a server's state", () => {

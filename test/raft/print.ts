@@ -40,10 +40,6 @@ export function printMessage(message: Message): string {
     }
     case "timeout-now":
       return head;
-    case "read-index":
-      return `${head} #${message.context % 2 ** 20}`;
-    case "read-index-response":
-      return `${head} #${message.context % 2 ** 20} ${message.index === null ? "refused" : `index=${message.index}`}`;
   }
 }
 
