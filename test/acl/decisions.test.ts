@@ -52,7 +52,7 @@ const NEEDS: [rules: string, line: string, body?: TestBody][] = [
   ["node:hush:write node:HUSH:write", "PUT catalog/deregister", { Node: "HUSH" }],
 ];
 
-filledTest("needs: each rule of a request is necessary, and together they are enough", async (dc) => {
+filledTest("each request needs all of its listed rules, and no others", async (dc) => {
   await dc.must("PUT config", { Kind: "proxy-defaults", Config: { protocol: "http" } });
   for (const [all, line, body] of NEEDS) {
     const ask = async (rules: string): Promise<TestReply> =>
@@ -104,7 +104,7 @@ filledTest("CVE-2021-38698: a transaction cannot register a service, or a proxy 
   }
 });
 
-filledTest("a right guess about something hidden gets the same reply as a wrong one", async (dc) => {
+filledTest("a reply does not reveal whether a hidden object exists", async (dc) => {
   for (const [rules, paths] of [
     [
       "service_prefix::read",
@@ -196,7 +196,7 @@ filledTest("calls: a name must be a string, and only a read can be stale", async
   });
 });
 
-filledTest("the list of services changes when a known service reaches a readable node", async (dc) => {
+filledTest("the list of services changes when a known service is registered on a readable node", async (dc) => {
   const token = await dc.token("node:new:read service:hush:read");
   const before = await dc.ask(token, "GET catalog/services");
   const after = dc.ask(token, `GET catalog/services?wait=1s&index=${before.header("x-consul-index")}`);

@@ -27,7 +27,7 @@ test("forged calls: a cursor cannot leave the prefix that was authorized", () =>
       }
   }));
 
-test("forged calls: an argument of the wrong type does not poison the answers of others", () =>
+test("forged calls: an argument of the wrong type does not poison other callers' answers", () =>
   FilledDatacenter.use(async (dc) => {
     for (const [name, args] of [
       ["coordinate.nodes", ""],

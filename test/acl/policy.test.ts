@@ -60,7 +60,7 @@ test("policy: refuses invalid rules and says why", () => {
   for (const [source, message] of cases) assert.throws(() => parsePolicy(source), { code: "refused", message }, source);
 });
 
-test("policy: an argument that HCL assigns twice is refused in a new policy, and the last wins in a stored one", () => {
+test("policy: a duplicate HCL argument is refused in a new policy; in a stored one the last wins", () => {
   const cases: [string, string][] = [
     ['operator = "write"\noperator = "read"', "operator* read"],
     ['key "a" { policy = "deny" Policy = "write" policy = "read" }', "key=a read"],

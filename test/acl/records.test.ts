@@ -47,7 +47,7 @@ test("templates: a gateway may have any name that adds no rule", () => {
     assert.equal(renderTemplate("builtin/api-gateway", name), "", name);
 });
 
-test("names: length and characters", () => {
+test("names: the length and the characters are validated", () => {
   for (const [validate, most] of [
     [validatePolicyName, 128],
     [validateRoleName, 256],

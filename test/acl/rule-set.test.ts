@@ -19,14 +19,14 @@ test("rule set: CVE-2019-12291: a rule below a prefix protects its key from a tr
   assert.equal(rules.meets({ ...toWrite("key", "a/c"), scope: "prefix" }), true);
 });
 
-test("rule set: without enable_key_list_policy the need to list is met, but `allows` stays literal", () => {
+test("rule set: without enable_key_list_policy, `meets` grants listing but `allows` does not", () => {
   const cache = new RuleCache();
   assert.equal(cache.compile([], DENY).meets(LIST), true);
   assert.equal(cache.compile([], DENY).allows("key", "a", "list"), false);
   assert.equal(cache.compile([], { ...DENY, enableKeyListPolicy: true }).meets(LIST), false);
 });
 
-test("rule set: the fixed ones", () => {
+test("rule set: agent recovery, allow-all and deny-all grant the expected rights", () => {
   const needs = [
     toWrite("agent", 'N"1'),
     toRead("node", "x"),
@@ -46,7 +46,7 @@ test("rule set: the fixed ones", () => {
   assert.ok(!needs.some((need) => DENY_ALL.meets(need)));
 });
 
-test("rule cache: equal rules share a rule set, which is evicted in time and keeps its fingerprint", () => {
+test("rule cache: equal rules share a rule set, whose fingerprint survives eviction", () => {
   const cache = new RuleCache(8);
   const first = cache.compile([READ_A, DENY_A], DENY);
   assert.equal(cache.compile([DENY_A, READ_A], DENY), first);
@@ -73,13 +73,13 @@ const RECORDS: TokenRecords = {
   policies: [reads, denies, { ID: "6", Name: "unlinked", Rules: 'acl = "write"' }],
 };
 
-test("rule sources: only what is linked and applies to the datacenter counts", () => {
+test("rule sources: only linked policies and identities that apply to the datacenter count", () => {
   const names = (datacenter: string): string[] => ruleSources(RECORDS, datacenter).map(({ origin }) => origin.name);
   assert.deepEqual(names("dc1"), ["reads", "web", "denies"]);
   assert.deepEqual(names("dc2"), ["reads", "builtin/dns", "n1"]);
 });
 
-test("explain: names the rule and its origin, or the setting", () => {
+test("explain: it names the deciding rule and its origin, or the setting", () => {
   const cases: [Need, boolean, string][] = [
     [toRead("key", "a"), false, `${DENY_A} in policy "denies" of role "ops"`],
     [
@@ -99,7 +99,7 @@ test("explain: names the rule and its origin, or the setting", () => {
   assert.deepEqual(overridden, [{ kind: "policy", name: "reads", rule: READ_A }]);
 });
 
-test("refusal: has Consul's texts", () => {
+test("refusal: the messages match Consul's", () => {
   assert.equal(
     permissionDenied("id", toWrite("key", "a/")).message,
     `Permission denied: token with AccessorID 'id' lacks permission 'key:write' on "a/"`,

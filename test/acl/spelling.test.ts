@@ -20,7 +20,7 @@ function level(texts: string[], resource: Resource, defaultPolicy: "allow" | "de
   return first!;
 }
 
-test("a rule without a name grants nothing if its level has capitals, but still limits", () => {
+test("an unnamed rule with a capitalized access level grants nothing, but still restricts", () => {
   for (const resource of RESOURCES.filter((each) => !hasNames(each))) {
     for (const rule of [(word: string) => `${resource} = "${word}"`, (word: string) => `{"${resource}": "${word}"}`]) {
       for (const word of ["Read", "READ", "Write", "wRITE"]) assert.equal(level([rule(word)], resource), "none");
@@ -36,7 +36,7 @@ test("a rule without a name grants nothing if its level has capitals, but still 
   assert.equal(level(['mesh = "Read" operator = "Read"'], "mesh"), "none");
 });
 
-test("a named rule with capitals counts by itself, but raises no other rule", () => {
+test("a named rule with a capitalized access level applies alone, but never widens another rule", () => {
   for (const resource of RESOURCES.filter((each) => hasNames(each) && each !== "intention")) {
     for (const kind of [resource, `${resource}_prefix`]) {
       const hcl = (word: string) => `${kind} "a" { policy = "${word}" }`;
@@ -54,7 +54,7 @@ test("a named rule with capitals counts by itself, but raises no other rule", ()
   assert.equal(level([service("deny", "Write"), service("read")], "intention"), "none");
 });
 
-test("text that Consul reads in another way drops no restriction", () => {
+test("policy text that Consul parses differently loses no restriction", () => {
   assert.equal(level(['\u017fervice "a" { policy = "deny" }'], "service", "allow"), "none");
   assert.equal(level(['service "a" { policy = "read" intention\u017f = "deny" }'], "intention"), "none");
   assert.throws(() => parsePolicy('{"x": [[1]], "acl": "write"}'), /inside another list/);
@@ -63,7 +63,7 @@ test("text that Consul reads in another way drops no restriction", () => {
   assert.equal(parsePolicy('key "\\xc3\\xa9😀" { policy = "deny" }')[0]!.name, "é😀");
 });
 
-test("an identity or template that a token has twice counts where it does in Consul", () => {
+test("a token's duplicate identities and templates apply in the same datacenters as in Consul", () => {
   const count = (own: object, ofRole: object, datacenter: string) => {
     const token = { ...own, Roles: [{ ID: "r", Name: "r" }] };
     return ruleSources({ token, roles: [{ ID: "r", Name: "r", ...ofRole }], policies: [] }, datacenter).length;

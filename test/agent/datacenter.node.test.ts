@@ -64,7 +64,7 @@ test("datacenter: every agent lists the same members, and the catalog has them a
   });
 });
 
-test("datacenter: a client answers what a server answers", async () => {
+test("datacenter: a client agent gives the same answers as a server", async () => {
   await withDatacenter(1, 32, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const put = await cluster.run(client.fetch("PUT", "/v1/kv/a", "1"));
@@ -101,7 +101,7 @@ test("datacenter: a client answers what a server answers", async () => {
   });
 });
 
-test("datacenter: a client's blocking query wakes, and goes on when its server dies", async () => {
+test("datacenter: a client agent's blocking query wakes, and survives the death of its server", async () => {
   await withDatacenter(1, 33, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.run(client.fetch("PUT", "/v1/kv/a", "1"));
@@ -125,7 +125,7 @@ test("datacenter: a client's blocking query wakes, and goes on when its server d
   });
 });
 
-test("datacenter: a dead agent is failed everywhere and critical in the catalog; when it is back it passes again", async () => {
+test("datacenter: a dead agent is failed in gossip and critical in the catalog until it returns", async () => {
   await withDatacenter(2, 34, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await client.crash();
@@ -143,7 +143,7 @@ test("datacenter: a dead agent is failed everywhere and critical in the catalog;
   });
 });
 
-test("datacenter: who leaves is out of the catalog, with the services it had; force-leave does the same for a dead one", async () => {
+test("datacenter: leave and force-leave remove a node and its services from the catalog", async () => {
   await withDatacenter(2, 35, async (cluster, [first, second]) => {
     assert.ok(first !== undefined && second !== undefined);
     await cluster.run(first.fetch("PUT", "/v1/agent/service/register", { Name: "web" }));
@@ -178,7 +178,7 @@ test("datacenter: who leaves is out of the catalog, with the services it had; fo
   });
 });
 
-test("datacenter: who has failed for so long that the pool forgets it is out of the catalog then", async () => {
+test("datacenter: a failed member that the pool reaps is removed from the catalog", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 42, reconnectTimeoutMs: 20_000 });
   try {
     const client = await cluster.join("client");
@@ -194,7 +194,7 @@ test("datacenter: who has failed for so long that the pool forgets it is out of 
   }
 });
 
-test("datacenter: clients that were cut off for long find the servers within seconds when the cut is over", async () => {
+test("datacenter: client agents find the servers within seconds after a long partition heals", async () => {
   await withDatacenter(2, 41, async (cluster, clients) => {
     cluster.cut(clients);
     await untilHealth(cluster, [
@@ -213,7 +213,7 @@ test("datacenter: clients that were cut off for long find the servers within sec
   });
 });
 
-test("datacenter: a leaf, which nobody can call, is a member like others; its anchor's death does it no harm, its own is seen", async () => {
+test("datacenter: a leaf is a full member, survives its anchor, and is detected when it dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const leaf = await cluster.join("leaf");
@@ -266,7 +266,7 @@ test("datacenter: an event fired at one agent is listed at all of them, once", a
   });
 });
 
-test("datacenter: an event for a service comes to an agent that was being restarted, before it has read its services", async () => {
+test("datacenter: a restarting agent gets an event for a service that it has not loaded yet", async () => {
   const cluster = await Cluster.start(1, { seed: 45, config: { dataDir: "/data" } });
   try {
     const client = await cluster.join("client");
@@ -294,7 +294,7 @@ test("datacenter: an event for a service comes to an agent that was being restar
   }
 });
 
-test("datacenter: a client saves and restores snapshots", async () => {
+test("datacenter: a client agent saves and restores snapshots", async () => {
   await withDatacenter(1, 37, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.run(client.fetch("PUT", "/v1/kv/a", "saved"));
@@ -307,7 +307,7 @@ test("datacenter: a client saves and restores snapshots", async () => {
   });
 });
 
-test("datacenter: of a snapshot that is not pulled to its end nothing stays at the server", async () => {
+test("datacenter: an abandoned snapshot download leaves nothing on the server", async () => {
   await withDatacenter(1, 44, async (cluster, [client]) => {
     assert.ok(client?.running);
     // Enough data for several chunks.
@@ -350,7 +350,7 @@ test("datacenter: of a snapshot that is not pulled to its end nothing stays at t
   });
 });
 
-test("datacenter: without any server a client says so, and goes on when there is one again", async () => {
+test("datacenter: a client agent reports that it has no server, and recovers when one returns", async () => {
   await withDatacenter(1, 38, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     for (const server of cluster.servers) await server.crash();
@@ -365,7 +365,7 @@ test("datacenter: without any server a client says so, and goes on when there is
   });
 });
 
-test("datacenter: agents that measure each other give the catalog coordinates that differ", async () => {
+test("datacenter: agents that probe each other store distinct coordinates in the catalog", async () => {
   await withDatacenter(1, 39, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.advance(60_000);

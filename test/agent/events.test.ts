@@ -14,12 +14,12 @@ const event: Omit<ReceivedEvent, "LTime"> = {
   Version: 1,
 };
 
-test("events: an event comes back as it was, with the pool's time", () => {
+test("events: an event survives a round trip, and gets the pool's Lamport time", () => {
   assert.deepEqual(decodeEvent(encodeEvent(event), 7), { ...event, LTime: 7 });
   assert.deepEqual(decodeEvent(encodeEvent({ ...event, Payload: null }), 7), { ...event, Payload: null, LTime: 7 });
 });
 
-test("events: what is none, or of another version, is not taken", () => {
+test("events: malformed events and those of another version are rejected", () => {
   const rows: [string, unknown][] = [
     ["a number", 7],
     ["null", null],
@@ -42,7 +42,7 @@ test("events: what is none, or of another version, is not taken", () => {
   assert.match(events.index(""), /^\d+$/);
 });
 
-test("events: filters are tested where the event arrives", () => {
+test("events: the receiving agent applies the filters", () => {
   const services = [
     { Service: "web", Tags: ["v1", "blue"] },
     { Service: "db", Tags: null },

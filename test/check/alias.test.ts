@@ -47,7 +47,7 @@ const rows: [
     'Aliased check "b check" failing: said',
   ],
   [
-    "the first critical is told",
+    "the first critical check is reported",
     "web",
     ["a@web:critical", "b@web:critical"],
     true,
@@ -64,9 +64,9 @@ const rows: [
   ],
   ["another service is critical", "web", ["a@web:passing", "o@db:critical"], true, "passing", allPassing],
   ["only another service", "web", ["o@db:critical"], true, "passing", "No checks found."],
-  ["a node, its services do not count", "", ["a@web:critical", "m@:passing"], false, "passing", allPassing],
+  ["a node's alias ignores its services", "", ["a@web:critical", "m@:passing"], false, "passing", allPassing],
   ["a node without checks", "", [], false, "passing", "No checks found."],
-  ["itself is passed over", "", ["me@:critical", "m@:passing"], false, "passing", allPassing],
+  ["the alias ignores itself", "", ["me@:critical", "m@:passing"], false, "passing", allPassing],
 ];
 
 for (const [situation, serviceId, checks, exists, status, output] of rows) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { healthOutcome, healthRequest } from "../../src/check/grpc-health.ts";
 
-test("request: the service's name, its length as protobuf has it", () => {
+test("request: the service name is encoded with a protobuf length prefix", () => {
   assert.deepEqual([...healthRequest("")], [0, 0, 0, 0, 0]);
   assert.deepEqual([...healthRequest("é")], [0, 0, 0, 0, 4, 10, 2, 0xc3, 0xa9]);
   assert.deepEqual([...healthRequest("a".repeat(200)).subarray(0, 9)], [0, 0, 0, 0, 203, 10, 0xc8, 1, 97]);
@@ -13,8 +13,8 @@ const ok = { ":status": "200", "grpc-status": "0" };
 const answers: [string, Record<string, string>, number[], string, string][] = [
   ["serving", ok, [0, 0, 0, 0, 2, 8, 1], "passing", "success"],
   ["not serving", ok, [0, 0, 0, 0, 2, 8, 2], "critical", "NOT_SERVING"],
-  ["unknown, which is not written", ok, [0, 0, 0, 0, 0], "critical", "UNKNOWN"],
-  ["a status of later", ok, [0, 0, 0, 0, 2, 8, 9], "critical", "status 9"],
+  ["UNKNOWN, which protobuf omits", ok, [0, 0, 0, 0, 0], "critical", "UNKNOWN"],
+  ["a status from a later version", ok, [0, 0, 0, 0, 2, 8, 9], "critical", "status 9"],
   ["no message", ok, [], "critical", "UNKNOWN"],
   ["an error", { ...ok, "grpc-status": "5", "grpc-message": "no db" }, [], "critical", "error 5: no db"],
   ["a web server", { ":status": "404" }, [60], "critical", "no gRPC server: HTTP status 404"],

@@ -22,16 +22,16 @@ const pushed: [string, number, string][] = [
   ["äöü", 3, "ä\uFFFD ... (captured 3 of 6 bytes)"],
 ];
 for (const [output, max, kept] of pushed) {
-  test(`pushed: ${JSON.stringify(output)} within ${max} bytes keeps its head`, () =>
+  test(`pushed: ${JSON.stringify(output)} is truncated at the end to fit ${max} bytes`, () =>
     assert.equal(pushedOutput(output, max), kept));
 }
 
-test("expired: the last output is told, when there was one", () => {
+test("expired: the message includes the last output, if there was one", () => {
   assert.equal(expiredOutput(""), "TTL expired");
   assert.equal(expiredOutput("all good"), "TTL expired (last output before timeout follows): all good");
 });
 
-test("captured: a cut output says how much there was", () => {
+test("captured: a truncated output states its full size", () => {
   assert.equal(capturedOutput(utf8("all"), 3), "all");
   assert.equal(capturedOutput(utf8("tail"), 10), "Captured 4 of 10 bytes\n...\ntail");
 });
@@ -61,7 +61,7 @@ test("http: no answer is critical and says why", () => {
   });
 });
 
-test("tcp: a connection is passing", () =>
+test("tcp: a successful connection is passing", () =>
   assert.deepEqual(tcpSuccess("[::1]:80", false), { status: "passing", output: "TCP connect [::1]:80: Success" }));
 
 const codes: [number | null, string][] = [
@@ -76,7 +76,7 @@ for (const [code, status] of codes) {
     assert.deepEqual(scriptOutcome(code, utf8("said"), 4), { status, output: "said" }));
 }
 
-test("script: a timeout tells how long, and what the program had said", () => {
+test("script: a timeout reports its duration and the output so far", () => {
   assert.equal(scriptTimeout(30_000, utf8(""), 0).output, "Timed out (30s) running check");
   assert.equal(scriptTimeout(1500, utf8("half"), 4).output, "Timed out (1.5s) running check\n\nhalf");
   assert.equal(scriptTimeout(1500, utf8("half"), 4).status, "critical");

@@ -65,7 +65,7 @@ class World {
   }
 }
 
-test("the first run is at once, the next ones with all others of the interval, and of its multiples", () => {
+test("a check first runs at once, then together with checks of the same interval or a multiple of it", () => {
   const world = new World();
   world.set("a", spec(10_000));
   world.ring();
@@ -83,7 +83,7 @@ test("the first run is at once, the next ones with all others of the interval, a
   assert.deepEqual(times, ["10 ab", "20 abc", "30 ab", "40 ab"]);
 });
 
-test("five run at a time, the others when one has ended; one that takes longer than its interval is not started twice", () => {
+test("at most five checks run at a time, and a slow check is not started twice", () => {
   const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   for (let at = 0; at < 12; at++) rounds.step(1000, task(`c${at}`, spec(1000)));
   const started: string[] = [];
@@ -108,7 +108,7 @@ test("five run at a time, the others when one has ended; one that takes longer t
   assert.equal(rounds.deadline, 6000);
 });
 
-test("thresholds count over sleeps, and what stands still is not written", () => {
+test("threshold counts survive sleeps, and unchanged state is not written", () => {
   const world = new World();
   world.set("a", spec(10_000, { failuresBeforeCritical: 3, successBeforePassing: 2 }));
   world.ring();
@@ -140,7 +140,7 @@ test("thresholds count over sleeps, and what stands still is not written", () =>
   assert.deepEqual(world.told, ["a passing", "a critical", "a passing"]);
 });
 
-test("an alarm that is late runs what is due once; one that comes again runs nothing", () => {
+test("a late alarm runs each due check once, and a repeated alarm runs nothing", () => {
   const world = new World();
   world.set("a", spec(10_000));
   world.ring();
@@ -154,7 +154,7 @@ test("an alarm that is late runs what is due once; one that comes again runs not
   assert.equal(world.ran.length, 2);
 });
 
-test("how old a result is is known after a sleep: a checker that has not rung for long says so", () => {
+test("the age of a check's last result is still known after a sleep", () => {
   const world = new World();
   world.set("a", spec(10_000));
   assert.deepEqual([...world.rounds.ages(world.now)], [{ id: "a", revision: 1, agoMs: null }]);
@@ -166,7 +166,7 @@ test("how old a result is is known after a sleep: a checker that has not rung fo
   assert.ok(old !== undefined && old.agoMs !== null && old.agoMs >= 3_600_000);
 });
 
-test("a check that is changed or removed while it runs: the old run counts no more", () => {
+test("a run's result is dropped if its check was changed or removed meanwhile", () => {
   const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   rounds.step(1000, task("a", spec(10_000), 5));
   const [run] = rounds.step(1000, { type: "timeout" });

@@ -81,7 +81,7 @@ function shown(effect: CheckEffect): string {
   }
 }
 
-test("interval: the first run is within the interval, the next an interval after the last has ended", () => {
+test("interval: a check first runs within its interval, then an interval after each run ends", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   const first = clock.machine.deadline as number;
@@ -98,7 +98,7 @@ test("interval: the first run is within the interval, the next an interval after
   assert.deepEqual(clock.taken(), ["70000 run c #2"]);
 });
 
-test("interval: first runs of many checks spread over the interval, the same way for the same seed", () => {
+test("interval: first runs are spread over the interval, deterministically for a seed", () => {
   const offsets = (seed: number): number[] => {
     const clock = new Clock(0, seed);
     for (let i = 0; i < 1000; i += 1) clock.add(`c${i}`, tcp());
@@ -161,7 +161,7 @@ test("interval: a late wake-up runs each due check once", () => {
   assert.equal(clock.taken().length, 2);
 });
 
-test("results: thresholds hold a state back, a bypass does not", () => {
+test("results: thresholds delay a change of status, unless the result bypasses them", () => {
   const clock = new Clock();
   clock.add("c", tcp({ failuresBeforeCritical: 2 }));
   clock.advance(10_000, () => "passing");
@@ -178,7 +178,7 @@ test("results: thresholds hold a state back, a bypass does not", () => {
   assert.deepEqual(clock.taken(), [`${clock.now} status c critical "Timed out" now`]);
 });
 
-test("results: what comes too late is dropped", () => {
+test("results: a late result is dropped", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.advance(10_000);
@@ -192,7 +192,7 @@ test("results: what comes too late is dropped", () => {
   assert.equal(clock.machine.dropped, 4);
 });
 
-test("results: that of a run which another has replaced is dropped", () => {
+test("results: the result of a superseded run is dropped", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.advance(10_000);
@@ -205,7 +205,7 @@ test("results: that of a run which another has replaced is dropped", () => {
   assert.deepEqual(clock.taken(), ['20000 status c passing "new" now']);
 });
 
-test("add again: an unchanged check keeps its timetable and its run, a changed one starts anew", () => {
+test("add again: an unchanged check keeps its schedule and its run, and a changed one restarts", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   const due = clock.machine.deadline as number;
@@ -222,7 +222,7 @@ test("add again: an unchanged check keeps its timetable and its run, a changed o
   assert.equal(clock.machine.size, 1);
 });
 
-test("remove: nothing is due, and a run is cancelled", () => {
+test("remove: the schedule is cleared, and a run is cancelled", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.input({ type: "remove", id: "c" });
@@ -237,7 +237,7 @@ test("remove: nothing is due, and a run is cancelled", () => {
   assert.equal(clock.machine.size, 0);
 });
 
-test("ttl: it turns critical once, with the last output, and comes back", () => {
+test("ttl: an expired check turns critical once, with the last output, and can recover", () => {
   const clock = new Clock();
   clock.add("t", ttl(15_000));
   clock.advance(15_000);
@@ -255,7 +255,7 @@ test("ttl: it turns critical once, with the last output, and comes back", () => 
   ]);
 });
 
-test("ttl: a long output keeps its head", () => {
+test("ttl: a long output is truncated at the end", () => {
   const clock = new Clock();
   clock.add("t", ttl(1000, { outputBytesMax: 4 }));
   clock.input({ type: "ttl-update", id: "t", status: "warning", output: "abcdef" });
@@ -265,7 +265,7 @@ test("ttl: a long output keeps its head", () => {
   ]);
 });
 
-test("ttl: adding it again starts it anew and keeps what it shows", () => {
+test("ttl: adding a check again restarts its TTL and keeps its status", () => {
   const clock = new Clock();
   clock.add("t", ttl(1000));
   clock.advance(900);
@@ -294,7 +294,7 @@ test("output: a change of output alone is deferred by half to one and a half upd
   }
 });
 
-test("output: a change of state is told at once, and with it the output that waited", () => {
+test("output: a change of status is reported at once, together with any deferred output", () => {
   const clock = new Clock(300_000);
   clock.add("t", ttl(10_000_000), { status: "passing" });
   clock.input({ type: "ttl-update", id: "t", status: "passing", output: "1" });
@@ -306,7 +306,7 @@ test("output: a change of state is told at once, and with it the output that wai
   );
 });
 
-test("deregister: a service goes at the first look after its time, which is a multiple of 30 seconds", () => {
+test("deregister: a service is removed at the first 30-second sweep after its timeout", () => {
   const clock = new Clock();
   clock.now = 5000;
   clock.add("c", ttl(1000, { deregisterCriticalServiceAfterMs: 90_000 }), { serviceId: "web" });
@@ -321,7 +321,7 @@ test("deregister: a service goes at the first look after its time, which is a mu
   ]);
 });
 
-test("deregister: a moment of health starts the time anew, a node's check has no service", () => {
+test("deregister: a brief recovery restarts the timeout, and a node's check removes nothing", () => {
   const clock = new Clock();
   clock.add("c", ttl(10_000_000, { deregisterCriticalServiceAfterMs: 60_000 }), {
     serviceId: "web",
@@ -343,7 +343,7 @@ test("deregister: a moment of health starts the time anew, a node's check has no
   assert.deepEqual(clock.taken(), ["120000 deregister web by c after 60000"]);
 });
 
-test("deregister: a service that is well again stays", () => {
+test("deregister: a service that recovers stays", () => {
   const clock = new Clock();
   clock.add("c", ttl(10_000_000, { deregisterCriticalServiceAfterMs: 60_000 }), { serviceId: "web" });
   for (const status of ["critical", "warning"] as const)
@@ -353,7 +353,7 @@ test("deregister: a service that is well again stays", () => {
   assert.deepEqual(clock.taken(), []);
 });
 
-test("deregister: two checks of a service ask once", () => {
+test("deregister: two critical checks of one service cause one deregistration", () => {
   const clock = new Clock();
   for (const id of ["a", "b"])
     clock.add(id, ttl(1000, { deregisterCriticalServiceAfterMs: 60_000 }), { serviceId: "web" });
@@ -364,7 +364,7 @@ test("deregister: two checks of a service ask once", () => {
   );
 });
 
-test("alias: it is watched from the start, and shows its target", () => {
+test("alias: the target is watched from the start, and its status is shown", () => {
   const clock = new Clock();
   const check: AliasedCheck = { CheckID: "x", Name: "x", ServiceID: "web", Status: "warning", Output: "hm" };
   clock.add("a", alias("web"));
@@ -398,7 +398,7 @@ test("replay: the same inputs give the same effects", () => {
   assert.deepEqual(run(), first);
 });
 
-test("times: told when they change, and what is added with them goes on where it was", () => {
+test("times: changed deadlines are reported, and a check added with saved ones resumes from them", () => {
   const machine = new CheckScheduler({ random: new Random(1), updateIntervalMs: 0, tellsTimes: true });
   const times = (effects: CheckEffect[]): unknown[] => effects.flatMap((e) => (e.type === "times" ? [e.times] : []));
   const add = (id: string, given: CheckSpec, more: object = {}): CheckEffect[] =>

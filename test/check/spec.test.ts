@@ -35,13 +35,13 @@ test("bounded: defaults are filled in", () => {
   );
 });
 
-test("bounded: short intervals are raised and told of, also for scripts, whose timeout is 30 seconds", () => {
+test("bounded: short intervals are raised with a warning, and scripts time out after 30 seconds", () => {
   const { spec, warnings } = boundedSpec(script, 0);
   assert.deepEqual([spec.intervalMs, spec.timeoutMs], [1000, 30_000]);
   assert.equal(warnings.length, 1);
 });
 
-test("bounded: a timeout that is meant never to come is one that a runtime's timer can take", () => {
+test("bounded: a huge timeout is capped to fit a runtime's timer", () => {
   const { spec } = boundedSpec({ ...script, timeoutMs: 1000 * 3_600_000 }, 0);
   assert.equal(spec.timeoutMs, 2 ** 31 - 1);
 });
@@ -51,18 +51,18 @@ test("bounded: a TTL has no interval to raise", () => {
   assert.deepEqual([spec.intervalMs, warnings], [0, []]);
 });
 
-test("bounded: a service is kept for a minute at least", () => {
+test("bounded: the deregistration timeout is at least a minute", () => {
   const { spec, warnings } = boundedSpec({ ...ttl, deregisterCriticalServiceAfterMs: 1000 }, 0);
   assert.deepEqual([spec.deregisterCriticalServiceAfterMs, warnings.length], [60_000, 1]);
 });
 
-test("bounded: the smaller limit of output counts", () => {
+test("bounded: the smaller output limit wins", () => {
   assert.equal(boundedSpec({ ...ttl, outputBytesMax: 10 }, 100).spec.outputBytesMax, 10);
   assert.equal(boundedSpec({ ...ttl, outputBytesMax: 1000 }, 100).spec.outputBytesMax, 100);
   assert.equal(boundedSpec(ttl, 100).spec.outputBytesMax, 100);
 });
 
-test("same: the order of headers does not count, every value does", () => {
+test("same: the comparison ignores the order of headers, but no value", () => {
   assert.equal(isSameSpec(http, { ...http, headers: { B: ["2"], A: ["1"] } }), true);
   assert.equal(isSameSpec(http, { ...http, headers: { B: ["2"], A: ["2"] } }), false);
   assert.equal(isSameSpec(http, { ...http, intervalMs: 10_001 }), false);
@@ -126,7 +126,7 @@ for (const [body, wanted] of definitions) {
   });
 }
 
-test("definition: one that names no way to check is refused", () => {
+test("definition: a check without a type is refused", () => {
   const definition = decodeCheckDefinition({ Name: "c", TTL: "1s" }, { source: "http" });
   const none: CheckDefinition = { ...definition, type: "" };
   assert.throws(() => checkSpec(none), OperationalError);

@@ -52,7 +52,7 @@ const aggregates: [string[], string][] = [
 ];
 
 for (const [checks, worst] of aggregates) {
-  test(`aggregate: ${checks.join(", ") || "no checks"} come to ${worst}`, () => {
+  test(`aggregate: the status of ${checks.join(", ") || "no checks"} is ${worst}`, () => {
     const records = checks.map((each) => {
       const at = each.lastIndexOf(":");
       return { CheckID: each.slice(0, at), Status: each.slice(at + 1) };
@@ -61,7 +61,7 @@ for (const [checks, worst] of aggregates) {
   });
 }
 
-test("maintenance: the ids are Consul's", () => {
+test("maintenance: the check IDs match Consul's", () => {
   assert.equal(serviceMaintenanceId("a/b"), "_service_maintenance:a/b");
   assert.equal(isMaintenanceId("_node_maintenance"), true);
   assert.equal(isMaintenanceId("_service_maintenance:x"), true);

@@ -56,14 +56,14 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
   ["PPPcc", "critical", true],
 ];
 
-test("the verdict of regions: a table", () => {
+test("the statuses of several regions combine into one verdict", () => {
   for (const [said, status, uneasy] of TABLE) {
     assert.equal(verdict(reports(said))?.status ?? null, status, said);
     assert.equal(isUneasy(reports(said)), uneasy, said);
   }
 });
 
-test("the output of one region is the check's own, of several it says who says what", () => {
+test("one region's output is shown as it is, and several outputs are labelled by region", () => {
   assert.equal(verdict(reports("p"))?.output, "p");
   assert.equal(verdict(reports("pc-"))?.output, "r0: passing: p\nr1: critical: c\nr2: no result yet");
   assert.equal(verdict(reports("Pc"))?.output, "r0: passing (no recent report, not counted): P\nr1: critical: c");

@@ -14,7 +14,7 @@ async function createApp({ running }, ...words) {
 const asking = (agent, secret) => async (method, path, body) =>
   (await agent.fetch(method, `/v1/${path}`, body, as(secret))).status;
 
-test("an app's token discovers, registers, writes and locks, and may do no more", () =>
+test("an app's token can discover, register, write and lock, and nothing more", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "catalog/register", { Node: "n", Address: "10.0.0.1", Service: { Service: "api" } });
     await manage(agent, "PUT", "kv/flags/on", "1");
@@ -44,7 +44,7 @@ test("a second token shares the policy, and other rules never change it", () =>
     assert.equal(await asking(agent, first.secret)("PUT", "kv/other/a", "1"), 403);
   }));
 
-test("an empty prefix and an impossible name are refused", () =>
+test("an empty prefix and an invalid name are refused", () =>
   withServer(async (agent) => {
     assert.match((await createApp(agent, "shop", "-write-keys=")).err, /-write-keys is empty/);
     assert.match((await createApp(agent, "my shop")).err, /NAME takes up to 124 letters/);

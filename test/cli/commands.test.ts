@@ -89,7 +89,7 @@ const input = (content: string) => (io: FakeIo) => {
 const rows: Record<string, Row> = {
   "kv get": { line: "kv get app/name", answer: { "GET /v1/kv/app/name": [entry] }, out: "hello\n" },
   "kv get strips a slash": { line: "kv get /app/name", answer: { "GET /v1/kv/app/name": [entry] }, out: "hello\n" },
-  "kv get of nothing": {
+  "kv get of a missing key": {
     line: "kv get app/none",
     answer: { "GET /v1/kv/app/none": notFound },
     code: 1,
@@ -161,7 +161,7 @@ Value
     out: "Success! Data written to: app/name\n",
     asked: ["PUT /v1/kv/app/name hello"],
   },
-  "kv put of nothing": {
+  "kv put of an empty value": {
     line: "kv put app/name",
     answer: { "PUT /v1/kv/app/name": "true" },
     out: "Success! Data written to: app/name\n",
@@ -220,7 +220,7 @@ Value
     out: "Success! Lock released on: a\n",
   },
   "kv put -acquire without session": { line: "kv put -acquire a b", code: 1, err: /Missing -session/, asked: [] },
-  "kv put with a slash first": { line: "kv put /a b", code: 1, err: /must not begin with a '\/'/, asked: [] },
+  "kv put with a leading slash": { line: "kv put /a b", code: 1, err: /must not begin with a '\/'/, asked: [] },
   "kv put without key": { line: "kv put", code: 1, err: /Missing KEY/ },
   "kv delete": {
     line: "kv delete a",
@@ -251,7 +251,7 @@ Value
     answer: { "GET /v1/kv/app?recurse=": [entry] },
     out: '[\n\t{\n\t\t"key": "app/name",\n\t\t"flags": 42,\n\t\t"value": "aGVsbG8="\n\t}\n]\n',
   },
-  "kv export of nothing": { line: "kv export x", answer: { "GET /v1/kv/x?recurse=": notFound }, out: "[]\n" },
+  "kv export of an empty tree": { line: "kv export x", answer: { "GET /v1/kv/x?recurse=": notFound }, out: "[]\n" },
   "kv import": {
     line: "kv import -prefix=/under/ -",
     prepare: input('[{"key":"a/","flags":18446744073709551615,"value":"aGk="},{"key":"b","value":""}]'),
@@ -274,7 +274,7 @@ Value
     err: /Cannot unmarshal data/,
     asked: [],
   },
-  "kv import of no JSON": { line: "kv import {", code: 1, err: /Cannot unmarshal data/, asked: [] },
+  "kv import of invalid JSON": { line: "kv import {", code: 1, err: /Cannot unmarshal data/, asked: [] },
   "kv import of bad base64": {
     line: 'kv import [{"key":"a","value":"x"}]',
     code: 1,
@@ -342,8 +342,8 @@ dc1 (LAN):
     code: 1,
     err: /error: Unexpected response code: 500 \(no\)/,
   },
-  "keyring without a task": { line: "keyring", code: 1, err: /one is needed/, asked: [] },
-  "keyring with two tasks": { line: "keyring -list -use=k", code: 1, err: /^Only one of -list/, asked: [] },
+  "keyring without an operation": { line: "keyring", code: 1, err: /one is needed/, asked: [] },
+  "keyring with two operations": { line: "keyring -list -use=k", code: 1, err: /^Only one of -list/, asked: [] },
   "keyring -use -local-only": {
     line: "keyring -use=k -local-only",
     code: 1,
@@ -366,7 +366,7 @@ c1    127.0.0.1:8301  failed  client  1.2.3  2         dc1  default    <default>
 c1    127.0.0.1:8301  failed  client  1.2.3  2         dc1  default    <default>
 `,
   },
-  "members that fit nothing": {
+  "members without a match": {
     line: "members -status=left",
     answer: { "GET /v1/agent/members": pool },
     code: 2,
@@ -476,7 +476,7 @@ c1    127.0.0.1:8301  failed  build=1.2.3:abc,dc=dc1,role=node,vsn=2
     out: "line 1\nline 2\n",
     err: /ended the monitor/,
   },
-  "monitor of a level that is none": {
+  "monitor with an unknown level": {
     line: "monitor -log-level=loud",
     answer: { "GET /v1/agent/monitor?loglevel=loud": { status: 400, body: "Unknown log level: loud" } },
     code: 1,
@@ -505,7 +505,7 @@ c1    127.0.0.1:8301  failed  build=1.2.3:abc,dc=dc1,role=node,vsn=2
 n1    8a1c9f3e-1  127.0.0.1  dc1  lan=127.0.0.1    a=1, b=2
 `,
   },
-  "catalog nodes that fit nothing": {
+  "catalog nodes without a match": {
     line: "catalog nodes -service=none",
     answer: { "GET /v1/catalog/service/none": [] },
     err: "No nodes match the given query - try expanding your search.\n",
@@ -527,7 +527,7 @@ n1    8a1c9f3e-1  127.0.0.1  dc1  lan=127.0.0.1    a=1, b=2
     },
     out: "web\n",
   },
-  "catalog services of no node": {
+  "catalog services of an unknown node": {
     line: "catalog services -node=x",
     answer: { "GET /v1/catalog/node/x": "null" },
     err: "No services match the given query - try expanding your search.\n",
@@ -607,8 +607,13 @@ n1    8a1c9f3e-1  127.0.0.1  dc1  lan=127.0.0.1    a=1, b=2
     err: /no service definition/,
     asked: [],
   },
-  "services register of nothing": { line: "services register", code: 1, err: /at least one argument/, asked: [] },
-  "services register of no file": { line: "services register x.json", code: 1, err: /no such file/, asked: [] },
+  "services register without arguments": {
+    line: "services register",
+    code: 1,
+    err: /at least one argument/,
+    asked: [],
+  },
+  "services register of a missing file": { line: "services register x.json", code: 1, err: /no such file/, asked: [] },
   "services deregister": {
     line: "services deregister -id=a/b",
     answer: { "PUT /v1/agent/service/deregister/a%2Fb": {} },
@@ -632,7 +637,7 @@ n1    8a1c9f3e-1  127.0.0.1  dc1  lan=127.0.0.1    a=1, b=2
     code: 1,
     err: /Error deregistering service "x": .*Unknown service/,
   },
-  "services deregister of nothing": {
+  "services deregister without arguments": {
     line: "services deregister",
     code: 1,
     err: /at least one argument or -id/,
@@ -719,14 +724,14 @@ Done: dc2 is the primary (move 1). All datacenters learn of it automatically;
 primary_datacenter in their files is now ignored: update it when convenient.
 `,
   },
-  "operator primary move against which something speaks": {
+  "operator primary move to a datacenter that is behind": {
     line: "operator primary move dc2",
     answer: { "GET /v1/operator/primary?to=dc2": { body: movePlan({ Behind: 2, Refusals: ["dc2 is behind"] }) } },
     code: 1,
     err: "The primary was not moved, for the reasons above. Use -force to move it anyway.\n",
     asked: ["GET /v1/operator/primary?to=dc2"],
   },
-  "operator primary move by force, not taken over yet": {
+  "operator primary move -force before the target has taken over": {
     line: "operator primary move -force dc2",
     answer: {
       "GET /v1/operator/primary?to=dc2": { body: movePlan({ Behind: 2, Refusals: ["dc2 is behind"] }) },
@@ -735,7 +740,7 @@ primary_datacenter in their files is now ignored: update it when convenient.
     code: 1,
     err: /dc1 has stepped down \(move 1\), but dc2 has not taken over yet/,
   },
-  "operator primary move that cannot be": {
+  "operator primary move to an unreachable datacenter": {
     line: "operator primary move -force dc2",
     answer: { "GET /v1/operator/primary?to=dc2": { body: movePlan({ Impossible: "dc2 cannot be reached" }) } },
     code: 1,
@@ -811,13 +816,13 @@ s2    i2  10.0.0.2:8300  follower  false  3             97            3 commits
     answer: { "DELETE /v1/operator/raft/peer?address=10.0.0.1%3A8300": {} },
     out: 'Removed peer with address "10.0.0.1:8300"\n',
   },
-  "operator raft remove-peer of none": {
+  "operator raft remove-peer without an ID or address": {
     line: "operator raft remove-peer",
     code: 1,
     err: /required for the peer to remove/,
     asked: [],
   },
-  "operator raft remove-peer of both": {
+  "operator raft remove-peer with both an ID and an address": {
     line: "operator raft remove-peer -id=a -address=b",
     code: 1,
     err: /cannot give both/,
@@ -946,7 +951,7 @@ Servers:
     },
     out: "Estimated s1.dc2 <-> n1.dc1 rtt: 12.000 ms (using WAN coordinates)\n",
   },
-  "rtt of no node": { line: "rtt", code: 1, err: /One or two node names/, asked: [] },
+  "rtt without a node name": { line: "rtt", code: 1, err: /One or two node names/, asked: [] },
 
   "config write from HCL": {
     line: "config write web.hcl",
@@ -963,7 +968,7 @@ Servers:
     err: "Error writing config entry proxy-defaults/global: CAS failed\n",
   },
   "config write without kind": { line: "config write -", prepare: input("{}"), code: 1, err: /kind\/Kind/, asked: [] },
-  "config write of no HCL": {
+  "config write of invalid HCL": {
     line: "config write -",
     prepare: input("= ="),
     code: 1,
@@ -976,7 +981,7 @@ Servers:
     answer: { "GET /v1/config/service-defaults/web": { body: { Kind: "service-defaults", Name: "web" } } },
     out: '{\n    "Kind": "service-defaults",\n    "Name": "web"\n}\n',
   },
-  "config read of nothing": {
+  "config read of a missing entry": {
     line: "config read -kind=service-defaults -name=x",
     answer: { "GET /v1/config/service-defaults/x": notFound },
     code: 1,
@@ -1013,7 +1018,7 @@ Servers:
   },
 
   "exec with a tag and no service": { line: "exec -tag=t true", code: 1, err: /without service filter/, asked: [] },
-  "exec of nothing": { line: "exec", code: 1, err: /Must specify a command/, asked: [] },
+  "exec without a command": { line: "exec", code: 1, err: /Must specify a command/, asked: [] },
 };
 
 for (const [name, row] of Object.entries(rows))

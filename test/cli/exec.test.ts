@@ -37,7 +37,7 @@ async function fired({ io, events }: { io: FakeIo; events: string[] }): Promise<
   await until(() => events.length === 1);
 }
 
-test("the job is uploaded under a session, an event tells of it, and silence ends it", async () => {
+test("the job is uploaded under a session and announced by an event, and ends if no node responds", async () => {
   const run = start(["-node=^n", "echo", "hi"]);
   const { io, store, done, events } = run;
   await until(() => store.entries.has(`${dir}job`));
@@ -53,7 +53,7 @@ test("the job is uploaded under a session, an event tells of it, and silence end
   assert.deepEqual([store.entries.size, store.sessions.size], [0, 0]);
 });
 
-test("what nodes write is shown, and a failure on one makes the exit code 2", async () => {
+test("the nodes' output is shown, and a failure on one node makes the exit code 2", async () => {
   const run = start(["-verbose", "-shell=false", "uptime", "-p"]);
   const { io, store, done } = run;
   await until(() => store.entries.has(`${dir}job`));
@@ -93,7 +93,7 @@ Fired remote execution event: e1
   );
 });
 
-test("a node that has begun is waited for twice as long, and not ending is a failure", async () => {
+test("a node that has started gets twice the wait, and fails if it does not finish", async () => {
   const run = start(["-wait=1s", "true"]);
   const { io, store, done } = run;
   await until(() => store.entries.has(`${dir}job`));

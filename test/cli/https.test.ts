@@ -121,7 +121,7 @@ test("with CONSUL_HTTP_SSL, an http:// address gets no token in plain text", asy
   }
 });
 
-test("the variables mean what they mean to Consul", async () => {
+test("the environment variables mean the same as in Consul", async () => {
   const rows: [Env, address: string, token?: string][] = [
     [{ CONSUL_HTTP_ADDR: ":8600" }, "http://127.0.0.1:8600"],
     [{ CONSUL_HTTP_ADDR: "unix:///run/c.sock", CONSUL_HTTP_SSL: "T" }, "https://localhost"],

@@ -28,7 +28,7 @@ function start(
 }
 const ok: ChildExit = { code: 0, signal: null };
 
-test("the command runs by the shell while the lock is held, and nothing stays behind", async () => {
+test("the command runs in a shell while the lock is held, and the lock is cleaned up afterwards", async () => {
   const { io, store, done } = start(["jobs/a", "echo", "held now"], { env: { SHELL: "/bin/dash", HOME: "/h" } });
   await until(() => io.children.length === 1);
   const [child] = io.children;
@@ -45,7 +45,7 @@ test("the command runs by the shell while the lock is held, and nothing stays be
   assert.deepEqual([io.out, io.err, store.entries.size, store.sessions.size], ["", "", 0, 0]);
 });
 
-test("-shell=false starts the command itself, -pass-stdin hands input on, -name names the session", async () => {
+test("-shell=false runs the command directly, -pass-stdin forwards input, -name names the session", async () => {
   const { io, store, done } = start(["-shell=false", "-pass-stdin", "-name=mine", "a", "prog", "-h"]);
   await until(() => io.children.length === 1);
   assert.deepEqual(io.children[0]?.args, ["prog", "-h"]);
@@ -55,14 +55,14 @@ test("-shell=false starts the command itself, -pass-stdin hands input on, -name 
   assert.equal(await done, 0);
 });
 
-test("a failing command counts only with -child-exit-code", async () => {
+test("a failing command affects the exit code only with -child-exit-code", async () => {
   const exit = { code: 7, signal: null };
   assert.equal(await start(["a", "false"], { exit }).done, 0);
   assert.equal(await start(["-child-exit-code", "a", "false"], { exit }).done, 2);
   assert.equal(await start(["-child-exit-code", "a", "true"], { exit: ok }).done, 0);
 });
 
-test("a command that cannot be started is an error, and the lock is given back", async () => {
+test("a command that cannot be started is an error, and the lock is released", async () => {
   const store = new FakeStore();
   const io = new FakeIo(["lock", "a", "x"]);
   Object.defineProperty(io, "fetch", { value: store.agent.fetch });
@@ -121,7 +121,7 @@ test("-try gives up, and an interrupt ends the waiting", async () => {
   assert.equal(await first.done, 0);
 });
 
-test("-n lets several in and keeps others out until one is done", async () => {
+test("-n admits several holders, and blocks others until one is done", async () => {
   const store = new FakeStore();
   const started = ["1", "2", "3"].map((name) => start(["-n=2", "sem", name], { store }));
   const running = (): Started[] => started.filter(({ io }) => io.children.length === 1);
@@ -135,7 +135,7 @@ test("-n lets several in and keeps others out until one is done", async () => {
   assert.deepEqual([...store.entries.keys()], []);
 });
 
-test("words that do not fit are refused before anything is asked", async () => {
+test("invalid arguments are refused before any request", async () => {
   const rows: [string[], RegExp][] = [
     [[], /Key prefix and child command/],
     [["a"], /Key prefix and child command/],
@@ -151,7 +151,7 @@ test("words that do not fit are refused before anything is asked", async () => {
   }
 });
 
-test("a key that is no lock is an error", async () => {
+test("a key that is not a lock is an error", async () => {
   const store = new FakeStore();
   store.put("a/.lock", "x");
   const { io, done } = start(["a", "b"], { store });

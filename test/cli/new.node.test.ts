@@ -58,7 +58,7 @@ test("new worker: -package takes a URL or an archive, which is copied", async ()
   assert.equal(read("deep/by-archive", dependencyOf("deep/by-archive").replace("file:", "")), "bytes");
 });
 
-test("new worker: -all-objects has the classes and migrations under which a clone's Worker keeps its data", async () => {
+test("new worker: -all-objects keeps the classes and migrations of a Worker deployed from a clone", async () => {
   await newWorker([at("all"), "-all-objects"]);
   const configOf = (config: string): unknown[] => {
     const { durable_objects: objects, migrations, observability } = readConfig({ config });
@@ -100,7 +100,7 @@ test("own package: an install by npm or Bun gives its URL, without a password", 
     assert.deepEqual(await ownPackage(at(manager, "node_modules/proconsul/dist/cli.js")), { url: URL_OF_GIT });
 });
 
-test("own package: a clone gives its commit, at the origin if that has it", async () => {
+test("own package: a clone gives its commit, with the origin's URL if the origin has that commit", async () => {
   write({ "clone/package.json": DESCRIBED });
   const git = (...words: string[]): string =>
     execFileSync("git", ["-c", "user.name=test", "-c", "user.email=test@localhost", ...words], {
@@ -122,7 +122,7 @@ test("own package: a clone gives its commit, at the origin if that has it", asyn
   assert.match((await source()).warning ?? "", /changes that are not committed/);
 });
 
-test("own package: a program inside another project has none", async () => {
+test("own package: a program inside another project has no package of its own", async () => {
   write({ "other/package.json": '{ "name": "other" }', "other/dist/cloudflare.js": "" });
   assert.equal(await ownPackage(at("other/dist/cli.js")), null);
 });

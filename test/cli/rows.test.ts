@@ -19,7 +19,7 @@ test("a cell has no line break or tab, and its width counts the escapes", () => 
   );
 });
 
-test("no command prints a false row", async () => {
+test("stored text cannot forge a row in any command's output", async () => {
   const agent = await startTestAgent({
     settings: {
       acl: { enabled: true, tokens: { initial_management: ROOT, default: ROOT } },

@@ -7,7 +7,7 @@ import type { TransportOptions } from "../../src/cli/io.ts";
 import { runCli } from "../../src/cli/run.ts";
 import { FakeIo, run } from "./fake-io.ts";
 
-test("no command prints the list of commands and exits with 127", async () => {
+test("running without a command prints the list of commands and exits with 127", async () => {
   const { code, out, err } = await run("");
   assert.deepEqual([code, out], [127, ""]);
   assert.match(err, /^Usage: proconsul /);
@@ -15,7 +15,7 @@ test("no command prints the list of commands and exits with 127", async () => {
   assert.doesNotMatch(err, /peering|kv get/);
 });
 
-test("what is no command is told in one line that says what to type, with Consul's exit codes", async () => {
+test("an unknown command gets a one-line hint and Consul's exit code", async () => {
   const rows: [line: string, code: number, err: string][] = [
     ["agnet -dev", 127, 'Unknown command "agnet". Did you mean "proconsul agent"?'],
     ["put a b", 127, 'Unknown command "put". Did you mean "proconsul kv put"?'],
@@ -52,7 +52,7 @@ test("--version prints the version", async () => {
   }
 });
 
-test("a group prints its subcommands: with -help as output and 0, without as an error and 1", async () => {
+test("a group lists its subcommands, and exits with 0 with -help or 1 without", async () => {
   for (const line of ["kv", "operator", "operator raft", "catalog -x"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""]);
@@ -83,14 +83,14 @@ test("no two commands have one name, and every group has members", () => {
     );
 });
 
-test("help among the operands is help, but not behind -- and not in another program's words", async () => {
+test("a help flag among the operands shows help, but not after -- or in a child command's arguments", async () => {
   assert.equal((await run("kv get a -h")).code, 0);
   assert.match((await run("kv put a -- -h", { "PUT /v1/kv/a": "true" })).err, /Too many arguments/);
   const { io } = await run("exec -h");
   assert.match(io.out, /^Usage: proconsul exec/);
 });
 
-test("an unknown flag or a bad value is an error, with the flag that may be meant and how to see the others", async () => {
+test("an unknown flag or a bad value is an error, with a suggestion and a pointer to the help", async () => {
   const rows: [string, string][] = [
     [
       "kv get -recurs a",
@@ -169,7 +169,7 @@ const IGNORING = [
   ),
 ];
 
-test("a command that changes nothing ignores extra words with a warning, but never an option", async () => {
+test("a read-only command ignores extra arguments with a warning, but never an option", async () => {
   for (const name of IGNORING) {
     const [plain, extra] = [await run(name), await run(`${name} x`)];
     assert.deepEqual([extra.code, extra.out, extra.lines], [plain.code, plain.out, plain.lines], name);
@@ -180,7 +180,7 @@ test("a command that changes nothing ignores extra words with a warning, but nev
   assert.match(err, /Options come before the arguments/);
 });
 
-test("no other command takes an operand too many or too few, and then nothing is asked of the agent", async () => {
+test("other commands refuse too many or too few operands before any request", async () => {
   const commands = commandTable.filter(({ hidden, raw, run: act }) => !hidden && !raw && act !== undefined);
   assert.deepEqual(
     Object.keys(OPERANDS).filter((name) => commands.every((command) => command.name !== name)),
@@ -202,7 +202,7 @@ test("no other command takes an operand too many or too few, and then nothing is
   }
 });
 
-test("an option behind the arguments is refused, with the right order", async () => {
+test("an option after the arguments is refused, and the error shows the right order", async () => {
   const rows: [string, RegExp][] = [
     [
       "kv get a -recurse",
@@ -227,7 +227,7 @@ test("commands that this build does not have say so", async () => {
   }
 });
 
-test("flags beat the environment, which beats the default", async () => {
+test("flags override the environment, which overrides the default", async () => {
   const asked = async (line: string, env: Record<string, string>): Promise<[string, string | null, string | null]> => {
     const { io } = await run(line, { "GET /v1/catalog/datacenters": ["dc1"] }, (fake) => {
       fake.env = env;
@@ -261,7 +261,7 @@ test("flags beat the environment, which beats the default", async () => {
   assert.equal((await asked(`${line} -datacenter=dc2`, {}))[0], `http://127.0.0.1:8500${path}?dc=dc2`);
 });
 
-test("addresses and files that make no sense are told before anything is sent", async () => {
+test("invalid addresses and files are reported before any request", async () => {
   const rows: [string, Record<string, string>, RegExp][] = [
     ["info -http-addr=ftp://x", {}, /Unknown protocol scheme: ftp/],
     ["info -http-addr=http://[", {}, /bad address/],
@@ -310,7 +310,7 @@ test("sockets and certificates go to the runtime's own transport", async () => {
   ]);
 });
 
-test("a connection that fails is told in Go's words, whichever runtime it was", async () => {
+test("a failed connection is reported in Go's wording on every runtime", async () => {
   const failures: [unknown, string][] = [
     [{ cause: { code: "ECONNREFUSED", message: "connect ECONNREFUSED 127.0.0.1:1" } }, "connect: connection refused"],
     [{ code: "ConnectionRefused" }, "connect: connection refused"],
@@ -330,7 +330,7 @@ test("a connection that fails is told in Go's words, whichever runtime it was", 
   }
 });
 
-test("https:// to an agent that speaks plain HTTP is told so, whichever runtime it was", async () => {
+test("using https:// with a plain HTTP agent is explained on every runtime", async () => {
   const failures = [
     {
       cause: {
@@ -353,7 +353,7 @@ test("https:// to an agent that speaks plain HTTP is told so, whichever runtime 
   }
 });
 
-test("agent hands its words to the runtime once they are in order", async () => {
+test("the agent command passes valid arguments to the runtime", async () => {
   const good = await run("agent -dev -node=n1");
   assert.deepEqual([good.code, good.io.agentRuns], [0, [["-dev", "-node=n1"]]]);
   const bad = await run("agent -dev -nope");
@@ -364,7 +364,7 @@ test("agent hands its words to the runtime once they are in order", async () => 
   assert.match(extra.err, /Unexpected extra arguments: \[now\]/);
 });
 
-test("stored text cannot send commands to the terminal", async () => {
+test("stored text cannot send escape sequences to the terminal", async () => {
   const name = "a\x1b[2J\x9b\rb";
   const escaped = String.raw`a\u001b[2J\u009b\u000db`;
   assert.equal((await run("kv get -keys", () => ({ body: JSON.stringify([name]) }))).out, `${escaped}\n`);

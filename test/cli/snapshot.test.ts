@@ -69,7 +69,7 @@ test("a refused snapshot is an error", async () => {
   assert.match(err, /Error saving snapshot: .*Permission denied/);
 });
 
-test("facts are added to the file's name", async () => {
+test("-append-filename adds the version, datacenter, node and status to the file's name", async () => {
   const self = {
     "GET /v1/agent/self": {
       body: { Config: { Version: "1.2.3", Datacenter: "dc1", NodeName: "n1" }, Stats: { raft: { state: "Leader" } } },
@@ -178,7 +178,7 @@ test("inspect in JSON counts and filters", async () => {
   assert.deepEqual([StatsKV, TotalSizeKV], [null, 0]);
 });
 
-test("a file with another program's records is shown without them", async () => {
+test("inspect shows a snapshot from another program without its records", async () => {
   const foreign = await snapshotOf([utf8("\x84\xa5"), utf8("msgpack records")]);
   const { code, out, err } = await run("snapshot inspect s.snap", {}, (io) => void io.files.set("s.snap", foreign));
   assert.equal(code, 0);
@@ -187,7 +187,7 @@ test("a file with another program's records is shown without them", async () => 
   assert.equal((await run("snapshot decode s.snap", {}, (io) => void io.files.set("s.snap", foreign))).code, 1);
 });
 
-test("inspect and decode refuse what is no snapshot", async () => {
+test("inspect and decode refuse a file that is not a snapshot", async () => {
   const torn = await snapshotOf(frames().slice(0, 2));
   for (const line of ["snapshot inspect s.snap", "snapshot decode s.snap"])
     for (const bytes of [utf8("this is no snapshot"), good.subarray(0, 100), torn]) {
@@ -210,7 +210,7 @@ test("decode prints every record", async () => {
   );
 });
 
-test("a file must be named", async () => {
+test("a file name is required", async () => {
   for (const command of ["save", "restore", "inspect", "decode"]) {
     const { code, err } = await run(`snapshot ${command}`);
     assert.equal(code, 1);
@@ -228,7 +228,7 @@ function withPlaces(places: Map<string, Uint8Array>, alter = (bytes: Uint8Array)
   };
 }
 
-test("a snapshot goes to the place that a URL names, and is inspected and restored from there", async () => {
+test("a snapshot can be saved to, inspected at and restored from a URL", async () => {
   const places = new Map<string, Uint8Array>();
   const url = "s3://bucket/consul/prod.snap?region=eu";
   const saved = await run(`snapshot save ${url}`, answer(good), withPlaces(places));
@@ -242,7 +242,7 @@ test("a snapshot goes to the place that a URL names, and is inspected and restor
   assert.ok(equal(restored.io.agent.asked.at(-1)?.bytes ?? new Uint8Array(0), good));
 });
 
-test("a place that loses bytes, has none, or is not there is an error", async () => {
+test("a storage URL is an error if the upload is corrupted, or the snapshot or the backend is missing", async () => {
   const cut = withPlaces(new Map(), (bytes) => bytes.subarray(1));
   const lost = await run("snapshot save redis://host:6379/0/s.snap", answer(good), cut);
   assert.match(lost.err, /the stored snapshot differs from the one written/);
@@ -255,7 +255,7 @@ test("a place that loses bytes, has none, or is not there is an error", async ()
   for (const { code } of [lost, none, unnamed, unable]) assert.equal(code, 1);
 });
 
-test("a file: URL is a file, written as any other", async () => {
+test("a file: URL is written like any other file", async () => {
   const { code, io } = await run("snapshot save file:///var/back%20up/s.snap", answer(good));
   assert.equal(code, 0);
   assert.deepEqual([...io.files.keys()], ["/var/back up/s.snap"]);

@@ -70,7 +70,7 @@ test("peers.json may be UTF-16, but not Windows-1252", async () => {
 
 const JSON_READERS = READERS.filter(([, text]) => /^[[{]/.test(text)).map(([line]) => line);
 for (const line of [...JSON_READERS, "config write f", "services register f", "validate f"])
-  test(`${line} names a comment, a trailing comma and curly quotes in JSON`, async () => {
+  test(`${line} reports a comment, a trailing comma and curly quotes in JSON`, async () => {
     for (const [text, cause] of [
       ['{\n"a": 1 // one\n}', /At 2:8: JSON allows no comments/],
       ['// one\n{"a": 1}', /At 1:1: JSON allows no comments/],

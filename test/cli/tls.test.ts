@@ -28,7 +28,7 @@ test("tls ca create writes a CA, and a key that only its owner can read", async 
   assert.deepEqual([info.uris, info.permittedDomains], [["spiffe://id.x"], ["y", "x", "localhost"]]);
 });
 
-test("tls cert create names each role and numbers its files", async () => {
+test("tls cert create names its files by role and numbers them", async () => {
   let ran = await run("tls ca create");
   for (const [flags, stem, names] of [
     ["-server", "dc1-server-consul-0", "server.dc1.consul localhost 127.0.0.1"],

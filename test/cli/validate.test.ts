@@ -25,7 +25,7 @@ const rows: Record<string, Row> = {
     out: "Configuration is valid!\n",
     err: /bootstrap/,
   },
-  "a directory whose files say it together": {
+  "a directory whose files are only valid together": {
     files: {
       "d/a.json": '{"data_dir":"x","node_name":"v"}',
       "d/b.hcl": 'log_level = "debug"',
@@ -36,31 +36,31 @@ const rows: Record<string, Row> = {
     out: "Configuration is valid!\n",
     err: /skipping file d\/readme.txt/,
   },
-  "a format that is given": {
+  "an explicit format": {
     files: { c: ok },
     line: "validate -config-format=json c",
     out: "Configuration is valid!\n",
     err: /bootstrap/,
   },
-  "what an agent refuses to start with": {
+  "settings that an agent refuses at its start": {
     files: { "join.json": '{"data_dir":"x","retry_join":["provider=aws"]}' },
     line: "validate join.json",
     code: 1,
     err: /retry_join\[0\]: provider=aws needs tag_key and tag_value/,
   },
-  "an entry that a new datacenter cannot begin with": {
+  "an invalid bootstrap config entry": {
     files: { "c.json": '{"data_dir":"x","server":true,"config_entries":{"bootstrap":[{"name":"global"}]}}' },
     line: "validate c.json",
     code: 1,
     err: /^Config validation failed: config_entries.bootstrap\[0\]: Payload does not contain a kind/,
   },
-  "such an entry of an agent that is no server": {
+  "an invalid bootstrap config entry on a client agent": {
     files: { "c.json": '{"data_dir":"x","config_entries":{"bootstrap":[{"kind":"mesh"},{"kind":"odd"}]}}' },
     line: "validate c.json",
     code: 1,
     err: /^Config validation failed: config_entries.bootstrap\[1\]: invalid config entry kind: odd/,
   },
-  "an entry that says what cannot be": {
+  "a bootstrap config entry with an invalid value": {
     files: {
       "c.hcl":
         'data_dir = "x"\nconfig_entries { bootstrap { kind = "service-resolver" name = "a" subsets { "a b" {} } } }',

@@ -75,7 +75,7 @@ for (const [name, { line, answer, out }] of Object.entries(once))
     assert.deepEqual(ran.lines.slice(1), Object.keys(answer));
   });
 
-test("what does not describe a watch is refused", async () => {
+test("invalid watch arguments are refused", async () => {
   const rows: [string, RegExp][] = [
     ["watch", /Watch type must be specified/],
     ["watch -type=nope", /Unsupported watch type: nope/],
@@ -99,7 +99,7 @@ test("an agent that cannot be reached ends the watch at once", async () => {
   assert.match(err, /Error querying Consul agent/);
 });
 
-test("the command runs at first and at each change, with the JSON as its input and the index in its environment", async () => {
+test("the command runs at the start and on each change, with JSON on stdin and the index in a variable", async () => {
   const values = ["MQ==", "MQ==", "Mg=="];
   let at = 0;
   const io = new FakeIo(["watch", "-type=key", "-key=k", "./handle", "-h"], (asked) => {
@@ -127,7 +127,7 @@ test("the command runs at first and at each change, with the JSON as its input a
   );
 });
 
-test("a watch of events gives each event once, at first those that the agent still has", async () => {
+test("an event watch delivers each event once, starting with those that the agent still has", async () => {
   const event = (ID: string): object => ({ ID, Name: "deploy", Payload: null });
   const [a, b, c, d] = ["a", "b", "c", "d"].map(event);
   // An event list's index is not ordered, so it may decrease. A restarted agent has forgotten the old events.
@@ -170,7 +170,7 @@ test("a command that fails ends the watch", async () => {
   assert.match(err, /Error executing handler: exit status 3/);
 });
 
-test("a failing query is told and tried again", async () => {
+test("a failing query is reported and retried", async () => {
   let asked = 0;
   const io = new FakeIo(["watch", "-type=nodes"], ({ line }) => {
     if (line.startsWith("GET /v1/agent/self")) return { body: {} };

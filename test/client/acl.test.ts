@@ -28,7 +28,7 @@ function withAcl(name: string, body: (acl: AclArea, agent: TestAgent) => Promise
   });
 }
 
-withAcl("records can be written back, and a blocked read sees renamed and deleted links", async (acl, agent) => {
+withAcl("records can be written back, and a blocking query sees renamed and deleted links", async (acl, agent) => {
   const policy = await acl.policy.create({ Name: "team/app" });
   const role = await acl.role.create({ Name: "r", Policies: [{ Name: "team/app" }] });
   const token = await acl.token.create({ Policies: [{ ID: policy.ID }], Roles: [{ Name: "r" }], ExpirationTTL: "1h" });

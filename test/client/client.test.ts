@@ -309,7 +309,7 @@ test("flags, lock indexes and indexes above 2^53 are exact both ways", async () 
   assert.equal(index, 17293822569102704643n);
 });
 
-test("what the headers say stands beside the value", async () => {
+test("metadata from the headers is returned beside the value", async () => {
   const headers = {
     "X-Consul-Index": "42",
     "X-Consul-KnownLeader": "true",
@@ -334,7 +334,7 @@ test("what the headers say stands beside the value", async () => {
   assert.deepEqual([bare.index, bare.knownLeader, bare.cacheHit], [0, false, null]);
 });
 
-test("token and datacenter of the client serve every request, those of the request win", async () => {
+test("the client's token and datacenter apply to every request, unless the request overrides them", async () => {
   const { client, agent } = clientOf({ body: [] }, { token: "t1", datacenter: "dc1", address: "consul.example:8500/" });
   await client.catalog.nodes();
   await client.catalog.nodes({ token: "t2", datacenter: "dc2" });
@@ -347,7 +347,7 @@ test("token and datacenter of the client serve every request, those of the reque
   );
 });
 
-test("a `fetch` that was given is called as a function: browsers and Workers refuse theirs as a method", async () => {
+test("a custom `fetch` is called as a function, not a method, as browsers and Workers require", async () => {
   const callers: unknown[] = [];
   const { client } = clientOf(
     {},
@@ -401,7 +401,7 @@ test("a key that a URL would rewrite is refused", async () => {
   assert.deepEqual(agent.lines, []);
 });
 
-test("a snapshot and the log are handed on as streams", async () => {
+test("a snapshot and the log are returned as streams", async () => {
   const { client, agent } = clientOf({ headers: { "X-Consul-Index": "8" }, body: "bytes" });
   const saved = await client.snapshot.save({ consistency: "stale" });
   assert.equal(await new Response(saved.value).text(), "bytes");

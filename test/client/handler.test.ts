@@ -31,7 +31,7 @@ async function held({ clock, consul }: ReturnType<typeof world>, count: number):
   }
 }
 
-test("100,000 handler calls share one watch for each question, and decode each answer once", async () => {
+test("100,000 handler calls share one watch per query, and decode each answer once", async () => {
   const it = world();
   let decoded = 0;
   const counted: Codec<string> = { ...text, decode: (bytes) => `${(decoded += 1)}:${bytes.length}` };
@@ -51,7 +51,7 @@ test("100,000 handler calls share one watch for each question, and decode each a
   assert.deepEqual([it.consul.held, it.clock.sleeps.size], [0, 0]);
 });
 
-test("calls that come at once share one request, at the start and after a long pause", async () => {
+test("concurrent calls share one request, at the start and after a long pause", async () => {
   const { clock, consul, client } = world();
   const burst = (): Promise<unknown[]> =>
     Promise.all(
@@ -63,7 +63,7 @@ test("calls that come at once share one request, at the start and after a long p
   assert.deepEqual([new Set(await burst()), consul.requests], [new Set([false]), 2]);
 });
 
-test("a caller who gives up does not fail those who wait for its request", async () => {
+test("one caller's abort does not fail others that share its request", async () => {
   const { consul, client } = world();
   consul.gone = "silent";
   const leaving = new AbortController();
@@ -123,7 +123,7 @@ test("closing one holder's replica leaves the others running, and the last one s
   await it.client.close();
 });
 
-test("a key for each user holds 150 watches and 1,000 more replicas, and forgotten ones keep working", async () => {
+test("one key per user is capped at 150 watches and 1,000 more replicas, and evicted ones still work", async () => {
   let [streams, reads, value] = [0, 0, "old"];
   const clock = new FakeClock();
   const fetch: ClientFetch = async (url) => {

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBase64, encodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
 
-test("integers past 2^53 are exact, wherever they stand, and strings are never taken for them", () => {
+test("integers above 2^53 are exact in any position, and strings are never mistaken for them", () => {
   const text = `{"a":18446744073709551615,"b":[-9223372036854775808,9007199254740991,9007199254740993],"c":1234567890123456,
     "s":"18446744073709551615","n18446744073709551615":"n18446744073709551615","q":"a \\"12345678901234567890\\\\","e":1.2345678901234567890e3,
     "t":"s","k" : "12345678901234567890: ","empty":""}`;
@@ -22,7 +22,7 @@ test("integers past 2^53 are exact, wherever they stand, and strings are never t
   assert.deepEqual(parseJson('[1,"a",null,true]'), [1, "a", null, true]);
 });
 
-test("a key named __proto__ is a key", () => {
+test("__proto__ is an ordinary key", () => {
   for (const text of ['{"__proto__":{"a":1}}', '{"__proto__":{"a":12345678901234567890}}']) {
     const parsed = parseJson(text) as object;
     assert.deepEqual(Object.keys(parsed), ["__proto__"]);
@@ -37,13 +37,13 @@ test("a large value among long integers is read", () => {
   ]);
 });
 
-test("what is not JSON is an error", () => {
+test("invalid JSON is an error", () => {
   for (const text of ["", "{", "[12345678901234567890", "No cluster leader", '"1234567890123456789']) {
     assert.throws(() => parseJson(text), SyntaxError, text);
   }
 });
 
-test("bigints are written as numbers, bytes as base64, and what is undefined is not", () => {
+test("bigints are written as numbers and bytes as base64, and undefined is omitted", () => {
   assert.equal(
     stringifyJson({
       a: 18446744073709551615n,
@@ -57,13 +57,13 @@ test("bigints are written as numbers, bytes as base64, and what is undefined is 
   assert.equal(stringifyJson(undefined), "null");
 });
 
-test("base64 goes both ways, whatever the bytes", () => {
+test("any bytes survive a base64 round trip", () => {
   const bytes = Uint8Array.from({ length: 70_000 }, (_, at) => (at * 7) % 256);
   assert.deepEqual(decodeBase64(encodeBase64(bytes)), bytes);
   assert.equal(encodeBase64(new Uint8Array(0)), "");
 });
 
-test("json: the digits of a long fraction are no integer", () => {
+test("json: the digits of a long fraction are not read as an integer", () => {
   for (const value of [[-0.0001453205348066095, 1.2453270541388703, 1e-7], 0.1234567890123456, -12.345678901234567])
     assert.deepEqual(parseJson(JSON.stringify(value)), value);
   assert.deepEqual(parseJson("[0.0001453205348066095,-9223372036854775808,18446744073709551615]"), [

@@ -14,7 +14,7 @@ const checked = json((value: unknown): Settings => {
   return value as Settings;
 });
 
-test("values have the type of their codec, there and back", async () => {
+test("values are written and read with the type of their codec", async () => {
   const { agent } = new FakeStore();
   const { kv } = createClient({ fetch: agent.fetch });
   assert.equal(await kv.entry("j", checked).set({ color: "blue" }), true);
@@ -26,7 +26,7 @@ test("values have the type of their codec, there and back", async () => {
   assert.deepEqual(absent, { value: null, modifyIndex: 0, flags: 0, session: null });
 });
 
-test("what the codec cannot read is thrown", async () => {
+test("reading a value that the codec cannot decode throws", async () => {
   const store = new FakeStore();
   const { kv } = createClient({ fetch: store.agent.fetch });
   store.put("j", "{");
@@ -35,7 +35,7 @@ test("what the codec cannot read is thrown", async () => {
   await assert.rejects(kv.entry("j", checked).get(), TypeError);
 });
 
-test("set with cas writes only over what was read", async () => {
+test("set with cas writes only if the key is unchanged since the read", async () => {
   const store = new FakeStore();
   const entry = createClient({ fetch: store.agent.fetch }).kv.entry("k", text);
   assert.equal(await entry.set("a", { cas: 0 }), true);
@@ -46,7 +46,7 @@ test("set with cas writes only over what was read", async () => {
   assert.equal((await entry.get()).value, "b");
 });
 
-test("update reads, changes and writes, again when somebody was faster, and keeps the flags", async () => {
+test("update retries after a conflict, and keeps the flags", async () => {
   const store = new FakeStore();
   const entry = createClient({ fetch: store.agent.fetch }).kv.entry("n", json<number>());
   assert.equal(await entry.update((value) => (value ?? 0) + 1), 1);
@@ -70,14 +70,14 @@ test("update reads, changes and writes, again when somebody was faster, and keep
   );
 });
 
-test("many updates at a time lose none", async () => {
+test("no concurrent update is lost", async () => {
   const store = new FakeStore();
   const { kv } = createClient({ fetch: store.agent.fetch });
   await Promise.all(Array.from({ length: 8 }, () => kv.entry("n", json<number>()).update((value) => (value ?? 0) + 1)));
   assert.equal((await kv.entry("n", json<number>()).get()).value, 8);
 });
 
-test("a watch yields the value and each that differs", async () => {
+test("a watch yields the current value, then each different one", async () => {
   const store = new FakeStore();
   const controller = new AbortController();
   const seen: unknown[] = [];
@@ -108,7 +108,7 @@ function followed(): Followed {
   return { clock, consul, kv: client.kv, close: () => client.close() };
 }
 
-test("a followed key is in memory, and a value that cannot be read leaves the one before", async () => {
+test("a followed key is cached, and keeps its last good value if a new one cannot be decoded", async () => {
   const { clock, consul, kv, close } = followed();
   const flag = kv.follow("flag", checked, { background: true });
   assert.equal((await flag.ready()).value, null);
@@ -131,7 +131,7 @@ test("a followed key is in memory, and a value that cannot be read leaves the on
   await close();
 });
 
-test("followed keys are by their names after the prefix, and one that cannot be read does not hold up the others", async () => {
+test("followed keys are named relative to the prefix, and an undecodable one does not block the rest", async () => {
   const { clock, consul, kv, close } = followed();
   consul.keys = new Map([
     ["flags/a", '{"color":"blue"}'],

@@ -20,7 +20,7 @@ function world(): World {
 }
 const aborted = (signal: AbortSignal): Promise<void> => until(() => signal.aborted);
 
-test("a free lock is taken at once, and its key is gone after release and cleaning up", async () => {
+test("a free lock is acquired at once, and its key is deleted after release and cleanup", async () => {
   const { store, client, options } = world();
   const lock = await acquireLock(client, "a/.lock", { ...options, value: "me", sessionName: "mine" });
   assert.ok(lock);
@@ -37,7 +37,7 @@ test("a free lock is taken at once, and its key is gone after release and cleani
   assert.deepEqual([...store.entries], []);
 });
 
-test("a lock that is taken is waited for, and cleaning up leaves it to its new owner", async () => {
+test("a contender waits for a held lock, and cleanup leaves the lock to its new owner", async () => {
   const { store, client, options } = world();
   const first = await acquireLock(client, "k", options);
   assert.ok(first);
@@ -52,7 +52,7 @@ test("a lock that is taken is waited for, and cleaning up leaves it to its new o
   await second.release();
 });
 
-test("an attempt with a limit ends without the lock when the time is up", async () => {
+test("an attempt with a timeout ends without the lock when the time is up", async () => {
   const { store, client, clock, options } = world();
   const first = await acquireLock(client, "k", options);
   assert.ok(first);
@@ -78,7 +78,7 @@ test("an aborted attempt ends without the lock and without its session", async (
   await first?.release();
 });
 
-test("a lock delay is waited out", async () => {
+test("a contender waits for the lock delay to pass", async () => {
   const { store, client, clock, options } = world();
   store.delayed.add("k");
   const trying = acquireLock(client, "k", options);
@@ -90,7 +90,7 @@ test("a lock delay is waited out", async () => {
   await lock.release();
 });
 
-test("a session that is lost while a lock delay is waited out is an error, not the end of a time that has none", async () => {
+test("losing the session during a lock delay is an error, not a timeout", async () => {
   const { store, client, clock, options } = world();
   store.delayed.add("k");
   const trying = assert.rejects(acquireLock(client, "k", options), /^AbortError/);
@@ -100,14 +100,14 @@ test("a session that is lost while a lock delay is waited out is an error, not t
   await trying;
 });
 
-test("a key that is no lock is refused", async () => {
+test("a key that is not a lock is refused", async () => {
   const { store, client, options } = world();
   store.put("k", "a value");
   await assert.rejects(acquireLock(client, "k", options), LockConflict);
   assert.equal(store.sessions.size, 0);
 });
 
-test("a lock that was used before is taken where JSON loses digits, as in browsers of before 2025", async () => {
+test("a used lock can be acquired where JSON loses digits, as in browsers before 2025", async () => {
   const { store, options } = world();
   const exact = "3304740253564472344";
   const client = createClient({
@@ -162,7 +162,7 @@ test("a session is renewed at half its TTL, and is lost when the agent does not 
   await aborted(lock.lost);
 });
 
-test("failed reads lose the lock only when there are more in a row than retries", async () => {
+test("failed reads lose the lock only when consecutive failures exceed the retries", async () => {
   for (const [failures, isLost] of [
     [2, false],
     [3, true],
@@ -190,7 +190,7 @@ test("failed reads lose the lock only when there are more in a row than retries"
   }
 });
 
-test("a semaphore lets in as many as its limit, then waits", async () => {
+test("a semaphore admits holders up to its limit, then blocks", async () => {
   const { store, client, options } = world();
   const first = await acquireSemaphore(client, "s", 2, options);
   const second = await acquireSemaphore(client, "s/", 2, options);
@@ -214,7 +214,7 @@ test("a semaphore lets in as many as its limit, then waits", async () => {
   assert.deepEqual([...store.entries], []);
 });
 
-test("a semaphore's dead holder is put out", async () => {
+test("a semaphore's dead holder is removed", async () => {
   const { store, client, options } = world();
   const first = await acquireSemaphore(client, "s", 1, options);
   assert.ok(first);
@@ -228,7 +228,7 @@ test("a semaphore's dead holder is put out", async () => {
   await second.release();
 });
 
-test("a semaphore with another limit, or a key that is none, is refused", async () => {
+test("a semaphore with another limit, or a key that is not a semaphore, is refused", async () => {
   const { store, client, options } = world();
   const first = await acquireSemaphore(client, "s", 2, options);
   await assert.rejects(acquireSemaphore(client, "s", 3, options), LockConflict);
@@ -237,14 +237,14 @@ test("a semaphore with another limit, or a key that is none, is refused", async 
   await assert.rejects(acquireSemaphore(client, "t", 3, options), LockConflict);
 });
 
-test("an agent that refuses is told, and no session stays", async () => {
+test("an agent's refusal is thrown, and no session is left behind", async () => {
   const { store, client, options } = world();
   store.failReads = 403;
   await assert.rejects(acquireLock(client, "k", options), ClientError);
   assert.equal(store.sessions.size, 0);
 });
 
-test("a lock's fencing number grows from holder to holder, also when the key was deleted between", async () => {
+test("a lock's fencing number grows with each holder, even if the key was deleted in between", async () => {
   const { store, client, options } = world();
   let before: number | bigint = 0;
   for (let holder = 0; holder < 3; holder += 1) {
@@ -268,7 +268,7 @@ test("a lock's guard names its key and session", async () => {
   await lock?.release();
 });
 
-test("`using` gives a lock back, once", async () => {
+test("`using` releases a lock once", async () => {
   const { store, client, options } = world();
   {
     await using lock = await acquireLock(client, "k", options);
@@ -279,7 +279,7 @@ test("`using` gives a lock back, once", async () => {
   assert.equal(store.agent.lines.filter((line) => line.includes("release=")).length, 1);
 });
 
-test("a lock is lost after its TTL when the agent says nothing at all", async () => {
+test("a lock is lost after its TTL if the agent does not respond", async () => {
   const { store, client, clock, options } = world();
   const lock = await acquireLock(client, "k", options);
   assert.ok(lock);
@@ -303,7 +303,7 @@ test("a lock is lost after its TTL when the agent says nothing at all", async ()
   assert.equal(clock.sleeps.size, 0);
 });
 
-test("a lock that is taken away before it is confirmed is contended for again", async () => {
+test("a lock that is lost before it is confirmed is acquired again", async () => {
   const { store, client, options } = world();
   store.onAcquired = (key) => {
     store.onAcquired = () => {};

@@ -34,7 +34,7 @@ test("a URL is registered as a host and a port, checked by the agent, and called
   assert.deepEqual((await client.agent.services()).value, {});
 });
 
-test("each form of URL is called as it was given, also if it was registered as the address", async () => {
+test("each form of URL is called as given, even if it was registered as the address", async () => {
   await using agent = await startTestAgent({ fetch: () => new Response() });
   const { client } = agent;
   const rows: [given: string, called: string, address: string][] = [
@@ -57,7 +57,7 @@ test("each form of URL is called as it was given, also if it was registered as t
     await assert.rejects(client.registerUrl("bad", bad), /needs http\(s\):\/\/host:port\/path/, bad);
 });
 
-test("a token that cannot see the instances is told which rights it needs, and a typo is not", async () => {
+test("the error names the missing rights if ACLs hide the instances, but not for a misspelled service", async () => {
   const tokens = { initial_management: "root", agent: "root" };
   await using agent = await startTestAgent({ config: { acl: { enabled: true, default_policy: "deny", tokens } } });
   await agent.client.catalog.register({ Node: "n", Address: "10.0.0.1", Service: { Service: "web", Port: 80 } });

@@ -34,7 +34,7 @@ const statuses = ({ agent }: World): unknown[] =>
     .filter(({ line }) => line.includes("/check/update/"))
     .map(({ body }) => (JSON.parse(body) as { Status: string }).Status);
 
-test("a service registers with a TTL check, says thrice a TTL that it lives, and is gone after close", async () => {
+test("a service registers with a TTL check, sends three heartbeats per TTL, and deregisters on close", async () => {
   const it = world();
   const registration = await it.client.register(
     { Name: "web", ID: "web-1", Port: 80, Tags: ["a"] },
@@ -61,7 +61,7 @@ test("a service registers with a TTL check, says thrice a TTL that it lives, and
   assert.deepEqual([it.agent.lines.length, it.clock.sleeps.size], [length, 0]);
 });
 
-test("an agent that has forgotten it learns of it again", async () => {
+test("a service registers again if the agent has forgotten it", async () => {
   const it = world();
   const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
   let forgotten = true;
@@ -82,7 +82,7 @@ test("an agent that has forgotten it learns of it again", async () => {
   await registration.close();
 });
 
-test("beats that fail are repeated each second, told, and the error is there until one succeeds", async () => {
+test("failed heartbeats are reported and retried every second, and a success clears the error", async () => {
   const it = world();
   const errors: unknown[] = [];
   const registration = await it.client.register(
@@ -103,7 +103,7 @@ test("beats that fail are repeated each second, told, and the error is there unt
   await registration.close();
 });
 
-test("a beat without an answer is given up after the TTL", async () => {
+test("an unanswered heartbeat times out after the TTL", async () => {
   const it = world();
   const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
   it.override.answer = never;
@@ -117,7 +117,7 @@ test("a beat without an answer is given up after the TTL", async () => {
   await registration.close();
 });
 
-test("the check's word is passed on, and what it throws is critical", async () => {
+test("the check function's status is sent, and an exception counts as critical", async () => {
   const it = world();
   const says: (CheckStatus | Error)[] = ["passing", "warning", new Error("disk"), "passing"];
   const check = (): CheckStatus => {
@@ -133,7 +133,7 @@ test("the check's word is passed on, and what it throws is critical", async () =
   await registration.close();
 });
 
-test("a service of a node of its own is written to the catalog, again with each beat, and taken out on close", async () => {
+test("a service with its own node is written to the catalog on each heartbeat, and removed on close", async () => {
   const it = world();
   const node = { Node: "edge-1", Address: "edge.example" };
   const service = { Name: "web", Address: "edge.example", Port: 443 };
@@ -165,7 +165,7 @@ test("a service of a node of its own is written to the catalog, again with each 
   assert.deepEqual(JSON.parse(it.agent.asked[2]?.body ?? ""), { Node: "edge-1", ServiceID: "web" });
 });
 
-test("close of the client, its signal, and `using` end a registration too", async () => {
+test("closing the client, aborting its signal and `using` each end a registration", async () => {
   const gone = (it: World): number => it.agent.lines.filter((line) => line.includes("/deregister/")).length;
   const byClient = world();
   await byClient.client.register({ Name: "web" }, { background: true });
@@ -198,7 +198,7 @@ test("close of the client, its signal, and `using` end a registration too", asyn
   await closing;
 });
 
-test("a registration that is refused is an error at once, and nothing runs", async () => {
+test("a refused registration fails at once, and starts no heartbeat", async () => {
   const it = world();
   it.override.answer = () => ({ status: 403, body: "Permission denied" });
   await assert.rejects(it.client.register({ Name: "web" }, { background: true }), ClientError);

@@ -21,7 +21,7 @@ function weigh(program: string): number {
   return gzipSync(outputFiles[0]!.contents, { level: 9 }).length;
 }
 
-test("createClient, with all that it can, is less than 10.1 KiB after gzip", (t) => {
+test("the full createClient is less than 10.1 KiB after gzip", (t) => {
   const client = weigh('export { createClient } from "./src/client/index.ts"');
   const all = weigh('export * from "./src/client/index.ts"');
   t.diagnostic(`${client} bytes; ${all} with every other export`);
@@ -29,7 +29,7 @@ test("createClient, with all that it can, is less than 10.1 KiB after gzip", (t)
   assert.ok(all - client < 300, `${all} bytes with every other export`);
 });
 
-test("what is not used is left out", () => {
+test("unused exports are tree-shaken", () => {
   const codec = weigh('export { json } from "./src/client/index.ts"');
   const errors = weigh('export { ClientError } from "./src/client/index.ts"');
   assert.ok(codec < 300 && errors < 300, `${codec} and ${errors} bytes`);

@@ -73,7 +73,7 @@ async function seen(client: ReturnType<typeof createClient>, count: number): Pro
   return values;
 }
 
-test("a state in parts, puts and deletes: the value is whole each time", async () => {
+test("the value is always complete after a state in several parts, a put or a delete", async () => {
   const { client, asked } = served({
     says: [
       event("state", "", { Part: 0, More: true, Changes: [put("p/b", "1")] }),
@@ -86,7 +86,7 @@ test("a state in parts, puts and deletes: the value is whole each time", async (
   await client.close();
 });
 
-test("a stream that breaks or ends is gone on with from its last id, and nothing is told twice", async () => {
+test("a broken stream resumes from its last ID without duplicates", async () => {
   const { client, asked } = served(
     { says: [state("1.x", put("p/a", "1"))], end: "breaks" },
     new TypeError("fetch failed"),
@@ -116,7 +116,7 @@ test("a stream that breaks or ends is gone on with from its last id, and nothing
   await client.close();
 });
 
-test("a stream that breaks in the middle of a state is begun anew: what came before is not there any more", async () => {
+test("a stream that breaks in the middle of a state restarts, and discards the partial state", async () => {
   const { client, asked } = served(
     { says: [state("1.x", put("p/a", "1"), put("p/b", "1"))], end: "breaks" },
     {
@@ -133,7 +133,7 @@ test("a stream that breaks in the middle of a state is begun anew: what came bef
   await client.close();
 });
 
-test("a large message in many pieces is joined once, not again for each piece", async () => {
+test("a large message in many chunks is joined once, not once per chunk", async () => {
   const says = state("1.x", put("p/a", "x".repeat(30_000)));
   const { client } = served({ says: [says], end: "open" });
   const own = Object.getOwnPropertyDescriptor(String.prototype, "split") as PropertyDescriptor;
@@ -154,7 +154,7 @@ test("a large message in many pieces is joined once, not again for each piece", 
   await client.close();
 });
 
-test("the end of a message is found wherever the pieces are cut", async () => {
+test("the end of a message is found wherever the chunks are split", async () => {
   const whole = state("1.x", put("p/a", "1")) + event("change", "2.x", { Changes: [put("p/b", "é")] });
   const bytes = new TextEncoder().encode(whole);
   for (const size of [1, 2, 3, bytes.length]) {
@@ -171,7 +171,7 @@ test("the end of a message is found wherever the pieces are cut", async () => {
   }
 });
 
-test("a comment before the first state is no answer: nothing is known yet", async () => {
+test("a comment before the first state does not count as an answer", async () => {
   const { client, asked } = served({ says: [": alive\n\n"], end: "open" });
   const tree = client.kv.followTree("p/", text, { background: true });
   while (asked.length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
@@ -180,7 +180,7 @@ test("a comment before the first state is no answer: nothing is known yet", asyn
   await client.close();
 });
 
-test("no stream there: long polls, at once for a 404 or another type, after some tries for a 500", async () => {
+test("the client falls back to long polls: at once on a 404 or a wrong type, after retries on a 500", async () => {
   const list = (value: string): Response =>
     Response.json([entry("p/a", value)], { headers: { "X-Consul-Index": "7", "X-Consul-KnownLeader": "true" } });
   for (const refusals of [
@@ -196,7 +196,7 @@ test("no stream there: long polls, at once for a 404 or another type, after some
   }
 });
 
-test("a stream that a proxy holds back, with its headers or without: long polls, ten seconds later", async () => {
+test("the client falls back to long polls after ten seconds if a proxy buffers the stream", async () => {
   for (const isOpen of [true, false]) {
     const clock = new FakeClock();
     const consul = new FakeConsul(clock);
@@ -219,7 +219,7 @@ test("a stream that a proxy holds back, with its headers or without: long polls,
   }
 });
 
-test("a key as a variable is watched by the stream too; what has an order is polled", async () => {
+test("a typed key is watched through the stream, but a query with `near` is polled", async () => {
   const { client, asked } = served({
     says: [state("1.x"), event("change", "2.x", { Changes: [put("k", "v")] })],
     end: "open",

@@ -51,14 +51,14 @@ async function observe(
 }
 const indexes = (asked: Options[]): unknown[] => asked.map(({ index }) => index);
 
-test("the first answer and each that differs are given, equal ones are not", async () => {
+test("a watch yields the first answer and each different one, but no duplicates", async () => {
   const { asked, seen } = await observe([answer(5, [1]), answer(6, [1]), answer(7, [2])]);
   assert.deepEqual(seen, [[1], [2]]);
   assert.deepEqual(indexes(asked), [undefined, 5, 6]);
   assert.equal(asked[0]?.wait, "9s");
 });
 
-test("an index that goes backwards starts anew", async () => {
+test("an index that goes backwards is reset", async () => {
   const { asked, seen } = await observe([answer(50, "a"), answer(3, "b"), answer(3, "b"), answer(4, "c")]);
   assert.deepEqual(indexes(asked), [undefined, 50, undefined, 3]);
   assert.deepEqual(seen, ["a", "b", "c"]);
@@ -69,7 +69,7 @@ test("indexes above 2^53 are exact", async () => {
   assert.deepEqual(indexes(asked), [undefined, 17293822569102704643n]);
 });
 
-test("answers with a hash are waited for by hash", async () => {
+test("an endpoint that returns a content hash blocks on that hash", async () => {
   const { asked, seen } = await observe([answer(1, "a", "h1"), answer(1, "b", "h2")]);
   assert.deepEqual(
     asked.map(({ index, hash }) => [index, hash]),
@@ -81,7 +81,7 @@ test("answers with a hash are waited for by hash", async () => {
   assert.deepEqual(seen, ["a", "b"]);
 });
 
-test("failures are retried later and later, from the start, until one succeeds", async () => {
+test("failures are retried with a growing backoff until a request succeeds", async () => {
   const { asked, retries, slept } = await observe([
     answer(5, "a"),
     ...Array.from({ length: 7 }, () => new Error("no")),
@@ -93,7 +93,7 @@ test("failures are retried later and later, from the start, until one succeeds",
   assert.deepEqual(indexes(asked), [undefined, 5, ...Array.from({ length: 7 }, () => undefined), 6]);
 });
 
-test("an endpoint that cannot block is asked at intervals", async () => {
+test("an endpoint that cannot block is polled at intervals", async () => {
   const { slept } = await observe([answer(0, "a"), answer(0, "a")]);
   assert.deepEqual(slept, [5_000, 5_000]);
 });

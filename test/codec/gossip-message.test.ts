@@ -73,17 +73,17 @@ const answers: readonly GossipAnswer[] = [
   { type: "refused", reason: "left", text: "" },
 ];
 
-test("gossip message: every request and answer comes back as it was", () => {
+test("gossip message: every request and answer survives a round trip", () => {
   for (const request of requests) assert.deepEqual(decodeRequest(encodeRequest(request)), request);
   for (const answer of answers) assert.deepEqual(decodeAnswer(encodeAnswer(answer)), answer);
 });
 
-test("gossip message: a request is no answer, and the other way round", () => {
+test("gossip message: a request does not decode as an answer, nor an answer as a request", () => {
   for (const request of requests) assert.equal(decodeAnswer(encodeRequest(request)), null);
   for (const answer of answers) assert.equal(decodeRequest(encodeAnswer(answer)), null);
 });
 
-test("gossip message: what is cut short or too long is none", () => {
+test("gossip message: truncated input and trailing bytes are rejected", () => {
   for (const request of requests) {
     const bytes = encodeRequest(request);
     for (let length = 0; length < bytes.length; length += 1)
@@ -92,7 +92,7 @@ test("gossip message: what is cut short or too long is none", () => {
   }
 });
 
-test("gossip message: a text is written once", () => {
+test("gossip message: a repeated string is encoded once", () => {
   const many = (count: number): number =>
     encodeRequest({
       type: "push-pull",
@@ -108,14 +108,14 @@ test("gossip message: a text is written once", () => {
   assert.ok((many(200) - many(100)) / 100 < 2 * 14 + 30);
 });
 
-test("gossip message: the bytes may be reused afterwards", () => {
+test("gossip message: the input buffer can be reused after decoding", () => {
   const bytes = encodeRequest({ type: "rumours", from: "a", updates });
   const message = decodeRequest(bytes);
   bytes.fill(0);
   assert.deepEqual(message, { type: "rumours", from: "a", updates });
 });
 
-test("gossip message: second spellings and numbers that are none", () => {
+test("gossip message: non-canonical encodings and invalid numbers are rejected", () => {
   const rows: [string, number[]][] = [
     ["nothing", []],
     ["unknown type", [9, 0, 1, 97]],
@@ -141,7 +141,7 @@ test("gossip message: second spellings and numbers that are none", () => {
   assert.equal(decodeAnswer(nan), null);
 });
 
-test("gossip message: a tag comes once", () => {
+test("gossip message: a duplicate tag is rejected", () => {
   const bytes = encodeRequest({ type: "rumours", from: "a", updates: [updates[0]!] });
   // Create a duplicate key by replacing "dc" with a reference to "role".
   const at = bytes.findIndex((_, index) => bytes[index] === 2 && bytes[index + 1] === 100 && bytes[index + 2] === 99);
@@ -149,7 +149,7 @@ test("gossip message: a tag comes once", () => {
   assert.equal(decodeRequest(twin), null);
 });
 
-test("gossip message: hostile bytes are none, or a message like any other", () => {
+test("gossip message: corrupted bytes are rejected or decode to a valid message", () => {
   const random = new Random(20261124);
   const samples = [...requests.map(encodeRequest), ...answers.map(encodeAnswer)].map((bytes) => bytes.slice());
   let read = 0;

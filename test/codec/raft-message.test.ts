@@ -34,11 +34,11 @@ const messages: readonly Message[] = [
   { type: "timeout-now", term: 5 },
 ];
 
-test("raft message: every type comes back as it was", () => {
+test("raft message: every type survives a round trip", () => {
   for (const message of messages) assert.deepEqual(decodeMessage(encodeMessage(message)), message);
 });
 
-test("raft message: a batch comes back in its order, and an empty one is empty", () => {
+test("raft message: a batch keeps its order, and may be empty", () => {
   assert.deepEqual(decodeBatch(encodeBatch(messages.map(encodeMessage))), messages);
   assert.deepEqual(decodeBatch(encodeBatch([])), []);
 });
@@ -54,19 +54,19 @@ test("raft message: entries are encoded once for all peers", () => {
   assert.notEqual(encodeMessage({ ...append }), encodeMessage(append));
 });
 
-test("raft message: decoded data does not change with the bytes it came from", () => {
+test("raft message: decoded data does not share memory with the input", () => {
   const bytes = encodeMessage({ ...append }).slice();
   const decoded = decodeMessage(bytes) as AppendEntries;
   bytes.fill(0xff);
   assert.deepEqual(decoded, append);
 });
 
-test("raft message: a lease that is not whole is rounded up, never down", () => {
+test("raft message: a fractional lease is rounded up, never down", () => {
   const decoded = decodeMessage(encodeMessage({ ...append, leaseMs: 46.8 })) as AppendEntries;
   assert.equal(decoded.leaseMs, 47);
 });
 
-test("raft message: what is cut anywhere, or goes on too long, is none", () => {
+test("raft message: truncated input and trailing bytes are rejected", () => {
   for (const message of messages) {
     const bytes = encodeMessage(message);
     for (let length = 0; length < bytes.length; length += 1)
@@ -80,7 +80,7 @@ test("raft message: what is cut anywhere, or goes on too long, is none", () => {
     assert.equal(decodeBatch(batch.subarray(0, length)) === null, !ends.has(length), `cut at ${length}`);
 });
 
-test("raft message: hostile bytes are none, and claim no memory", () => {
+test("raft message: hostile bytes are rejected without large allocations", () => {
   const random = new Random(1);
   const bytes = encodeMessage({ ...append }).slice();
   const countAt = 1 + 6 * 8;

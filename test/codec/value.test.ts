@@ -66,7 +66,7 @@ const forms: readonly [unknown, string][] = [
   [{ a: 1, b: null }, "82a16101a162c0"],
 ];
 
-test("encode and decode: each kind in its shortest form", () => {
+test("encode and decode: each type uses its shortest encoding", () => {
   for (const [value, bytes] of forms) {
     const label = bytes.slice(0, 20);
     const encoded = encode(value);
@@ -111,7 +111,7 @@ test("encode: equal values have equal bytes", () => {
   assert.equal(hex(encode("\ud800")), "a3efbfbd");
 });
 
-test("encode: what has no form is a failed assertion, and the encoder works on", () => {
+test("encode: an unsupported value fails an assertion, and the encoder stays usable", () => {
   const cyclic: unknown[] = [];
   cyclic.push(cyclic);
   for (const value of [
@@ -129,7 +129,7 @@ test("encode: what has no form is a failed assertion, and the encoder works on",
   assert.deepEqual(decode(encode({ a: [1] }), ordinary), { a: [1] });
 });
 
-test("decode: objects are user maps, or ordinary with __proto__ as an own key", () => {
+test("decode: objects become user maps, or plain objects with __proto__ as an own key", () => {
   const encoded = encode(
     toUserMap<unknown>([
       ["__proto__", { admin: true }],
@@ -154,7 +154,7 @@ test("decode: bytes are copies unless views are asked for", () => {
   assert.deepEqual([...view], [9, 9, 9]);
 });
 
-test("Encoder and Decoder: several values one after another, the buffer reused", () => {
+test("Encoder and Decoder: several values in sequence reuse one buffer", () => {
   const encoder = new Encoder();
   for (const round of [1, 2]) {
     encoder.reset();
@@ -171,7 +171,7 @@ test("Encoder and Decoder: several values one after another, the buffer reused",
   }
 });
 
-test("decode: many field names share a slot of the cache and stay apart", () => {
+test("decode: field names that collide in the cache stay distinct", () => {
   const value = Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`field-${i * 7919}`, i]));
   const encoded = encode(value);
   for (let i = 0; i < 3; i += 1) assert.deepEqual(decode(encoded, ordinary), value);
@@ -249,7 +249,7 @@ function randomValue(random: Random, depth: number): unknown {
   }
 }
 
-test("encode and decode: random values come back, and have one spelling", () => {
+test("encode and decode: random values survive a round trip, and have one canonical encoding", () => {
   const random = new Random(17);
   for (let i = 0; i < 500; i += 1) {
     const value = randomValue(random, 0);

@@ -173,7 +173,7 @@ for (const [text, message] of faults) {
   });
 }
 
-test("expandTemplate: where no default route is known, only what does not need it is decided", () => {
+test("expandTemplate: without a known default route, only templates that do not need it are expanded", () => {
   const undecided = /no default route is known that decides between eth2 \(172\.16\.3\.4\) and eth0 \(10\.0\.0\.1\)/;
   for (const machine of [more, more.map((each) => ({ ...each, defaultRoute: false }))]) {
     for (const text of [
@@ -204,7 +204,7 @@ test("privateIpv4: loopback counts only when there is nothing else", () => {
   assert.deepEqual(privateIpv4(interfaces.filter(({ loopback }) => loopback)), ["127.0.0.1"]);
 });
 
-test("publicIpv6: neither loopback nor link-local nor unique local addresses", () => {
+test("publicIpv6: loopback, link-local and unique local addresses are excluded", () => {
   assert.deepEqual(publicIpv6(interfaces), ["2606:4700::1"]);
   assert.deepEqual(publicIpv6([{ name: "x", address: "fd00::1", prefixBits: 64, loopback: false }]), []);
 });

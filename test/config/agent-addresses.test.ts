@@ -16,7 +16,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
   ],
   [":: advertises the one public address", client({ bind_addr: "::" }), (c) => c.advertiseAddress, "2606:4700::1"],
   ["[::] is ::", client({ bind_addr: "[::]" }), (c) => c.bindAddress, "::"],
-  ["what is bound to is advertised", client({ bind_addr: "1.2.3.4" }), (c) => c.advertiseAddress, "1.2.3.4"],
+  ["the bind address is advertised", client({ bind_addr: "1.2.3.4" }), (c) => c.advertiseAddress, "1.2.3.4"],
   [
     "advertise_addr wins",
     client({ advertise_addr: "1.2.3.4" }),
@@ -24,7 +24,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
     ["1.2.3.4", "1.2.3.4"],
   ],
   [
-    "advertise_addr_wan is its own",
+    "advertise_addr_wan is independent of advertise_addr",
     client({ advertise_addr: "1.2.3.4", advertise_addr_wan: "5.6.7.8" }),
     (c) => ({ ...c.taggedAddresses }),
     { lan: "1.2.3.4", lan_ipv4: "1.2.3.4", wan: "5.6.7.8", wan_ipv4: "5.6.7.8" },
@@ -36,7 +36,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
     { lan: "1.2.3.4", lan_ipv4: "1.2.3.4", lan_ipv6: "fd00::1", wan: "1.2.3.4", wan_ipv4: "9.9.9.9" },
   ],
   [
-    "tagged_addresses are kept, lan and wan are the agent's",
+    "tagged_addresses are kept, except that the agent sets lan and wan",
     client({ bind_addr: "1.2.3.4", tagged_addresses: { rack: "r1", lan: "x" } }),
     (c) => ({ ...c.taggedAddresses }),
     { rack: "r1", lan: "1.2.3.4", lan_ipv4: "1.2.3.4", wan: "1.2.3.4", wan_ipv4: "1.2.3.4" },
@@ -54,7 +54,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
     "8.8.8.8",
   ],
   [
-    "client_addr may be several",
+    "client_addr may list several addresses",
     client({ client_addr: "127.0.0.1 10.0.0.1" }),
     (c) => c.addresses.http,
     [tcp("127.0.0.1", 8500), tcp("10.0.0.1", 8500)],
@@ -66,20 +66,20 @@ const readings: readonly [string, Given, Pick, unknown][] = [
     ["10.0.0.1", "127.0.0.1"],
   ],
   [
-    "addresses of their own",
+    "each listener may have its own addresses",
     client({ addresses: { http: "1.1.1.1 unix:///run/a.sock", dns: "2.2.2.2" }, ports: { https: 1 } }),
     (c) => [c.addresses.http, c.addresses.dns, c.addresses.https],
     [[tcp("1.1.1.1", 8500), { type: "unix", path: "/run/a.sock" }], [tcp("2.2.2.2", 8600)], [tcp("127.0.0.1", 1)]],
   ],
   [
-    "a port that is off listens nowhere",
+    "a disabled port has no listener",
     client({ ports: { http: -1, dns: 0 } }),
     (c) => [c.addresses.http, c.addresses.dns, c.ports.http, c.ports.dns],
     [[], [], -1, -1],
   ],
   ["no client address", client({ client_addr: "" }), (c) => c.addresses.http, []],
   [
-    "gossip addresses of their own",
+    "each gossip pool may have its own address",
     client({ bind_addr: "1.2.3.4", serf_lan: "5.5.5.5", serf_wan: "6.6.6.6", advertise_addr_wan: "7.7.7.7" }),
     (c) => [
       c.gossipLan.bindAddress,
@@ -91,7 +91,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
   ],
   ["no WAN pool", client({ ports: { serf_wan: -1 } }), (c) => c.gossipWan, null],
   [
-    "recursors, templates expanded, each once",
+    "recursors are expanded and deduplicated",
     client({ recursors: ["1.1.1.1", '{{ printf "5.6.7.8:53 1.1.1.1" }}', "[2606:4700::1111]:53"] }),
     (c) => c.recursors,
     ["1.1.1.1", "5.6.7.8:53", "[2606:4700::1111]:53"],
@@ -124,9 +124,13 @@ const refusals: readonly [string, Given, string][] = [
   ],
   ["a socket as client_addr", client({ client_addr: "unix:///foo" }), "client_addr cannot be a unix socket"],
   ["a socket for DNS", client({ addresses: { dns: "unix:///foo" } }), "DNS address cannot be a unix socket"],
-  ["advertise_addr any", client({ advertise_addr: "0.0.0.0" }), "Advertise address cannot be 0.0.0.0, :: or [::]"],
   [
-    "advertise_addr_wan any",
+    "a wildcard advertise_addr",
+    client({ advertise_addr: "0.0.0.0" }),
+    "Advertise address cannot be 0.0.0.0, :: or [::]",
+  ],
+  [
+    "a wildcard advertise_addr_wan",
     client({ advertise_addr_wan: "::" }),
     "Advertise WAN address cannot be 0.0.0.0, :: or [::]",
   ],
@@ -141,8 +145,8 @@ const refusals: readonly [string, Given, string][] = [
     client({ advertise_addr_wan_ipv6: "1.1.1.1" }),
     "advertise_addr_wan_ipv6 must be an ipv6 address",
   ],
-  ["a recursor any", client({ recursors: ["::"] }), "DNS recursor address cannot be 0.0.0.0, :: or [::]"],
-  ["a recursor's socket", client({ recursors: ["unix:///x"] }), "DNS Recursors cannot be unix sockets: unix:///x"],
+  ["a wildcard recursor", client({ recursors: ["::"] }), "DNS recursor address cannot be 0.0.0.0, :: or [::]"],
+  ["a socket as a recursor", client({ recursors: ["unix:///x"] }), "DNS Recursors cannot be unix sockets: unix:///x"],
   [
     "a bad template",
     client({ bind_addr: "{{ Nope }}" }),
@@ -189,7 +193,7 @@ for (const [name, given, message] of refusals) {
   test(`addresses: ${name} is refused`, () => assert.deepEqual(errorsOf(given), [message]));
 }
 
-test("addresses: a runtime without interfaces needs an address, and takes templates that need none", () => {
+test("addresses: a runtime without interfaces needs an address, or a template that uses no interface", () => {
   const unknown = { interfaces: null };
   assert.match(errorsOf({ ...client({}), ...unknown })[0] ?? "", /^Error detecting private IPv4 address: this runtime/);
   assert.match(
@@ -203,7 +207,7 @@ test("addresses: a runtime without interfaces needs an address, and takes templa
   assert.ok("config" in build({ flags: ["-dev"], ...unknown }));
 });
 
-test("addresses: a template that cannot be decided is the one fault, and one that finds nothing a warning", () => {
+test("addresses: a template that cannot be evaluated gives one error, and an empty result a warning", () => {
   const two = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {
     const [name = "", address = ""] = each.split(" ");
     return { name, address, prefixBits: 16, loopback: false };

@@ -22,7 +22,7 @@ test("validate unknown.json: the key and the file are named", () => {
     "failed to parse a.json: invalid config key servr (line 1, column 2)",
   ]);
 });
-test("validate broken.json: refused with the place", () => {
+test("validate broken.json: refused, with the position of the error", () => {
   const sources = [{ name: "broken.json", format: "json" as const, text: "{" }];
   assert.deepEqual(errorsOf({ sources }), [
     "failed to parse broken.json: At 1:2: expected a key in double quotes, got the end of the text",
@@ -37,7 +37,7 @@ test("validate nodata.json: data_dir is needed", () => {
   assert.deepEqual(errorsOf({ json: { server: true } }), ["data_dir cannot be empty"]);
 });
 
-test("the defaults of a client", () => {
+test("a client agent has the expected defaults", () => {
   const config = built(client({}));
   assert.deepEqual(
     [
@@ -112,7 +112,7 @@ test("the defaults of a client", () => {
   assert.equal(config.ports.grpcTls, -1);
 });
 
-test("a server leaves differently and has a port for gRPC over TLS", () => {
+test("a server has different defaults for leaving, and a port for gRPC over TLS", () => {
   const config = built(server({}));
   assert.deepEqual([config.leaveOnTerminate, config.skipLeaveOnInterrupt, config.ports.grpcTls], [false, true, 8503]);
   const own = built(server({ leave_on_terminate: true, skip_leave_on_interrupt: false, ports: { grpc_tls: -1 } }));
@@ -136,7 +136,7 @@ test("-dev: a server in memory with short timings, without data_dir", () => {
   assert.deepEqual(warningsOf({ flags: ["-dev"] }), []);
 });
 
-test("the agent that the conformance runner starts", () => {
+test("the conformance runner's agent gets the expected configuration", () => {
   const words = ["http", "dns", "server", "serf-lan", "serf-wan"].map((name, index) => `-${name}-port=${9000 + index}`);
   const flags = [
     "-dev",
@@ -273,7 +273,7 @@ const settings: readonly [string, Given, Pick, unknown][] = [
     [true, "deny", "t", "m", 0],
   ],
   [
-    "tls: a listener has its own or the default",
+    "tls: a listener uses its own settings or the defaults",
     client({
       tls: {
         defaults: { ca_file: "ca", cert_file: "d", key_file: "k", verify_incoming: true },
@@ -290,13 +290,13 @@ const settings: readonly [string, Given, Pick, unknown][] = [
     [true, true, false],
   ],
   [
-    "tls: gRPC never calls out",
+    "tls: gRPC has no outgoing settings",
     client({ tls: { defaults: { ca_file: "ca", verify_outgoing: true } } }),
     (c) => [c.tls.https.verifyOutgoing, c.tls.grpc.verifyOutgoing],
     [true, false],
   ],
   [
-    "tls: suites that do not fit an own version are dropped",
+    "tls: default cipher suites are dropped for a listener that needs TLS 1.3",
     client({
       tls: {
         defaults: { tls_cipher_suites: "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256" },
@@ -380,7 +380,7 @@ const refusals: readonly [string, Given, string][] = [
     "performance.raft_multiplier cannot be 20. Must be between 1 and 10",
   ],
   [
-    "an encrypt key that is no base64",
+    "an encrypt key that is not base64",
     client({ encrypt: "this is not a valid key" }),
     "encrypt has invalid key: illegal base64 data at input byte 4",
   ],
@@ -423,7 +423,7 @@ const refusals: readonly [string, Given, string][] = [
     `failed to parse a.json: 'retry_interval' expected a duration such as "10s", got 30, which has no unit: write "30s" (line 1, column 17)`,
   ],
   [
-    "a duration that was nanoseconds",
+    "a duration in nanoseconds without a unit",
     client({ session_ttl_min: 5_000_000_000 }),
     `failed to parse a.json: 'session_ttl_min' expected a duration such as "10s", got 5000000000, which has no unit: write "5s" (line 1, column 17)`,
   ],
@@ -545,7 +545,7 @@ const refusals: readonly [string, Given, string][] = [
     'ui-content-path can only contain alphanumeric, -, _, or /. received: "/a b/"',
   ],
   [
-    "ui options that are no object",
+    "ui options that are not an object",
     client({ ui_config: { metrics_provider_options_json: "[]" } }),
     'ui_config.metrics_provider_options_json must be empty or a string containing a valid JSON object. received: "[]"',
   ],
@@ -697,12 +697,12 @@ const refusals: readonly [string, Given, string][] = [
     'failed to parse a.json: check "c": Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks (line 1, column 25)',
   ],
   [
-    "a check that runs a program, where none may run",
+    "a script check while scripts are disabled",
     client({ check: { name: "c", args: ["x"], interval: "1s" } }),
     `failed to parse a.json: check "c": Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or 'enable_local_script_checks' to true (line 1, column 25)`,
   ],
   [
-    "a service's check that does",
+    "a service's script check while scripts are disabled",
     client({ service: { name: "a", check: { args: ["x"], interval: "1s" } } }),
     `failed to parse a.json: service "a": Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or 'enable_local_script_checks' to true (line 1, column 47)`,
   ],
@@ -712,7 +712,7 @@ const refusals: readonly [string, Given, string][] = [
     'failed to parse a.json: check "c": time: invalid duration "x" (line 1, column 37)',
   ],
   [
-    "a watch of the mesh",
+    "a connect_roots watch",
     client({ watches: [{ type: "connect_roots", args: ["x"] }] }),
     'failed to parse a.json: watch "connect_roots": Watch type connect_roots is not allowed in agent config (line 1, column 28)',
   ],
@@ -729,7 +729,7 @@ const hclOf = (value: unknown): string =>
         .join("\n")} }`
     : JSON.stringify(value);
 
-test("buildConfig: what is wrong inside services, checks and watches is told with the file and the line", () => {
+test("buildConfig: errors inside services, checks and watches name the file and the line", () => {
   const hcl = (text: string): string[] =>
     errorsOf({
       json: { data_dir: "d", services: [{ name: "good" }] },
@@ -771,7 +771,7 @@ test("buildConfig: what is wrong inside services, checks and watches is told wit
   }
 });
 
-test("buildConfig: a service's address may be any in files, as in Consul", () => {
+test("buildConfig: a service in a file may have any address, as in Consul", () => {
   for (const address of ["0.0.0.0", "::"])
     assert.deepEqual(errorsOf(client({ service: { name: "web", address } })), []);
 });
@@ -804,13 +804,13 @@ test("buildConfig: numbers are refused for every duration of services, checks an
   );
 });
 
-test("buildConfig: a page of its own beside the built-in one is refused, save under -dev", () => {
+test("buildConfig: a custom UI together with the built-in one is refused, except with -dev", () => {
   const json = { data_dir: "d", ui_config: { enabled: true, dir: "x" } };
   assert.match(errorsOf({ json })[0] ?? "", /^Both the ui_config\.enabled and ui_config\.dir .+ were specified/);
   assert.deepEqual(errorsOf({ json, flags: ["-dev"] }), []);
 });
 
-test("buildConfig: all faults are told at once", () => {
+test("buildConfig: all errors are reported at once", () => {
   assert.deepEqual(errorsOf({ json: { datacenter: "%", log_level: "x", bootstrap: true } }).length, 4);
 });
 
@@ -842,14 +842,14 @@ const doubts: readonly [string, Given, string[]][] = [
     ],
   ],
   [
-    "a datacenter that no certificate can name",
+    "a datacenter name that is invalid in certificates",
     client({ datacenter: "a_b" }),
     [
       'Datacenter : "a_b" will not be PKI X.509 compatible due to invalid characters. Valid characters include lowercase alphanumeric characters with dashes in between.',
     ],
   ],
   [
-    "a node name that DNS cannot have",
+    "a node name that is invalid in DNS",
     client({ node_name: "a.b" }),
     [
       'Node name "a.b" will not be discoverable via DNS due to invalid characters. Valid characters include all alpha-numerics and dashes.',
@@ -910,12 +910,12 @@ test("buildConfig warns of scripts that anyone may register", () => {
   assert.deepEqual(warningsOf(fenced), []);
 });
 
-test("buildConfig: Enterprise keys are warned of", () => {
+test("buildConfig: Enterprise keys cause a warning", () => {
   const json = { data_dir: "d", partition: "p" };
   assert.deepEqual(warningsOf({ json }), ['"partition" is a Consul Enterprise configuration and will have no effect']);
 });
 
-test("buildConfig: a check with an unknown first status starts, with a warning", () => {
+test("buildConfig: an unknown initial check status is only a warning", () => {
   const check = (status: string): object => ({ name: "c", ttl: "1s", status });
   const json = { data_dir: "d", check: check("odd"), service: { name: "s", check: check("Passing") } };
   const { checks, services } = built({ json });

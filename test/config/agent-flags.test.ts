@@ -76,7 +76,7 @@ const flags: readonly [string, string | null, unknown][] = [
   ["-ui-dir=d", "ui_config.dir", "d"],
 ];
 
-test("the table of agent flags is the one tested here", () => {
+test("these tests cover every agent flag", () => {
   const tested = flags.map(([word]) => word.slice(1).split("=", 1)[0]).sort();
   assert.deepEqual(tested, agentFlagSpecs.map(({ name }) => name).sort());
 });
@@ -94,7 +94,7 @@ for (const [word, key, value] of flags) {
   });
 }
 
-test("parseAgentFlags: where configuration comes from", () => {
+test("parseAgentFlags: the flags that name configuration sources are collected", () => {
   const parsed = parseAgentFlags([
     "-config-file=a.hcl",
     "-config-dir",
@@ -121,7 +121,7 @@ test("parseAgentFlags: a flag's value that looks like another flag", () => {
   assert.equal(parsed.values.string("node"), "-config-dir");
 });
 
-test("parseAgentFlags: what is refused", () => {
+test("parseAgentFlags: invalid arguments are refused", () => {
   assert.deepEqual(parseAgentFlags(["-nope"]), {
     error: "flag provided but not defined: -nope (did you mean -node?)",
     help: false,

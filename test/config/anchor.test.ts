@@ -8,7 +8,7 @@ function build(settings: Record<string, unknown>): ReturnType<typeof buildConfig
   return buildConfig({ sources: [{ name: "a", format: "json", text }], flags: null, hostname: "h", interfaces: null });
 }
 
-test("an https address of retry_join is the anchor: no gossip, and rare comparisons with the catalog", () => {
+test("an https address in retry_join selects an anchor, with no gossip and infrequent full syncs", () => {
   const built = build({ retry_join: ["HTTPS://Dc.example.workers.dev/"], gateway_token: "0123456789abcdef" });
   assert.ok("config" in built, JSON.stringify(built));
   const { anchor, ports, gossipLan, gossipWan, timings, disableCoordinates } = built.config;
@@ -20,7 +20,7 @@ test("an https address of retry_join is the anchor: no gossip, and rare comparis
   assert.equal("config" in plain && plain.config.anchor, "");
 });
 
-test("plain http is for loopback; one address alone, and for clients", () => {
+test("an anchor must be a client agent's only join address, and may use plain http only on loopback", () => {
   const faults = (settings: Record<string, unknown>): string => {
     const built = build(settings);
     return "errors" in built ? built.errors.join("\n") : "";
@@ -35,7 +35,7 @@ test("plain http is for loopback; one address alone, and for clients", () => {
   assert.match(faults({ retry_join_wan: ["https://a.example"], server: true }), /remote_datacenters/);
 });
 
-test("what has no effect, or will be missed, is said", () => {
+test("with an anchor, ineffective and missing settings cause warnings", () => {
   const built = build({ retry_join: ["https://a.example"], encrypt: "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=" });
   assert.ok("config" in built);
   assert.match(built.warnings.join("\n"), /encrypt has no effect/);

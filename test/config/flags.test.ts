@@ -124,13 +124,13 @@ test("FlagValues: getters give their fallback for a flag that was not given", ()
   assert.deepEqual(flags.map("m"), new Map());
 });
 
-test("parseBool: Go's forms and no others", () => {
+test("parseBool: only Go's spellings are accepted", () => {
   for (const text of ["1", "t", "T", "true", "TRUE", "True"]) assert.equal(parseBool(text), true, text);
   for (const text of ["0", "f", "F", "false", "FALSE", "False"]) assert.equal(parseBool(text), false, text);
   for (const text of ["", "yes", "tRUE", "2"]) assert.equal(parseBool(text), null, text);
 });
 
-test("usageText: groups, values and wrapped sentences", () => {
+test("usageText: flags are grouped and shown with their values and wrapped descriptions", () => {
   const help = usageText("\nUsage: x [options]\n", [
     { name: "zeta", type: "bool", usage: "Short." },
     { name: "alpha", type: "string", usage: "word ".repeat(30).trim(), placeholder: "path" },

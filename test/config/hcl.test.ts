@@ -27,7 +27,7 @@ const readings: readonly [string, string, unknown][] = [
   ["a quoted key", '"a b" = 1', { "a b": 1 }],
   ["a key in another script", "größe = 1", { größe: 1 }],
   [
-    "a key that is a property of objects",
+    "a key that is a property of Object",
     '__proto__ { a = 1 }\nconstructor = "x"',
     { ["__proto__"]: { a: 1 }, constructor: "x" },
   ],
@@ -47,7 +47,7 @@ const readings: readonly [string, string, unknown][] = [
   ["a list of objects", "a = [{ b = 1 }, { b = 2 }]", { a: [{ b: 1 }, { b: 2 }] }],
   ["a list of one object stays a list", "a = [{ b = 1 }]", { a: [{ b: 1 }] }],
   ["a list with comments", "a = [ # x\n1, // y\n2 /* z */]", { a: [1, 2] }],
-  ["of a key given twice the last", "a = 1\na = 2", { a: 2 }],
+  ["the last value of a duplicate key wins", "a = 1\na = 2", { a: 2 }],
   ["lists under one key", 'a = ["x"]\na = ["y"]', { a: ["x", "y"] }],
   ["numbers", "a = [0, -1, 42, 1.5, -0.25, 1e3, 1.5e-2, .5, 3.]", { a: [0, -1, 42, 1.5, -0.25, 1000, 0.015, 0.5, 3] }],
   ["hexadecimal and octal", "a = [0x1F, -0x10, 017]", { a: [31, -16, 15] }],
@@ -57,7 +57,7 @@ const readings: readonly [string, string, unknown][] = [
   ["text in UTF-8", 'a = "grüße 😀"', { a: "grüße 😀" }],
   ["an interpolation with quotes", 'a = "x ${ f("y", {z}) } \\n"', { a: 'x ${ f("y", {z}) } \n' }],
   ["an interpolation over lines", 'a = "${\n1\n}"', { a: "${\n1\n}" }],
-  ["a dollar that is none", 'a = "cost: $5 {x}"', { a: "cost: $5 {x}" }],
+  ["a dollar sign that starts no interpolation", 'a = "cost: $5 {x}"', { a: "cost: $5 {x}" }],
   ["a heredoc", "a = <<EOF\none\n  two\nEOF\nb = 1", { a: "one\n  two\n", b: 1 }],
   ["a heredoc with blanks after its anchor", "a = <<EOF  \none\nEOF\n", { a: "one\n" }],
   ["an empty heredoc", "a = <<EOF\nEOF\n", { a: "" }],
@@ -66,7 +66,7 @@ const readings: readonly [string, string, unknown][] = [
   ["a heredoc at the end of the text", "a = <<E\nx\nE", { a: "x\n" }],
   ["an indented anchor", "a = <<E\nx\n  E\n", { a: "x\n  " }],
   ["an indented heredoc", "a = <<-E\n    one\n      two\n    E\n", { a: "one\n  two\n" }],
-  ["an indented heredoc with a line further left", "a = <<-E\n  one\n two\n  E\n", { a: "  one\n two\n" }],
+  ["an indented heredoc with a less indented line", "a = <<-E\n  one\n two\n  E\n", { a: "  one\n two\n" }],
   ["a heredoc in a list", 'a = [<<E\nx\nE\n, "y"]', { a: ["x\n", "y"] }],
   ["JSON", ' {"a": {"b": [1, null]}}', { a: { b: [1, null] } }],
 ];
@@ -83,7 +83,7 @@ const faults: readonly [string, string, string][] = [
   ["a block without key", "a = 1\n{ }", "At 2:1: expected a key, got '{'"],
   ["a number as key", "1 = 2", "At 1:1: expected a key, got '1'"],
   ["a boolean as key", "true = 2", "At 1:1: expected a key, got 'true'"],
-  ["a closing brace too many", "a = 1\n}", "At 2:1: expected a key, got '}'"],
+  ["an extra closing brace", "a = 1\n}", "At 2:1: expected a key, got '}'"],
   ["an open block", "a {\n  b = 1\n", "At 3:1: expected a key, got the end of the text"],
   ["a list without commas", "a = [1 2]", "At 1:8: expected ',' or ']', got '2'"],
   ["an unescaped quote", 'a = ["b="secret""]', `At 1:10: expected ',' or ']'; inside a string, write a quote as \\"`],
@@ -96,25 +96,25 @@ const faults: readonly [string, string, string][] = [
   ["a string over lines", 'a = "x\ny"', "At 1:5: literal not terminated"],
   ["an open interpolation", 'a = "${x"', "At 1:5: literal not terminated"],
   ["an unknown escape", String.raw`a = "\q"`, "At 1:6: illegal char escape"],
-  ["a cut escape", String.raw`a = "\u12"`, "At 1:6: illegal char escape"],
+  ["a truncated escape", String.raw`a = "\u12"`, "At 1:6: illegal char escape"],
   ["an open comment", "a = 1 /* x", "At 1:7: comment not terminated"],
   ["a lone slash", "a = 1 / 2", "At 1:7: expected '/' for comment"],
   ["hexadecimal without digits", "a = 0x", "At 1:5: illegal hexadecimal number"],
   ["octal with 8", "a = 018", "At 1:5: illegal octal number"],
   ["a number past 64 bits", "a = 9223372036854775808", "At 1:5: number out of range"],
   ["an exponent without digits", "a = 1e", "At 1:5: illegal number"],
-  ["a number that no float can be", "a = 1e400", "At 1:5: number out of range"],
+  ["a number too large for a float", "a = 1e400", "At 1:5: number out of range"],
   ["a heredoc without end", "a = <<EOF\nx\n", "At 1:5: heredoc not terminated"],
   ["a heredoc without anchor", "a = <<\nx\n", "At 1:5: zero-length heredoc anchor"],
   ["a heredoc with a bad anchor", "a = <<E F\nx\nE F\n", "At 1:5: invalid characters in heredoc anchor"],
-  ["a half heredoc", "a = <E", "At 1:5: heredoc expected second '<', didn't see it"],
+  ["a heredoc with a single <", "a = <E", "At 1:5: heredoc expected second '<', didn't see it"],
   ["a block after a value", "a = 1\na { }", "At 2:1: key 'a' is given both as a block and as a value"],
   ["a value after a block", "a { }\na = 1", "At 2:1: key 'a' is given both as a block and as a value"],
   ["columns after wide characters", 'a = "😀é" ?', "At 1:10: illegal char"],
 ];
 
 for (const [name, text, message] of faults) {
-  test(`parseHcl: ${name} is refused with its place`, () => {
+  test(`parseHcl: ${name} is refused with its position`, () => {
     assert.throws(
       () => parseHcl(text),
       (error) => error instanceof ConfigSyntaxError && error.message.startsWith(message),
@@ -145,14 +145,14 @@ test("parseHcl: refuseDuplicates refuses an attribute given twice, not a repeate
   assert.doesNotThrow(() => parseHcl('a "x" { b = 1 }\na "y" { b = 1 }', { refuseDuplicates: true }));
 });
 
-test("parseHcl: positions of keys are kept, the first of several", () => {
+test("parseHcl: each key keeps the position of its first occurrence", () => {
   const { root, positions } = parseHcl('a = 1\n  b {\n    "c" = 2\n  }\na = 3');
   assert.deepEqual(positions.get(root)?.get("a"), { line: 1, column: 1 });
   assert.deepEqual(positions.get(root)?.get("b"), { line: 2, column: 3 });
   assert.deepEqual(positions.get(soleBlock(root["b"] ?? null) ?? {})?.get("c"), { line: 3, column: 5 });
 });
 
-test("blocksOf and soleBlock: blocks, objects and lists of objects", () => {
+test("blocksOf and soleBlock: blocks, objects and lists of objects are accepted", () => {
   const { root } = parseHcl(
     "one { a = 1 }\ntwo { a = 1 }\ntwo { a = 2 }\nlist = [{ a = 1 }]\nplain = 1\nmixed = [1, {}]",
   );
@@ -166,7 +166,7 @@ test("blocksOf and soleBlock: blocks, objects and lists of objects", () => {
   assert.equal(soleBlock(root["one"])?.["a"], 1);
 });
 
-test("labelledBlocks: the same from HCL and from JSON", () => {
+test("labelledBlocks: HCL and JSON give the same result", () => {
   const rules = (text: string): unknown =>
     labelledBlocks(parseHcl(text).root["key"] ?? null)?.map(({ label, body }) => [label, body["policy"]]);
   const wanted = [

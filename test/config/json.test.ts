@@ -14,12 +14,12 @@ const texts = [
 ];
 
 for (const text of texts) {
-  test(`parseJson: ${JSON.stringify(text)} as JSON.parse reads it`, () => {
+  test(`parseJson: ${JSON.stringify(text)} is read as by JSON.parse`, () => {
     assert.deepEqual(JSON.parse(JSON.stringify(parseJson(text).root)), JSON.parse(text));
   });
 }
 
-test("parseJson: integers past 2^53 are whole", () => {
+test("parseJson: integers above 2^53 are exact", () => {
   assert.equal(parseJson('{"a": 18446744073709551615}').root["a"], 18446744073709551615n);
 });
 
@@ -48,7 +48,7 @@ const faults: readonly [string, string][] = [
 ];
 
 for (const [text, message] of faults) {
-  test(`parseJson: ${JSON.stringify(text)} is refused with its place`, () => {
+  test(`parseJson: ${JSON.stringify(text)} is refused with its position`, () => {
     assert.throws(
       () => parseJson(text),
       (error) => error instanceof ConfigSyntaxError && error.message === message,

@@ -12,7 +12,7 @@ const of = (...blocks: Block[]): { rules: KVRuleInput[]; errors: string[] } => {
   return { rules: kvReplicationOf(blocks as never, "dc1", errors), errors };
 };
 
-test("kv_replication: in a file, with what is not given", () => {
+test("kv_replication: rules are read from a file, with defaults for omitted fields", () => {
   const hcl = `
     data_dir = "d"
     kv_replication = [
@@ -35,33 +35,29 @@ test("kv_replication: several datacenters may write one prefix", () => {
 
 const FAULTS: readonly (readonly [string, Block[], string])[] = [
   ["no datacenter", [{ prefix: "a/" }], "from must name a datacenter"],
-  ["itself", [{ from: "DC1", prefix: "a/" }], 'from is this datacenter itself, "dc1"'],
+  ["the local datacenter as the source", [{ from: "DC1", prefix: "a/" }], 'from is this datacenter itself, "dc1"'],
   ["no prefix", [{ from: "dc2" }], "prefix must not be empty"],
-  ["a slash first", [{ from: "dc2", prefix: "/a" }], "keys must not begin with a slash"],
+  ["a leading slash", [{ from: "dc2", prefix: "/a" }], "keys must not begin with a slash"],
+  ["an unknown mode", [{ from: "dc2", prefix: "a/", mode: "both" }], 'mode must be "one-way" or "two-way", not "both"'],
+  ["an unknown key", [{ from: "dc2", prefix: "a/", to: "b/" }], 'invalid config key "to"'],
+  ["a prefix that is not a string", [{ from: "dc2", prefix: 1 }], "prefix must be a string"],
   [
-    "a mode that is none",
-    [{ from: "dc2", prefix: "a/", mode: "both" }],
-    'mode must be "one-way" or "two-way", not "both"',
-  ],
-  ["a key that is none", [{ from: "dc2", prefix: "a/", to: "b/" }], 'invalid config key "to"'],
-  ["a text that is none", [{ from: "dc2", prefix: 1 }], "prefix must be a string"],
-  [
-    "two-way to elsewhere",
+    "two-way mode with another to_prefix",
     [{ from: "dc2", prefix: "a/", to_prefix: "b/", mode: "two-way" }],
     "to_prefix must equal prefix",
   ],
   [
-    "a rule of conflict in a copy",
+    "a conflict rule in one-way mode",
     [{ from: "dc2", prefix: "a/", conflict: "newest" }],
     "conflict has no meaning in one-way mode",
   ],
   [
-    "a rule of conflict that is none",
+    "an unknown conflict rule",
     [{ from: "dc2", prefix: "a/", mode: "two-way", conflict: "mine" }],
     'conflict must be "newest", not "mine"',
   ],
   [
-    "copies one in another",
+    "nested one-way prefixes",
     [
       { from: "dc2", prefix: "a/" },
       { from: "dc3", prefix: "a/b/" },
@@ -69,7 +65,7 @@ const FAULTS: readonly (readonly [string, Block[], string])[] = [
     'kv_replication[1]: "a/b/" overlaps with "a/" from dc2',
   ],
   [
-    "a copy where others write",
+    "a one-way target that overlaps a two-way prefix",
     [
       { from: "dc2", prefix: "a/", mode: "two-way" },
       { from: "dc3", prefix: "x/", to_prefix: "a/" },
@@ -77,7 +73,7 @@ const FAULTS: readonly (readonly [string, Block[], string])[] = [
     '"a/" overlaps with "a/" from dc2',
   ],
   [
-    "the same twice",
+    "a duplicate rule",
     [
       { from: "dc2", prefix: "a/", mode: "two-way" },
       { from: "dc2", prefix: "a/", mode: "two-way" },

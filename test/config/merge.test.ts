@@ -92,7 +92,7 @@ const precedence: readonly [string, Given, string, unknown][] = [
     "checks",
     [{ name: "a" }, { name: "b" }, { name: "c" }],
   ],
-  ["what users cannot change", { json: ['{"segment_limit": 5}'] }, "segment_limit", null],
+  ["an internal key cannot be set", { json: ['{"segment_limit": 5}'] }, "segment_limit", null],
 ];
 
 for (const [name, given, path, wanted] of precedence) {
@@ -166,20 +166,20 @@ const moved: readonly [string, string, unknown, string[]][] = [
 ];
 
 for (const [text, path, value, warnings] of moved) {
-  test(`mergeSources: the old key of ${text}`, () => {
+  test(`mergeSources: the deprecated key in ${text} is translated`, () => {
     assert.deepEqual(valueOf({ json: [text] }, path), value);
     assert.deepEqual(merged({ json: [text] }).warnings, warnings);
   });
 }
 
-test("mergeSources: old flags warn", () => {
+test("mergeSources: deprecated flags cause a warning", () => {
   assert.deepEqual(merged({ flags: ["-join=a", "-join-wan=b"] }).warnings, [
     "The flag '-join' is deprecated. Use the '-retry-join' flag instead.",
     "The flag '-join-wan' is deprecated. Use the '-retry-join-wan' flag instead.",
   ]);
 });
 
-test("mergeSources: faults name the source, of all sources", () => {
+test("mergeSources: errors of all sources are reported, each with its source", () => {
   assert.deepEqual(merge({ json: ["{", '{"servr": true}'], hcl: ["a = "], flags: ["-hcl", "b"] }), {
     errors: [
       "failed to parse 0.json: At 1:2: expected a key in double quotes, got the end of the text",
@@ -190,7 +190,7 @@ test("mergeSources: faults name the source, of all sources", () => {
   });
 });
 
-test("mergeSources: an empty file says nothing, whatever its format", () => {
+test("mergeSources: an empty file of any format sets nothing", () => {
   assert.equal(merged({ json: [""], hcl: [""] }).userKeys.size, 0);
 });
 
@@ -214,14 +214,14 @@ for (const [text, key] of enterprise) {
   });
 }
 
-test("mergeSources: segments are refused whatever else is only warned of", () => {
+test("mergeSources: segments are refused, in files and in flags", () => {
   for (const text of ['{"segment": "a"}', '{"segments": [{"name": "a"}]}']) {
     assert.ok("errors" in merge({ json: [text] }), text);
   }
   assert.ok("errors" in merge({ flags: ["-segment=a"] }));
 });
 
-test("mergeSources: Enterprise keys without a value ask for nothing", () => {
+test("mergeSources: empty Enterprise keys are ignored", () => {
   const text = '{"partition": "", "segment": "", "segments": [], "reporting": {"enabled": false}}';
   assert.deepEqual(merged({ json: [text] }).warnings, []);
 });
@@ -237,7 +237,7 @@ test("orderConfigDir: .json and .hcl only, sorted by bytes", () => {
   assert.deepEqual(orderConfigDir("conf", ["b", "a.txt"], "hcl"), { files: ["a.txt", "b"], warnings: [] });
 });
 
-test("configFormat: by extension, or as forced", () => {
+test("configFormat: the extension decides, unless a format is forced", () => {
   assert.equal(configFormat("a/b.json"), "json");
   assert.equal(configFormat("a/b.hcl"), "hcl");
   assert.equal(configFormat("a/b.HCL"), null);

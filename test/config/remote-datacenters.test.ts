@@ -20,7 +20,7 @@ const build = (settings: Record<string, unknown>): ReturnType<typeof buildConfig
 const TOKEN = "0123456789abcdef";
 const edge = { name: "edge", address: "https://dc.example.com", token: TOKEN };
 
-test("remote datacenters: an address is brought into one form, and a port stays", () => {
+test("remote datacenters: an address is normalized, and keeps its port", () => {
   for (const [address, origin] of [
     ["https://dc.example.com", "https://dc.example.com"],
     ["HTTPS://DC.Example.com:8443/", "https://dc.example.com:8443"],
@@ -32,7 +32,7 @@ test("remote datacenters: an address is brought into one form, and a port stays"
   }
 });
 
-test("remote datacenters: one that sleeps is told from others", () => {
+test("remote datacenters: a sleeping datacenter is distinguished from the others", () => {
   const built = build({ remote_datacenters: [{ ...edge, sleeps: true }] });
   assert.ok("config" in built, JSON.stringify(built));
   assert.equal(built.config.remoteDatacenters[0]?.sleeps, true);
@@ -40,7 +40,7 @@ test("remote datacenters: one that sleeps is told from others", () => {
   assert.match(JSON.stringify(faulty), /sleeps must be true or false/);
 });
 
-test("remote datacenters and gateway: what makes no sense is refused, and the fault named", () => {
+test("remote datacenters and gateway: invalid settings are refused with the reason", () => {
   for (const [settings, fault] of [
     [
       { remote_datacenters: [{ ...edge, name: "" }] },
@@ -82,7 +82,7 @@ test("remote datacenters and gateway: the agent's own description shows no token
   assert.ok(!JSON.stringify(shown).includes(TOKEN));
 });
 
-test("remote_datacenters: an address without TLS beside a key is doubted, since the key seals nothing there", () => {
+test("remote_datacenters: an address without TLS causes a warning if a gossip key is set", () => {
   const remote = [{ ...edge, address: "http://dc.example.com:8304" }];
   const encrypt = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
   const warningsFor = (settings: Record<string, unknown>): string => JSON.stringify(build(settings));

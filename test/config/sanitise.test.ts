@@ -54,7 +54,7 @@ test("sanitise: has Consul's fields, and is plain JSON", () => {
   assert.deepEqual(JSON.parse(JSON.stringify(shown)), structuredClone(shown));
 });
 
-test("sanitise: values as Consul writes them", () => {
+test("sanitise: values are formatted as in Consul", () => {
   const shown = sanitise(
     built({
       flags: ["-dev", "-node=n1"],
@@ -102,7 +102,7 @@ test("sanitise: no secret is shown", () => {
   assert.ok(!text.includes("AAAAAAAA"));
 });
 
-test("sanitise: what is no secret is shown beside", () => {
+test("sanitise: values that are not secret are still shown", () => {
   const shown = sanitise(config, facts);
   assert.deepEqual(shown["RetryJoinLAN"], ["provider=digitalocean api_token=hidden tag_name=eu"]);
   assert.deepEqual(shown["NodeMeta"], { api_key: "hidden", rack: "r1" });
@@ -116,7 +116,7 @@ test("sanitise: what is no secret is shown beside", () => {
   assert.deepEqual(service?.Checks[0]?.Header, { "X-Consul-Token": ["hidden"] });
 });
 
-test("sanitise: what checks and watches log in with is no setting either", () => {
+test("sanitise: the credentials of checks and watches are not shown", () => {
   const shown = JSON.stringify([
     hideSecrets("Header", { Authorization: ["Bearer abc"], Cookie: ["abc"], Accept: ["text/plain"] }),
     hideSecrets("path", "https://user:abc@hook.example/a?b=c@d"),

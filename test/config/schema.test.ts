@@ -47,7 +47,7 @@ test("settingsOf: every key takes a value of its type and refuses another, namin
   }
 });
 
-test("the table: no path is both a key and a block, defaults fit their types, new names exist", () => {
+test("the schema: no path is both a key and a block, defaults fit their types, and new names exist", () => {
   assert.ok(configKeys.size > 390);
   for (const { path, type, default: value, dev, replacedBy } of configKeys.values()) {
     assert.ok(!configBlocks.has(path), path);
@@ -61,7 +61,7 @@ test("the table: no path is both a key and a block, defaults fit their types, ne
   }
 });
 
-test("the table: what the issue asks of a reload", () => {
+test("the schema: the expected keys are reloadable", () => {
   const reloadable = [
     "acl.tokens.default acl.tokens.agent acl.tokens.replication checks services watches",
     "node_meta log_level discard_check_output dns_config.node_ttl dns_config.soa.min_ttl recursors",
@@ -104,20 +104,20 @@ for (const [text, message] of faults) {
   });
 }
 
-test("settingsOf: all faults of a source are told", () => {
+test("settingsOf: all errors of a source are reported", () => {
   const result = settingsOf(parseHcl("a = 1\nserver = 1\nb { }"));
   assert.ok("errors" in result);
   assert.equal(result.errors.length, 3);
 });
 
-test("settingsOf: names match whatever their case, JSON's null is absence", () => {
+test("settingsOf: names are case-insensitive, and JSON's null means unset", () => {
   const result = read({ Server: true, PORTS: { Http: 1 }, node_name: null, Node_Meta: { Key: "V" } });
   assert.ok("settings" in result);
   assert.deepEqual([...result.settings.keys()], ["server", "ports.http", "node_meta"]);
   assert.deepEqual({ ...(result.settings.get("node_meta") as object) }, { Key: "V" });
 });
 
-test("settingsOf: HCL's blocks become one object, a list, or plain data, as the key wants", () => {
+test("settingsOf: HCL blocks become an object, a list or plain data, depending on the key", () => {
   const result = settingsOf(
     parseHcl(`
       service { name = "a" check { ttl = "1s" } }

@@ -30,15 +30,15 @@ const validation = (...faults: string[]): string =>
 
 // The first rows are the steps "bad registrations" of the recordings.
 const services: readonly [string, unknown, string][] = [
-  ["nothing", {}, "Missing service name"],
+  ["an empty definition", {}, "Missing service name"],
   [
-    "a port that is a text",
+    "a port that is a string",
     { Name: "x", Port: "abc" },
     "Request decode failed: json: cannot unmarshal string into field Port of type int",
   ],
   ["a check without interval", { Name: "x", Check: { HTTP: "http://127.0.0.1:1" } }, `Invalid check: ${interval}`],
   [
-    "a check with both times",
+    "a check with both TTL and Interval",
     { Name: "x", Check: { TTL: "10s", Interval: "1s" } },
     "Invalid check: Interval and TTL cannot both be specified",
   ],
@@ -66,7 +66,7 @@ const services: readonly [string, unknown, string][] = [
     `Invalid Service Meta: Couldn't load metadata pair ('k', '${"v".repeat(600)}'): Value is too long (limit: 512 characters)`,
   ],
   // Beyond the recordings.
-  ["no object", [], "Request decode failed: json: cannot unmarshal array into value of type object"],
+  ["a body that is not an object", [], "Request decode failed: json: cannot unmarshal array into value of type object"],
   ["::", { Name: "x", Address: "::" }, "Invalid service address"],
   ["[::]", { Name: "x", Address: "[::]" }, "Invalid service address"],
   ["an unknown field", { Name: "x", Prot: 1 }, 'Request decode failed: json: unknown field "Prot"'],
@@ -96,7 +96,7 @@ const services: readonly [string, unknown, string][] = [
     "Invalid Weights: Warning must be greater or equal than 0",
   ],
   [
-    "half weights: the rest is 0",
+    "a warning weight without a passing weight",
     { Name: "x", Weights: { Warning: 1 } },
     "Invalid Weights: Passing must be greater than 0",
   ],
@@ -146,7 +146,7 @@ const services: readonly [string, unknown, string][] = [
   ],
   ["a zone without region", { Name: "x", Locality: { Zone: "z" } }, validation("zone cannot be set without region")],
   [
-    "a proxy of nothing",
+    "a proxy without a destination",
     { Name: "x", Kind: "connect-proxy" },
     validation(
       "Port or SocketPath must be set for a connect-proxy",
@@ -154,7 +154,7 @@ const services: readonly [string, unknown, string][] = [
     ),
   ],
   [
-    "a proxy of everything",
+    "a proxy with a wildcard destination",
     { Name: "x", Kind: "connect-proxy", Port: 1, Proxy: { DestinationServiceName: "*" } },
     validation("Proxy.DestinationServiceName must not be a wildcard for Connect proxy services"),
   ],
@@ -220,7 +220,7 @@ const services: readonly [string, unknown, string][] = [
     ),
   ],
   [
-    "a gateway with what only proxies have",
+    "a gateway with proxy-only fields",
     {
       Name: "x",
       Kind: "mesh-gateway",
@@ -296,7 +296,7 @@ const accepted: readonly [string, unknown][] = [
     },
   ],
   ["an address that is a name", { Name: "x", Address: "host.example" }],
-  ["a name that DNS cannot have", { Name: "x y" }],
+  ["a name that is invalid in DNS", { Name: "x y" }],
   [
     "a mesh gateway's reserved key",
     { Name: "x", Kind: "mesh-gateway", Port: 1, Meta: { "consul-wan-federation": "1" } },
@@ -331,7 +331,7 @@ test("decodeServiceDefinition: a name alone gives the defaults", () => {
   });
 });
 
-test("decodeServiceDefinition: both spellings, in any case, say the same", () => {
+test("decodeServiceDefinition: both spellings of a field are equivalent, in any letter case", () => {
   const camel = {
     ID: "web-1",
     Name: "web",
@@ -370,7 +370,7 @@ test("decodeServiceDefinition: both spellings, in any case, say the same", () =>
   );
 });
 
-test("decodeServiceDefinition: requests number `Check` first, files last", () => {
+test("decodeServiceDefinition: `Check` is numbered before `Checks` in requests, and after in files", () => {
   const body = { name: "x", check: { name: "one", ttl: "1s" }, checks: [{ name: "two", ttl: "1s" }] };
   const names = (source: typeof http | typeof file): string[] =>
     decodeServiceDefinition(body, source).checks.map(({ name }) => name);
@@ -378,13 +378,13 @@ test("decodeServiceDefinition: requests number `Check` first, files last", () =>
   assert.deepEqual(names(file), ["two", "one"]);
 });
 
-test("decodeServiceDefinition: in a file an unknown kind is an ordinary service, half weights are 1", () => {
+test("decodeServiceDefinition: in a file, an unknown kind is a plain service, and a missing weight is 1", () => {
   const decoded = decodeServiceDefinition({ name: "x", kind: "odd", weights: { warning: 3 } }, file);
   assert.deepEqual([decoded.kind, decoded.weights], ["", { Passing: 1, Warning: 3 }]);
   assert.equal(decodeServiceDefinition({ Name: "x", Kind: "odd" }, http).kind, "odd");
 });
 
-test("decodeServiceDefinition: in a file one block is a list of one", () => {
+test("decodeServiceDefinition: in a file, a single block counts as a list of one", () => {
   const decoded = decodeServiceDefinition(
     { name: "x", checks: { ttl: "1s" }, ports: { name: "a", port: 1, default: true } },
     file,
@@ -392,7 +392,7 @@ test("decodeServiceDefinition: in a file one block is a list of one", () => {
   assert.deepEqual([decoded.checks.length, decoded.ports], [1, [{ Name: "a", Port: 1, Default: true }]]);
 });
 
-test("decodeServiceDefinition: in a file modes of the proxy are checked", () => {
+test("decodeServiceDefinition: in a file, proxy modes are validated", () => {
   const fault = (proxy: unknown): string => refused(() => decodeServiceDefinition({ name: "x", proxy }, file));
   assert.equal(fault({ mode: "odd" }), 'invalid-request: Invalid Proxy Mode: "odd"');
   assert.equal(fault({ mesh_gateway: { mode: "odd" } }), 'invalid-request: Invalid Mesh Gateway Mode: "odd"');
@@ -402,7 +402,7 @@ test("decodeServiceDefinition: in a file modes of the proxy are checked", () => 
   );
 });
 
-test("serviceChecks: ids and names as Consul gives them", () => {
+test("serviceChecks: IDs and names match Consul's", () => {
   const named = (...checks: unknown[]): unknown =>
     serviceChecks(decodeServiceDefinition({ ID: "w-1", Name: "web", Checks: checks }, http)).map(({ id, name }) => [
       id,
@@ -416,14 +416,14 @@ test("serviceChecks: ids and names as Consul gives them", () => {
   ]);
 });
 
-test("dnsWarnings: what DNS will not find", () => {
+test("dnsWarnings: names that DNS cannot resolve cause a warning", () => {
   const warn = (body: object): number => dnsWarnings(decodeServiceDefinition({ Name: "web", ...body }, http)).length;
   assert.equal(warn({}), 0);
   assert.equal(warn({ Name: "a.b", Tags: ["v1.2", "ok", "x".repeat(64)] }), 3);
   assert.equal(warn({ Ports: [{ Name: "a_b", Port: 1, Default: true }] }), 1);
 });
 
-test("proxyRecord: what is empty is left out, as the catalog shows it", () => {
+test("proxyRecord: empty fields are omitted, as in the catalog", () => {
   assert.deepEqual(JSON.parse(JSON.stringify(proxyRecord(null))), { Expose: {}, MeshGateway: {}, Mode: "" });
   const { proxy } = decodeServiceDefinition(
     {
@@ -453,13 +453,21 @@ test("proxyRecord: what is empty is left out, as the catalog shows it", () => {
 });
 
 const checks: readonly [string, unknown, string][] = [
-  ["nothing", {}, "Missing check name"],
+  ["an empty definition", {}, "Missing check name"],
   ["a name alone", { Name: "c" }, "Invalid check: TTL must be > 0 for TTL checks"],
   ["a TTL of 0", { Name: "c", TTL: "0s" }, "Invalid check: TTL must be > 0 for TTL checks"],
   ["a negative TTL", { Name: "c", TTL: "-1s" }, "Invalid check: TTL must be > 0 for TTL checks"],
   ["a status", { Name: "c", TTL: "1s", Status: "odd" }, "Bad check status"],
-  ["a text", "nonsense", "Request decode failed: json: cannot unmarshal string into value of type object"],
-  ["both times", { Name: "c", TTL: "1s", Interval: "1s" }, "Invalid check: Interval and TTL cannot both be specified"],
+  [
+    "a body that is a string",
+    "nonsense",
+    "Request decode failed: json: cannot unmarshal string into value of type object",
+  ],
+  [
+    "both TTL and Interval",
+    { Name: "c", TTL: "1s", Interval: "1s" },
+    "Invalid check: Interval and TTL cannot both be specified",
+  ],
   ...["HTTP", "TCP", "UDP", "GRPC", "H2PING", "OSService"].map((field): [string, unknown, string] => [
     `${field} without interval`,
     { Name: "c", [field]: "x" },
@@ -482,7 +490,7 @@ const checks: readonly [string, unknown, string][] = [
     "Invalid check: MaxOutputMaxSize must be positive",
   ],
   [
-    "thresholds the wrong way round",
+    "thresholds in the wrong order",
     { Name: "c", TTL: "1s", FailuresBeforeWarning: 3, FailuresBeforeCritical: 2 },
     "Invalid check: FailuresBeforeWarning can't be higher than FailuresBeforeCritical",
   ],
@@ -493,7 +501,7 @@ const checks: readonly [string, unknown, string][] = [
     "Request decode failed: json: cannot unmarshal bool into field TTL of type duration",
   ],
   [
-    "a header that is no list",
+    "a header that is not a list",
     { Name: "c", Header: { A: "b" } },
     "Request decode failed: json: cannot unmarshal string into field Header.A of type list",
   ],
@@ -525,7 +533,7 @@ for (const [body, type] of types) {
   });
 }
 
-test("decodeCheckDefinition: durations in Go's form beside the milliseconds", () => {
+test("decodeCheckDefinition: durations are kept both in Go's format and in milliseconds", () => {
   const decoded = decodeCheckDefinition({ Name: "c", HTTP: "x", Interval: "60s", Timeout: 1_500_000 }, http);
   assert.deepEqual(
     [decoded.interval, decoded.intervalMs, decoded.timeout, decoded.timeoutMs, decoded.ttl, decoded.ttlMs],
@@ -545,7 +553,7 @@ test("decodeCheckDefinition: defaults", () => {
   assert.equal(of({ TTL: "1s", FailuresBeforeCritical: 3, FailuresBeforeWarning: 1 }).failuresBeforeWarning, 1);
 });
 
-test("decodeCheckDefinition: in a file an id serves for a name, faults stand alone", () => {
+test("decodeCheckDefinition: in a file, the ID can replace the name, and errors have no prefix", () => {
   assert.equal(decodeCheckDefinition({ id: "i", ttl: "1s" }, file).id, "i");
   assert.equal(
     refused(() => decodeCheckDefinition({ name: "c" }, file)),

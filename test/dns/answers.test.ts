@@ -21,7 +21,7 @@ const web = (node: string, address: string, service: object = {}, more: object =
   ...more,
 });
 
-test("the TTL of a service is its own, else its longest prefix's, else everyone's", () => {
+test("a service's TTL comes from its exact name, else the longest prefix, else the wildcard", () => {
   const source = sourceOf(
     ...["db", "db-one", "db-one-two", "cache"].map((name) => ({
       Node: "n",
@@ -41,7 +41,7 @@ test("the TTL of a service is its own, else its longest prefix's, else everyone'
   assert.equal(ask(serviceFor(source), "A", "db.service.consul").answers[0]?.ttl, 0);
 });
 
-test("instances with warnings are answered, with their own weight, unless only_passing", () => {
+test("instances in the warning state are returned with their warning weight, unless only_passing is set", () => {
   const source = sourceOf(
     web("a", "10.0.0.1", { Weights: { Passing: 5, Warning: 2 } }),
     web(
@@ -60,7 +60,7 @@ test("instances with warnings are answered, with their own weight, unless only_p
   assert.deepEqual(lines(ask(strict, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.1"]);
 });
 
-test("an address that several instances share is told once, a port of a node too", () => {
+test("an address, or a node and port, that several instances share is returned once", () => {
   const source = sourceOf(
     web("a", "10.0.0.1", { ID: "w1" }),
     web("a", "10.0.0.1", { ID: "w2" }),
@@ -76,7 +76,7 @@ test("an address that several instances share is told once, a port of a node too
   assert.deepEqual(lines(srv.additionals), ["A a.node.dc1.consul 0 10.0.0.1"]);
 });
 
-test("a_record_limit bounds addresses for every client, and SRV for none", () => {
+test("a_record_limit limits address records for every client, but never SRV records", () => {
   const source = new MemorySource();
   for (let i = 1; i <= 9; i += 1) source.register(web(`n${i}`, `10.0.0.${i}`));
   const service = serviceFor(source, { aRecordLimit: 2 });
@@ -86,7 +86,7 @@ test("a_record_limit bounds addresses for every client, and SRV for none", () =>
   }
 });
 
-test("families: A and AAAA get their own, ANY and SRV both, and the tagged address wins", () => {
+test("A and AAAA return their own family, ANY and SRV return both, and the tagged address wins", () => {
   const source = sourceOf(
     web("four", "10.0.0.1"),
     web("six", "2001:db8::1"),
@@ -144,7 +144,7 @@ test("translate_wan_addrs prefers the WAN address of the family that is asked fo
     ]);
 });
 
-test("the WAN address of another datacenter's node is named by itself", () => {
+test("the WAN address of a remote node gets an SRV target that encodes the address", () => {
   const source = sourceOf(web("a", "10.0.0.1", {}, { Datacenter: "dc2", TaggedAddresses: { wan: "198.51.100.1" } }));
   source.datacenters.add("dc2");
   const service = serviceFor(source, { translateWanAddresses: true });
@@ -153,7 +153,7 @@ test("the WAN address of another datacenter's node is named by itself", () => {
   assert.equal(srv, "SRV web.service.dc2.consul 0 1 1 80 c6336401.addr.dc2.consul");
 });
 
-test("a named port is answered by the instances that have it; nobody's is NXDOMAIN", () => {
+test("a named port returns the instances that have it, and an unknown one is NXDOMAIN", () => {
   const ports = (http: number) => [
     { Name: "http", Port: http, Default: true },
     { Name: "admin", Port: http + 1, Default: false },
@@ -172,7 +172,7 @@ test("a named port is answered by the instances that have it; nobody's is NXDOMA
   assert.match(plain[0]!, /a\.node/);
 });
 
-test("a host name is a CNAME only where there are no addresses; then one of them", () => {
+test("one host name is returned as a CNAME, and only if no instance has an IP address", () => {
   const source = sourceOf(web("a", "10.0.0.1"), web("b", "b.example.org"), web("c", "c.example.org."));
   const service = serviceFor(source);
   assert.deepEqual(lines(ask(service, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.1"]);
@@ -188,7 +188,7 @@ test("a host name is a CNAME only where there are no addresses; then one of them
   ]);
 });
 
-test("a CNAME into the catalog is followed there, with the TTL of the answer that leads on", () => {
+test("a CNAME into the catalog is resolved locally, with the TTL of the original answer", () => {
   const source = sourceOf(
     { Node: "ext", Address: "10.9.9.9", Service: { Service: "front", Address: "web.service.consul", Port: 443 } },
     web("a", "10.0.0.1"),
@@ -212,7 +212,7 @@ test("a CNAME into the catalog is followed there, with the TTL of the answer tha
   ]);
 });
 
-test("CNAMEs that lead round in the catalog end", () => {
+test("a CNAME loop in the catalog terminates", () => {
   const source = sourceOf(
     { Node: "a", Address: "b.node.consul" },
     { Node: "b", Address: "a.node.consul" },
@@ -226,13 +226,13 @@ test("CNAMEs that lead round in the catalog end", () => {
   assert.equal(ask(service, "SRV", "one.service.consul").rcode, "NOERROR");
 });
 
-test("a service whose address is its own name is found at its node", () => {
+test("a service whose address is its own DNS name resolves to its node's address", () => {
   const source = sourceOf(web("a", "10.0.0.1", { Address: "web.service.consul" }));
   const reply = ask(serviceFor(source), "A", "WEB.service.consul");
   assert.deepEqual(lines(reply.answers), ["A WEB.service.consul 0 10.0.0.1"]);
 });
 
-test("names that cannot be written are not answered with, and addresses stand for nodes", () => {
+test("names that are invalid in DNS are left out, and such nodes are named by their address", () => {
   const source = sourceOf(
     web("n".repeat(64), "10.0.0.1"),
     web("ok", "10.0.0.2"),
@@ -246,7 +246,7 @@ test("names that cannot be written are not answered with, and addresses stand fo
   assert.equal(ask(service, "PTR", "1.0.0.10.in-addr.arpa").rcode, "NXDOMAIN");
 });
 
-test("node metadata is TXT: RFC 1464 quoting, long values in several strings, only where wanted", () => {
+test("node metadata is returned as TXT where requested, with RFC 1464 quoting and long values split", () => {
   const meta = { "a=b": "v`w", "rfc1035-plain": "x=y", " pad ": "p", long: "l".repeat(400) };
   const source = sourceOf(web("a", "10.0.0.1", {}, { NodeMeta: meta }));
   const texts = [
@@ -265,7 +265,7 @@ test("node metadata is TXT: RFC 1464 quoting, long values in several strings, on
   assert.equal(ask(without, "SRV", "web.service.consul", { transport: "tcp" }).additionals.length, 1);
 });
 
-test("virtual addresses: the answer for their family, beside it for another, nothing for none", () => {
+test("a virtual IP is an answer for its own family, and an additional record for the other", () => {
   const source = new MemorySource();
   source.virtualAddresses.set("web", "240.0.0.1").set("six", "2000::1");
   const service = serviceFor(source, { nodeTtlSeconds: 9 });
@@ -277,7 +277,7 @@ test("virtual addresses: the answer for their family, beside it for another, not
   assert.deepEqual([none.rcode, none.authorities.length], ["NOERROR", 0]);
 });
 
-test("literal addresses: beside the answer when another family was asked for", () => {
+test("a literal address is an additional record if the other family was requested", () => {
   const service = serviceFor(new MemorySource());
   const reply = ask(service, "AAAA", "0a000001.addr.consul");
   assert.deepEqual(
@@ -287,7 +287,7 @@ test("literal addresses: beside the answer when another family was asked for", (
   assert.equal(ask(service, "ANY", "0a000001.addr.consul").answers.length, 1);
 });
 
-test("a prepared query: its TTL, its order, the address it is run for", () => {
+test("a prepared query uses its own TTL and order, and gets the client's address", () => {
   const source = new MemorySource();
   for (let i = 1; i <= 5; i += 1) source.register(web(`n${i}`, `10.0.0.${i}`));
   source.query({ Name: "near", Service: "web", ttlSeconds: 3, ordered: true });
@@ -310,7 +310,7 @@ test("a prepared query: its TTL, its order, the address it is run for", () => {
   assert.equal(source.queriedFrom, "");
 });
 
-test("the client subnet comes back, its scope told by how far the answer holds", () => {
+test("the client subnet is echoed, with the scope for which the answer is valid", () => {
   const source = sourceOf(web("a", "10.0.0.1")).query({ Name: "q", Service: "web" });
   const service = serviceFor(source);
   const scope = (name: string, subnet: string) => {
@@ -324,7 +324,7 @@ test("the client subnet comes back, its scope told by how far the answer holds",
   assert.deepEqual(scope("none.query.consul", "198.51.100.0/24"), ["198.51.100.0", 24, 0]);
 });
 
-test("three servers at most are name servers, by chance, those with host names only", () => {
+test("NS answers list at most three random servers, and only those with valid host names", () => {
   const source = new MemorySource();
   for (const node of ["s1", "s2", "s3", "s4", "under_score"]) {
     source.register({ Node: node, Address: "10.0.0.1", Service: { Service: "consul", Port: 8300 } });
@@ -348,13 +348,13 @@ test("three servers at most are name servers, by chance, those with host names o
   assert.deepEqual([lines(soa.answers), soa.authorities.length, soa.additionals.length], [[SOA], 3, 3]);
 });
 
-test("without a server to name, NS and SOA questions are answered all the same", () => {
+test("NS and SOA questions are answered even if no server is known", () => {
   const service = serviceFor(new MemorySource());
   assert.deepEqual([ask(service, "NS", "consul").rcode, ask(service, "NS", "consul").answers], ["NOERROR", []]);
   assert.deepEqual(lines(ask(service, "SOA", "consul").answers), [SOA]);
 });
 
-test("the SOA's serial is the time, also in kept answers, and its TTL the minimum", () => {
+test("the SOA's serial is the current time, even in cached answers, and its TTL is the minimum", () => {
   const source = new MemorySource();
   const soa = { refreshSeconds: 1, retrySeconds: 2, expireSeconds: 3, minimumTtlSeconds: 4 };
   const service = serviceFor(source, { soa });
@@ -383,7 +383,7 @@ test("the alternative domain answers under its own name", () => {
   ]);
 });
 
-test("errors become codes: no path is NXDOMAIN, what cannot be asked SERVFAIL", () => {
+test("no path to a datacenter gives NXDOMAIN, and a failed lookup gives SERVFAIL", () => {
   const source = sourceOf(web("a", "10.0.0.1"));
   const service = serviceFor(source);
   const rcode = () => ask(service, "A", "web.service.consul").rcode;
@@ -400,7 +400,7 @@ test("errors become codes: no path is NXDOMAIN, what cannot be asked SERVFAIL", 
   assert.throws(rcode, TypeError);
 });
 
-test("transfers are not implemented, foreign names refused, EDNS to come told so", () => {
+test("zone transfers get NOTIMP, foreign names REFUSED, and newer EDNS versions BADVERS", () => {
   const service = serviceFor(new MemorySource());
   assert.equal(ask(service, "AXFR", "consul").rcode, "NOTIMP");
   const refused = ask(service, "A", "www.example.com", { edns: 1232 });
@@ -414,7 +414,7 @@ test("transfers are not implemented, foreign names refused, EDNS to come told so
   assert.equal(reply.additionals[0]?.extendedRcode, 1);
 });
 
-test("the answer waits only when the source does, and is then the same", async () => {
+test("an answer is asynchronous only if the source is, and is the same either way", async () => {
   const source = sourceOf(
     web("a", "10.0.0.1", {}, { NodeMeta: { k: "v" } }),
     web("b", "b.example.org"),
@@ -445,7 +445,7 @@ test("the answer waits only when the source does, and is then the same", async (
   }
 });
 
-test("a packet that is used again while the answer waits does no harm", async () => {
+test("reusing a packet's buffer does not corrupt a pending answer", async () => {
   const source = sourceOf(web("a", "10.0.0.1"));
   source.later = true;
   const packet = Buffer.from(queryPacket("A", "web.service.consul", { edns: 1232, subnet: "198.51.100.0/24" }));

@@ -20,7 +20,7 @@ function sourceOf(count: number): MemorySource {
   return source;
 }
 
-test("a question asked again is answered without asking the source, until something changes", () => {
+test("a repeated question is answered from the cache until something changes", () => {
   const source = sourceOf(5);
   const service = serviceFor(source);
   for (let i = 0; i < 300; i += 1) ask(service, "A", "web.service.consul");
@@ -35,7 +35,7 @@ test("a question asked again is answered without asking the source, until someth
   }
 });
 
-test("negative answers end with the change that makes them wrong", () => {
+test("a cached negative answer is invalidated by the change that makes it wrong", () => {
   const source = sourceOf(1);
   const service = serviceFor(source);
   for (let i = 0; i < 3; i += 1) assert.equal(ask(service, "A", "db.service.consul").rcode, "NXDOMAIN");
@@ -44,7 +44,7 @@ test("negative answers end with the change that makes them wrong", () => {
   assert.equal(ask(service, "A", "db.service.consul").rcode, "NOERROR");
 });
 
-test("an answer that led through several look-ups is fresh only while all of them are", () => {
+test("an answer built from several lookups is fresh only while all of them are", () => {
   const source = sourceOf(1).register({ Node: "alias", Address: "n0.node.consul" });
   const service = serviceFor(source);
   const answers = () => lines(ask(service, "A", "alias.node.consul").answers);
@@ -55,7 +55,7 @@ test("an answer that led through several look-ups is fresh only while all of the
   assert.equal(answers()[0], "A n0.node.consul 0 10.5.5.5");
 });
 
-test("results that must not be kept are not", () => {
+test("uncacheable results are not cached", () => {
   const source = sourceOf(2);
   source.keep = false;
   const service = serviceFor(source);
@@ -64,7 +64,7 @@ test("results that must not be kept are not", () => {
   assert.equal(service.counters.cached, 0);
 });
 
-test("late answers are kept too", async () => {
+test("asynchronous answers are cached too", async () => {
   const source = sourceOf(1);
   source.later = true;
   const service = serviceFor(source);
@@ -72,7 +72,7 @@ test("late answers are kept too", async () => {
   assert.deepEqual(lines(ask(service, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.0"]);
 });
 
-test("a kept answer has the id, the flags and the letter case of each question", () => {
+test("a cached answer has the ID, the flags and the letter case of each question", () => {
   const service = serviceFor(sourceOf(1));
   for (const id of [1, 0xffff, 300]) {
     for (const recursionDesired of [true, false]) {
@@ -87,7 +87,7 @@ test("a kept answer has the id, the flags and the letter case of each question",
   }
 });
 
-test("clients of other sizes and transports do not get each other's answers", () => {
+test("clients with different size limits or transports do not get each other's answers", () => {
   const service = serviceFor(sourceOf(50));
   const sizes = () => [
     ask(service, "A", "web.service.consul").answers.length,
@@ -99,7 +99,7 @@ test("clients of other sizes and transports do not get each other's answers", ()
   for (let i = 0; i < 20; i += 1) assert.deepEqual(sizes(), [3, 34, 50, 50, 0]);
 });
 
-test("a reply belongs to the client: what it does to it changes no other", () => {
+test("modifying one reply does not affect other replies", () => {
   const service = serviceFor(sourceOf(1));
   const packet = queryPacket("A", "web.service.consul");
   const first = Uint8Array.from(service.handle(packet, "udp") as Uint8Array);
@@ -107,7 +107,7 @@ test("a reply belongs to the client: what it does to it changes no other", () =>
   assert.deepEqual(service.handle(packet, "udp"), first);
 });
 
-test("every instance comes first as often as any other, and with it the others in every order", () => {
+test("shuffling is fair: each instance comes first equally often, and every order occurs", () => {
   const instances = 10;
   const rounds = 16_000;
   const service = serviceFor(sourceOf(instances));
@@ -136,7 +136,7 @@ test("the same seed gives the same answers", () => {
   assert.deepEqual(run(), run());
 });
 
-test("a new configuration counts at once, also for what waits", async () => {
+test("a new configuration applies at once, even to pending questions", async () => {
   const source = sourceOf(1);
   const service = serviceFor(source);
   assert.equal(ask(service, "A", "web.service.consul").answers[0]?.ttl, 0);
@@ -149,7 +149,7 @@ test("a new configuration counts at once, also for what waits", async () => {
   assert.equal(ask(service, "A", "n0.node.consul").answers[0]?.ttl, 7);
 });
 
-test("the cache keeps within its bounds, and what is used longer than what is not", () => {
+test("the cache stays within its bounds, and evicts unused answers first", () => {
   const cache = new ReplyCache(new Random(1));
   const scan = new QueryScan();
   const put = (name: string): void => {
@@ -180,7 +180,7 @@ test("the cache keeps within its bounds, and what is used longer than what is no
   assert.ok(cache.size < 1200, "64 MiB of replies");
 });
 
-test("what has been dropped leaves room: after 100 MB of it answers are kept as before", () => {
+test("evicted answers free their space, so caching still works after 100 MB", () => {
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };
   const rows = Array.from({ length: 20 }, (_, at) => ({ key: `${at}`, answers: [record], additionals: [] }));
   const scan = new QueryScan();
@@ -205,7 +205,7 @@ test("what has been dropped leaves room: after 100 MB of it answers are kept as 
   }
 });
 
-test("answers of many records count for what they hold, however small the replies made of them", () => {
+test("a cached answer is charged for all of its records, even if its replies are small", () => {
   const cache = new ReplyCache(new Random(1));
   const scan = new QueryScan();
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };

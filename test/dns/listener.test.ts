@@ -90,7 +90,7 @@ async function messages(socket: Socket, count: number): Promise<Uint8Array[]> {
   return found;
 }
 
-test("broken packets by UDP are told so or dropped, and the next question is answered", async (t) => {
+test("malformed UDP packets get an error or are dropped, and the next question is answered", async (t) => {
   const { port } = await listening(t);
   const question = queryPacket("A", "web.service.consul", { id: 9 });
   const told = await askUdp(port, new Uint8Array(3), question.subarray(0, 15));
@@ -98,7 +98,7 @@ test("broken packets by UDP are told so or dropped, and the next question is ans
   assert.equal(decode(await askUdp(port, new Uint8Array(0), question)).id, 9);
 });
 
-test("questions in pieces and in heaps on one TCP connection are all answered", async (t) => {
+test("fragmented and pipelined questions on one TCP connection are all answered", async (t) => {
   const { port } = await listening(t);
   const socket = await connected(t, port);
   const ids = Array.from({ length: 300 }, (_, id) => id);
@@ -114,14 +114,14 @@ test("questions in pieces and in heaps on one TCP connection are all answered", 
   assert.deepEqual(got, ids);
 });
 
-test("HTTP on the port of DNS is told where the API is", async (t) => {
+test("an HTTP request on the DNS port gets a hint about the API's address", async (t) => {
   const { port } = await listening(t);
   const answer = await fetch(`http://${HOST}:${port}/v1/kv/a`, { method: "PUT", body: "x" });
   assert.equal(answer.status, 400);
   assert.match(await answer.text(), /^This port is for DNS\. The HTTP API has a port of its own: 8500/);
 });
 
-test("answers that come later are sent as they come, and a half-closed connection waits for them", async (t) => {
+test("delayed answers are sent when ready, and a half-closed connection waits for them", async (t) => {
   const release: (() => void)[] = [];
   const { port } = await listening(t, (packet, transport) => {
     const answer = service.handle(Uint8Array.from(packet), transport) as Uint8Array;
@@ -139,7 +139,7 @@ test("answers that come later are sent as they come, and a half-closed connectio
   );
 });
 
-test("a connection that waits for too many answers is not read until it has some", async (t) => {
+test("a connection with too many pending answers is not read until some are sent", async (t) => {
   const release: (() => void)[] = [];
   const { port } = await listening(t, (packet, transport) => {
     const answer = service.handle(Uint8Array.from(packet), transport) as Uint8Array;
@@ -155,7 +155,7 @@ test("a connection that waits for too many answers is not read until it has some
   assert.equal((await answers).length, 200);
 });
 
-test("clients that say nothing, too little, or do not read are dropped; those that ask on are not", async (t) => {
+test("clients that are idle, stall or do not read are dropped, and active ones are not", async (t) => {
   const { port } = await listening(t, answerNow, { idleMs: 400 });
   const silent = await connected(t, port);
   const slow = await connected(t, port);
@@ -183,7 +183,7 @@ test("clients that say nothing, too little, or do not read are dropped; those th
   assert.equal(busy.destroyed, false);
 });
 
-test("one address has no more than its share of connections", async (t) => {
+test("connections are limited per client address", async (t) => {
   const { port } = await listening(t);
   const sockets = await Promise.all(Array.from({ length: 128 }, () => connected(t, port)));
   const extra = await connected(t, port);
@@ -203,7 +203,7 @@ test("one address has no more than its share of connections", async (t) => {
   }
 });
 
-test("what the handler throws is reported and costs nothing but the answer", async (t) => {
+test("an exception in the handler is reported, and loses only that answer", async (t) => {
   const errors: unknown[] = [];
   let calls = 0;
   const handle: DnsHandle = (packet, transport) => {
@@ -218,7 +218,7 @@ test("what the handler throws is reported and costs nothing but the answer", asy
   assert.deepEqual(errors.map((error) => (error as Error).message).sort(), ["a bug", "a later bug"]);
 });
 
-test("a port that is taken is told with its address", async (t) => {
+test("the error for a port in use names the address", async (t) => {
   const { port } = await listening(t);
   await assert.rejects(listenDns(answerNow, { address: HOST, port }), (error) => {
     assert.ok(error instanceof OperationalError);
@@ -227,7 +227,7 @@ test("a port that is taken is told with its address", async (t) => {
   });
 });
 
-test("where the port is taken for TCP alone, it is let go for UDP", async (t) => {
+test("the UDP port is released if the TCP port is in use", async (t) => {
   const taken = createServer();
   await new Promise<void>((resolve) => taken.listen(0, HOST, resolve));
   t.after(() => taken.close());
@@ -241,7 +241,7 @@ test("where the port is taken for TCP alone, it is let go for UDP", async (t) =>
   });
 });
 
-test("a listener that is closed lets its port go and its connections end", async (t) => {
+test("closing a listener releases its port and ends its connections", async (t) => {
   const listener = await listenDns(answerNow, { address: HOST, port: 0 });
   const socket = await connected(t, listener.port);
   socket.resume();
@@ -283,7 +283,7 @@ const answerTo = (packet: Uint8Array): Uint8Array => {
   return answer;
 };
 
-test("a recursor's answer by UDP is taken if it has the question's id", async (t) => {
+test("a recursor's UDP answer is accepted only if it has the question's ID", async (t) => {
   const question = queryPacket("A", "www.example.com", { id: 700 });
   const other = answerTo(queryPacket("A", "www.example.com", { id: 701 }));
   const place = await recursor(t, (packet) => [other, answerTo(packet)]);
@@ -291,7 +291,7 @@ test("a recursor's answer by UDP is taken if it has the question's id", async (t
   assert.deepEqual(Uint8Array.from(await recurse(question, "tcp", place, 20_000)), answerTo(question));
 });
 
-test("a silent recursor times out, one that is not there is unreachable", async (t) => {
+test("a silent recursor times out, and a missing one is unreachable", async (t) => {
   const question = queryPacket("A", "www.example.com");
   const place = await recursor(t, () => []);
   await assert.rejects(recurse(question, "udp", place, 50), { code: "timeout" });
@@ -304,7 +304,7 @@ test("a silent recursor times out, one that is not there is unreachable", async 
   await assert.rejects(recurse(question, "tcp", `${HOST}:${port}`, 20_000), { code: "unreachable" });
 });
 
-test("a recursor to which the network has no way is an error like any other", async () => {
+test("a recursor without a network route gives an ordinary error", async () => {
   // Without the broadcast option this send fails, just as any send does while the network is down.
   const question = queryPacket("A", "www.example.com");
   await assert.rejects(recurse(question, "udp", "255.255.255.255:53", 500), OperationalError);

@@ -81,7 +81,7 @@ const samples: [ResourceRecord, unknown][] = [
   ],
 ];
 
-test("every kind of record is read by dns-packet as it was written", () => {
+test("dns-packet decodes every kind of record that we encode", () => {
   for (const compress of [true, false]) {
     for (const [record, data] of samples) {
       const bytes = encodeMessage(message({ answers: [record] }), { compress });
@@ -93,7 +93,7 @@ test("every kind of record is read by dns-packet as it was written", () => {
   }
 });
 
-test("every kind of record that dns-packet writes is read as it was meant", () => {
+test("we decode every kind of record that dns-packet encodes", () => {
   for (const [record, data] of samples) {
     if (record.type === "OPT") continue;
     const bytes = packets.encode({
@@ -123,7 +123,7 @@ test("records of unknown types keep their data, and EDNS its fields", () => {
   assert.equal(opt?.flag_do, true);
 });
 
-test("the header's bits go both ways, as dns-packet has them", () => {
+test("header flags match dns-packet's in both directions", () => {
   const flags = message({
     response: false,
     authoritative: true,
@@ -148,7 +148,7 @@ test("the header's bits go both ways, as dns-packet has them", () => {
   assert.deepEqual(theirs.questions, [{ name: "X.consul", type: "ANY", class: "IN" }]);
 });
 
-test("compression points back to whole names and their ends, never inside an SRV target", () => {
+test("compression reuses whole names and suffixes, but never inside an SRV target", () => {
   const target = "n1.node.dc1.consul";
   const answers: ResourceRecord[] = [
     { type: "SRV", name: "db.service.consul", ttl: 0, priority: 1, weight: 1, port: 1, target },
@@ -162,7 +162,7 @@ test("compression points back to whole names and their ends, never inside an SRV
   assert.deepEqual(decodeMessage(short), decodeMessage(full));
 });
 
-test("random messages survive both codecs, ours to theirs and theirs to ours", () => {
+test("random messages survive a round trip between our codec and dns-packet, in both directions", () => {
   const random = new Random(20260101);
   const labels = ["a", "db", "node", "service", "consul", "dc1", "x".repeat(40)];
   const name = (): string =>
@@ -200,7 +200,7 @@ test("random messages survive both codecs, ours to theirs and theirs to ours", (
   }
 });
 
-test("a message cut anywhere is malformed, not half read", () => {
+test("a message that is truncated at any point is malformed", () => {
   const whole = encodeMessage(
     message({ questions: [{ name: "a.consul", type: 1, class: 1 }], answers: samples.map(([record]) => record) }),
   );
@@ -210,7 +210,7 @@ test("a message cut anywhere is malformed, not half read", () => {
   }
 });
 
-test("pointers that loop, lead forward or out of the message make it malformed", () => {
+test("looping, forward and out-of-range pointers make a message malformed", () => {
   const head = [0, 1, 0x80, 0, 0, 1, 0, 0, 0, 0, 0, 0];
   const rest = [0, 1, 0, 1];
   const names: [string, number[]][] = [

@@ -20,7 +20,7 @@ function withRecords(count: number, ...records: number[][]): Uint8Array {
 
 const opt = (...options: number[]): number[] => [0, 0, 41, 4, 208, 0, 0, 0, 0, 0, options.length, ...options];
 
-test("a question's parts are found where they are", () => {
+test("a question's fields are parsed at the right offsets", () => {
   assert.equal(scan.read(plain), "answer");
   assert.equal(scan.id, 4711);
   assert.equal(scan.type, 33);
@@ -30,7 +30,7 @@ test("a question's parts are found where they are", () => {
   assert.equal(scan.subnet(plain), null);
 });
 
-test("EDNS and the client subnet are read; other options are passed over", () => {
+test("EDNS and the client subnet are read, and other options are skipped", () => {
   const packet = withRecords(1, opt(0, 10, 0, 2, 1, 2, 0, 8, 0, 7, 0, 1, 20, 0, 10, 1, 0x20));
   assert.equal(scan.read(packet), "answer");
   assert.equal(scan.edns, true);
@@ -80,7 +80,7 @@ test("malformed packets are format errors", () => {
   assert.equal(scan.read(Uint8Array.from([...plain.subarray(0, 12), ...longName(63), 0, 1, 0, 1])), "answer");
 });
 
-test("what follows the message does not matter", () => {
+test("bytes after the message are ignored", () => {
   assert.equal(scan.read(Uint8Array.from([...plain, 1, 2, 3])), "answer");
 });
 

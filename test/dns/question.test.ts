@@ -14,7 +14,7 @@ const node = (name: string, more: object = {}): Lookup =>
   ({ type: "node", node: name, datacenter: "dc1", peer: "", ...more }) as Lookup;
 const invalid: Lookup = { type: "invalid" };
 
-test("services: tags, RFC 2782, locality", () => {
+test("service names are parsed with tags, RFC 2782 labels and locality", () => {
   const rows: [string, Lookup][] = [
     ["db.service.consul", service("db")],
     ["DB.Service.Consul", service("db")],
@@ -48,7 +48,7 @@ test("SRV questions may leave the keyword out", () => {
   assert.deepEqual(lookup("_db._tcp.consul", TYPE.A), invalid);
 });
 
-test("nodes, mesh forms, virtual addresses, queries and literal addresses", () => {
+test("node, mesh, virtual IP, query and literal address names are parsed", () => {
   const rows: [string, Lookup][] = [
     ["foo.node.consul", node("foo")],
     ["foo.bar.node.consul", node("foo.bar")],
@@ -82,19 +82,19 @@ test("nodes, mesh forms, virtual addresses, queries and literal addresses", () =
   assert.equal(ipv6.type === "addr" && ipv6.address.length, 16);
 });
 
-test("the rightmost keyword counts", () => {
+test("the rightmost keyword wins", () => {
   assert.deepEqual(lookup("service.node.consul"), node("service"));
   assert.deepEqual(lookup("node.service.consul"), service("node"));
 });
 
-test("NS and SOA questions have the same answer for every name of ours", () => {
+test("NS and SOA questions have the same answer for every name in our domain", () => {
   for (const name of ["consul", "db.service.consul", "odd.consul"]) {
     assert.deepEqual(lookup(name, TYPE.NS), { type: "nameservers" });
     assert.deepEqual(lookup(name, TYPE.SOA), { type: "authority" });
   }
 });
 
-test("names under arpa are reverse names, whole or not", () => {
+test("names under arpa are reverse lookups, even if they are incomplete", () => {
   const rows: [string, string | null][] = [
     ["1.0.0.10.in-addr.arpa", "10.0.0.1"],
     ["1.0.0.10.IN-ADDR.ARPA", "10.0.0.1"],
@@ -109,14 +109,14 @@ test("names under arpa are reverse names, whole or not", () => {
   for (const [name, address] of rows) assert.deepEqual(lookup(name, TYPE.PTR), { type: "reverse", address }, name);
 });
 
-test("answers keep the domain of the question, in its case", () => {
+test("answers keep the question's domain and its letter case", () => {
   assert.equal(parse("db.service.Consul").domain, "Consul");
   assert.equal(parse("db.service.ALT.Example").domain, "ALT.Example");
   assert.deepEqual(parse("db.service.alt.example").lookup, service("db"));
   assert.equal(parse("1.0.0.10.in-addr.arpa").domain, "consul");
 });
 
-test("all else is for the recursors; DS questions about our names too, if there are any", () => {
+test("other names go to the recursors, and so do DS questions for our names if recursors are set", () => {
   for (const name of ["", "www.example.com", "example", "xconsul", "consul.example"]) {
     assert.deepEqual(lookup(name), { type: "foreign" }, name);
   }
@@ -124,18 +124,18 @@ test("all else is for the recursors; DS questions about our names too, if there 
   assert.deepEqual(parse("db.service.consul", TYPE.DS, false).lookup, service("db"));
 });
 
-test("of two domains where one ends with the other, the longer one takes the name", () => {
+test("if one domain is a suffix of the other, the longer one wins", () => {
   const nested = zones("consul", "test.consul");
   assert.equal(parseQuestion("db.service.test.consul", TYPE.A, nested, "dc1", false).domain, "test.consul");
   assert.equal(parseQuestion("db.service.consul", TYPE.A, nested, "dc1", false).domain, "consul");
 });
 
-test("a server for the root has every name but those under arpa", () => {
+test("with the root as its domain, the server owns every name except those under arpa", () => {
   const root = zones(".");
   assert.deepEqual(parseQuestion("db.service", TYPE.A, root, "dc1", false), { lookup: service("db"), domain: "" });
   assert.equal(parseQuestion("1.0.0.10.in-addr.arpa", TYPE.PTR, root, "dc1", false).lookup.type, "reverse");
 });
 
-test("dots inside a label are no separators", () => {
+test("dots inside a label are not separators", () => {
   assert.deepEqual(lookup("db\\.service.consul"), invalid);
 });

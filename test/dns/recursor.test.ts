@@ -45,7 +45,7 @@ const FIRST = "192.0.2.1:53";
 const SECOND = "192.0.2.2:53";
 const recursors = ["192.0.2.1", "192.0.2.2"];
 
-test("a foreign question goes to the first recursor, by the client's transport, under an id of its own", async () => {
+test("a foreign question goes to the first recursor, over the client's transport and with a new ID", async () => {
   const { source, asked } = recursing({ [FIRST]: answers });
   const service = serviceFor(source, { recursors, recursorTimeoutMs: 1500 });
   const ids = new Set<number>();
@@ -62,7 +62,7 @@ test("a foreign question goes to the first recursor, by the client's transport, 
   assert.equal(ids.size, 2);
 });
 
-test("silence, other codes and answers to something else lead to the next recursor", async () => {
+test("the next recursor is tried after a timeout, an error code or a mismatched answer", async () => {
   const bad: [string, Reaction][] = [
     ["silence", () => null],
     ["SERVFAIL", () => ({ rcode: RCODE.SERVFAIL })],
@@ -84,7 +84,7 @@ test("silence, other codes and answers to something else lead to the next recurs
   }
 });
 
-test("NXDOMAIN is an answer, and so is one whose letters changed case", async () => {
+test("NXDOMAIN is accepted from a recursor, and so is an answer in another letter case", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({ rcode: RCODE.NXDOMAIN, questions: [{ ...query.questions[0]!, name: "WWW.example.com" }] }),
   });
@@ -92,7 +92,7 @@ test("NXDOMAIN is an answer, and so is one whose letters changed case", async ()
   assert.deepEqual([reply.rcode, asked.length], ["NXDOMAIN", 1]);
 });
 
-test("when all fail the client is told SERVFAIL, with RA and its EDNS", async () => {
+test("if all recursors fail, the client gets SERVFAIL with RA and EDNS", async () => {
   const { source } = recursing({ [FIRST]: () => null, [SECOND]: () => ({ rcode: RCODE.REFUSED }) });
   const reply = await askLater(serviceFor(source, { recursors }), "A", "www.example.com", { edns: 1232 });
   assert.deepEqual(
@@ -103,7 +103,7 @@ test("when all fail the client is told SERVFAIL, with RA and its EDNS", async ()
   assert.equal((await askLater(serviceFor(source, { recursors }), "A", "www.example.com")).rcode, "SERVFAIL");
 });
 
-test("the random strategy starts with each of them", async () => {
+test("the random strategy can start with any recursor", async () => {
   const { source, asked } = recursing({ [FIRST]: answers, [SECOND]: answers });
   const service = serviceFor(source, { recursors, recursorStrategy: "random" });
   for (let i = 0; i < 40; i += 1) await askLater(service, "A", "www.example.com");
@@ -111,7 +111,7 @@ test("the random strategy starts with each of them", async () => {
   assert.ok(first > 5 && first < 35, `${first} of 40`);
 });
 
-test("our own names say that recursion is available and are never passed on", () => {
+test("answers for our own names set RA, and those questions are never forwarded", () => {
   const { source, asked } = recursing({});
   const service = serviceFor(source, { recursors });
   assert.equal(ask(service, "A", "web.service.consul").flag_ra, true);
@@ -119,7 +119,7 @@ test("our own names say that recursion is available and are never passed on", ()
   assert.equal(asked.length, 0);
 });
 
-test("an address that nobody here has is asked of the recursors", async () => {
+test("a reverse lookup of an unknown address goes to the recursors", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [{ type: "PTR", name: query.questions[0]!.name, ttl: 1, target: "x.example.org" }],
@@ -134,7 +134,7 @@ test("an address that nobody here has is asked of the recursors", async () => {
   assert.equal(asked.length, 1);
 });
 
-test("a host name is followed by a recursor: five records without EDNS, of the family asked for, the answer's TTL", async () => {
+test("a recursor resolves a service's host name, limited by family and to five records without EDNS", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [
@@ -165,7 +165,7 @@ test("a host name is followed by a recursor: five records without EDNS, of the f
   assert.ok(asked.every(({ transport }) => transport === "udp"));
 });
 
-test("a truncated answer about a host name is asked for again by TCP", async () => {
+test("a truncated answer about a host name is retried over TCP", async () => {
   const { source, asked } = recursing({
     [FIRST]: (_query, transport) =>
       transport === "udp" ? { truncated: true } : { answers: [address("www.example.org")] },
@@ -182,7 +182,7 @@ test("a truncated answer about a host name is asked for again by TCP", async () 
   );
 });
 
-test("many host names of one answer are asked for at once, and not without end", async () => {
+test("the host names of one answer are resolved concurrently, up to a limit", async () => {
   const { source, asked } = recursing({ [FIRST]: answers });
   for (let i = 0; i < 100; i += 1) {
     source.register({ Node: `e${i}`, Address: `h${i}.example.org`, Service: { Service: "ext", Port: i + 1 } });
@@ -192,7 +192,7 @@ test("many host names of one answer are asked for at once, and not without end",
   assert.equal(asked.length, 32);
 });
 
-test("recursors are completed to address and port", () => {
+test("recursor addresses are normalized to an address and a port", () => {
   const rows = [
     ["8.8.8.8", "8.8.8.8:53"],
     ["8.8.8.8:5353", "8.8.8.8:5353"],

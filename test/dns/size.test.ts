@@ -48,12 +48,12 @@ test("UDP without EDNS gives udp_answer_limit answers, never more than 8, never 
   });
 });
 
-test("EDNS of 512 bytes or less is as none", () => {
+test("an EDNS size of 512 bytes or less is treated like no EDNS", () => {
   for (const edns of [1, 511, 512]) assert.equal(counts({}, "A", { edns }).answers, 3, `${edns}`);
   assert.equal(counts({}, "A", { edns: 513 }).answers > 20, true);
 });
 
-test("enable_truncate tells that records were left out, and nothing else does", () => {
+test("the TC flag is set only with enable_truncate, and only if records were left out", () => {
   const truncated = (options: Ask, source = hundred) => counts({ enableTruncate: true }, "A", options, source).tc;
   assert.equal(truncated({}), true);
   assert.equal(truncated({ edns: 600 }), true);
@@ -67,7 +67,7 @@ test("enable_truncate tells that records were left out, and nothing else does", 
   assert.equal(counts({}, "A", {}).tc, false);
 });
 
-test("a reply has as many answers as fit what the client can take, less the UDP header, and not one more", () => {
+test("a reply has exactly as many answers as fit the client's size minus the UDP header", () => {
   for (const type of ["A", "SRV"]) {
     for (let edns = 520; edns < 3000; edns += 61) {
       const { answers, bytes, additionals } = counts({}, type, { edns });
@@ -81,7 +81,7 @@ test("a reply has as many answers as fit what the client can take, less the UDP 
   }
 });
 
-test("a reply that is whole keeps its OPT record", () => {
+test("an untruncated reply keeps its OPT record", () => {
   assert.deepEqual(counts({}, "A", { edns: 4096 }), {
     answers: 100,
     additionals: 1,
@@ -90,7 +90,7 @@ test("a reply that is whole keeps its OPT record", () => {
   });
 });
 
-test("every target in a cut answer has its address beside it", () => {
+test("every SRV target in a truncated answer has its additional address record", () => {
   const reply = ask(serviceFor(hundred), "SRV", "web.service.consul", { edns: 1000 });
   const targets = reply.answers.map((record) => (record.data as { target: string }).target);
   assert.deepEqual(
@@ -99,7 +99,7 @@ test("every target in a cut answer has its address beside it", () => {
   );
 });
 
-test("without compression names are in full and fewer records fit", () => {
+test("without compression, names are written in full and fewer records fit", () => {
   const full = counts({ disableCompression: true }, "A", { edns: 1000 });
   const short = counts({}, "A", { edns: 1000 });
   // Each answer takes 34 bytes without compression, and 16 with it.
@@ -107,7 +107,7 @@ test("without compression names are in full and fewer records fit", () => {
   assert.equal(short.answers, Math.floor((992 - 36) / 16));
 });
 
-test("TCP tries 4,096 answers, 1,024 for SRV, and cuts at 64 KiB", () => {
+test("a TCP reply has at most 4,096 answers, 1,024 for SRV, and 64 KiB", () => {
   const many = sourceOf(5000);
   const a = counts({ enableTruncate: true }, "A", { transport: "tcp" }, many);
   assert.equal(a.answers, Math.floor((65_523 - 36) / 16));
@@ -119,7 +119,7 @@ test("TCP tries 4,096 answers, 1,024 for SRV, and cuts at 64 KiB", () => {
   assert.ok(udp.bytes <= 65_467 && udp.bytes > 65_400);
 });
 
-test("one answer with more metadata than fits is sent without it", () => {
+test("a single answer is sent without its metadata if that does not fit", () => {
   const meta = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`key-${i}`, "x".repeat(100)]));
   const source = sourceOf(1, { NodeMeta: meta });
   const reply = ask(serviceFor(source), "A", "node-1000.node.consul");
@@ -133,7 +133,7 @@ test("one answer with more metadata than fits is sent without it", () => {
   assert.equal(tcp.additionals.length, 30);
 });
 
-test("no reply to any client is larger than it can take, whatever the records", () => {
+test("no reply exceeds the client's size limit, whatever the records", () => {
   const random = new Random(7);
   for (let round = 0; round < 150; round += 1) {
     const source = new MemorySource();

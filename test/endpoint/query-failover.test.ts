@@ -9,18 +9,18 @@ const KNOWN = ["dc1", "dc2", "dc3", "dc4"];
 const rule = (parts: Partial<Rule>): Rule => ({ NearestN: 0, Datacenters: null, Targets: null, ...parts });
 
 const orders: readonly [string, Partial<Rule>, readonly string[]][] = [
-  ["nothing", {}, []],
-  ["the nearest two, this one not among them", { NearestN: 2 }, ["dc2", "dc3"]],
-  ["more than there are", { NearestN: 9 }, ["dc2", "dc3", "dc4"]],
-  ["named ones, in the order of the list", { Datacenters: ["dc4", "dc2"] }, ["dc4", "dc2"]],
+  ["no failover", {}, []],
+  ["the nearest two, excluding the local datacenter", { NearestN: 2 }, ["dc2", "dc3"]],
+  ["NearestN larger than the number of datacenters", { NearestN: 9 }, ["dc2", "dc3", "dc4"]],
+  ["named datacenters, in the order of the list", { Datacenters: ["dc4", "dc2"] }, ["dc4", "dc2"]],
   [
     "the nearest, then the named ones that were not asked",
     { NearestN: 1, Datacenters: ["dc2", "dc4"] },
     ["dc2", "dc4"],
   ],
-  ["unknown ones and this one are left out", { Datacenters: ["dc9", "dc1", "dc3"] }, ["dc3"]],
+  ["unknown datacenters and the local one are left out", { Datacenters: ["dc9", "dc1", "dc3"] }, ["dc3"]],
   [
-    "targets; peers are none",
+    "targets are used, except peers",
     {
       Targets: [
         { Peer: "p", Datacenter: "dc2" },

@@ -47,7 +47,7 @@ const instance = {
   ],
 };
 
-test("compileFilter: what an instance of a service answers", () => {
+test("compileFilter: expressions are evaluated against a service instance", () => {
   const table: readonly [string, boolean][] = [
     ["", true],
     ["Node.Node == foo", true],
@@ -164,7 +164,7 @@ test("compileFilter: integers are exact to 64 bits", () => {
 
 const prefix = "Failed to create boolean expression evaluator: ";
 
-test("compileFilter: errors in go-bexpr's words, which Consul answers with 500", () => {
+test("compileFilter: errors use go-bexpr's wording, and are those that Consul answers with 500", () => {
   const table: readonly [string, string][] = [
     ["Nope == 1", 'Selector "Nope" is not valid'],
     ["Node.Nope.x == 1", 'Selector "Node.Nope" is not valid'],
@@ -248,7 +248,7 @@ test("compileFilter: literals of unsigned and narrow integers", () => {
   assert.throws(() => compileFilter(`Small == "${"0".repeat(100_000)}"`, fields), /invalid syntax/);
 });
 
-test("compileFilter: no pattern makes a search take more than linear work", () => {
+test("compileFilter: every pattern is matched in linear time", () => {
   // A backtracking engine would practically never finish these, so finishing is the test.
   const text = `${"a".repeat(3000)}!`;
   for (const pattern of [

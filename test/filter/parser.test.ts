@@ -72,7 +72,7 @@ test("parseExpression: selectors", () => {
   assert.deepEqual(parseExpression("in in in"), match("in", "In", "in"));
 });
 
-test("parseExpression: not before and before or, parentheses before all", () => {
+test("parseExpression: precedence is parentheses, `not`, `and`, then `or`", () => {
   const [a, b, c] = [match("a", "Equal", "1"), match("b", "Equal", "2"), match("c", "Equal", "3")];
   const table: readonly [string, Expression][] = [
     ["a == 1 and b == 2 or c == 3", or(and(a, b), c)],
@@ -91,7 +91,7 @@ test("parseExpression: not before and before or, parentheses before all", () => 
 
 const start = '"(", "-", "0", "\\"", "`", "not", [ \\t\\r\\n], [1-9] or [a-zA-Z]';
 
-test("parseExpression: errors in go-bexpr's words", () => {
+test("parseExpression: errors use go-bexpr's wording", () => {
   const table: readonly [string, string][] = [
     ["", `1:1 (0): no match found, expected: ${start}`],
     ["a == 1 and ", `1:12 (11): no match found, expected: ${start}`],
@@ -138,7 +138,7 @@ test("parseExpression: nesting is bounded, length is not", () => {
   assert.equal((parseExpression(many) as { operands: unknown[] }).operands.length, 20_000);
 });
 
-test("parseExpression: failing expressions end too, however they nest", () => {
+test("parseExpression: parsing terminates on deeply nested invalid expressions", () => {
   // A parser that retries each alternative at every level would need 2^128 steps or more for these.
   for (const text of [
     `${"(".repeat(120)}a == 1`,

@@ -33,7 +33,7 @@ const pool = (...members: MemberRecord[]): Admission => ({
   table: { all: members.map((record) => ({ state: "alive", record })) } as unknown as MemberTable,
 });
 
-test("members that must agree: hosts always count, a guest only while it is the one who joins", () => {
+test("admission: hosts must always agree, and a guest only while it is joining", () => {
   const [host, guest] = [member("host", "host", "a"), member("guest", "guest", "a")];
   const [other, stale] = [member("other", "host", "b"), member("stale", "guest", "b")];
   for (const [record, table, joiner, veto] of [

@@ -82,7 +82,7 @@ test("coordinates of a grid of 25 nodes", () => {
   );
 });
 
-test("coordinates of two datacenters, near within and far between", () => {
+test("coordinates of two distant datacenters", () => {
   const split = 12;
   check(
     matrix(25, (i, j) => (i <= split === j <= split ? 1 * MS : 11 * MS)),
@@ -91,7 +91,7 @@ test("coordinates of two datacenters, near within and far between", () => {
   );
 });
 
-test("coordinates of a circle around a node that is far from all: its height says so", () => {
+test("coordinates give a large height to a central node that is far from all others", () => {
   const radius = 100 * MS;
   const rtt = (i: number, j: number): number => {
     if (i === 0) return 2 * radius;
@@ -156,7 +156,7 @@ test("coordinates do not drift away as a whole", () => {
   assert.ok(centreError() <= 0.8 * baseline, `${centreError()} after ${baseline}`);
 });
 
-test("a measurement that cannot be right changes nothing", () => {
+test("an impossible measurement changes nothing", () => {
   const client = new CoordinateClient(new Random(1));
   const before = client.own;
   const right: Coordinate = { Vec: [1, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 0.001 };
@@ -176,7 +176,7 @@ test("a measurement that cannot be right changes nothing", () => {
   assert.notEqual(client.own, before);
 });
 
-test("one late answer among three moves nothing: the median counts", () => {
+test("the median filter ignores one slow sample among three", () => {
   const other: Coordinate = { Vec: [0.01, 0, 0, 0, 0, 0, 0, 0], Error: 0.1, Adjustment: 0, Height: 1e-5 };
   const [steady, late] = [new CoordinateClient(new Random(1)), new CoordinateClient(new Random(1))];
   for (const client of [steady, late]) for (let i = 0; i < 3; i += 1) client.update("x", other, 0.01);
@@ -185,7 +185,7 @@ test("one late answer among three moves nothing: the median counts", () => {
   assert.deepEqual(late.own, steady.own);
 });
 
-test("a coordinate that runs away begins anew", () => {
+test("a coordinate that diverges is reset", () => {
   const client = new CoordinateClient(new Random(1));
   const far: Coordinate = { Vec: Array.from({ length: 8 }, () => 1e200), Error: 0, Adjustment: 0, Height: 1e-5 };
   client.update("x", far, 0.01);
@@ -193,7 +193,7 @@ test("a coordinate that runs away begins anew", () => {
   assert.ok(client.own.Vec.every((x) => x === 0));
 });
 
-test("the estimate is that of util's distance", () => {
+test("the estimate equals the distance function in util", () => {
   const a: Coordinate = { Vec: [0.3, 0.4, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0.01, Height: 0.02 };
   const b: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: -0.04, Height: 0.03 };
   assert.ok(Math.abs(estimatedRtt(a, b) - distance(a, b)) < 1e-12);

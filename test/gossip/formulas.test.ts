@@ -35,7 +35,7 @@ test("retransmit limit: mult × ceil(log10(members + 1))", () => {
   }
 });
 
-test("push-pull interval: one more for every doubling above 32", () => {
+test("push-pull interval: the multiplier grows by one for each doubling above 32 members", () => {
   for (const [members, ms] of [
     [0, 1000],
     [32, 1000],
@@ -49,7 +49,7 @@ test("push-pull interval: one more for every doubling above 32", () => {
   }
 });
 
-test("remaining suspicion: from the most to the least on a logarithmic scale", () => {
+test("remaining suspicion: it falls logarithmically from the maximum to the minimum", () => {
   const rows = [
     [0, 0, 30_000],
     [1, 2000, 14_000],
@@ -63,7 +63,7 @@ test("remaining suspicion: from the most to the least on a logarithmic scale", (
   }
 });
 
-test("suspicion timer: shorter with every other member that suspects, the first and repeated ones ignored", () => {
+test("suspicion timer: each new confirmer shortens it, but not the first accuser or a repeat", () => {
   const rows: [string[], number][] = [
     [[], 2000],
     [["me", "foo"], 1250],
@@ -86,7 +86,7 @@ test("suspicion timer: shorter with every other member that suspects, the first 
   assert.equal(one.deadlineMs, 1500, "and does");
 });
 
-test("suspicion timer: a late confirmation counts from the beginning, and stalls do not count", () => {
+test("suspicion timer: a late confirmation counts from the start, and stalls are not counted", () => {
   const suspicion = new Suspicion("me", 3, 500, 2000, 0);
   suspicion.confirm("foo", 1000);
   assert.equal(suspicion.deadlineMs, 1250);
@@ -101,7 +101,7 @@ test("suspicion timer: a late confirmation counts from the beginning, and stalls
   assert.equal(patient.deadlineMs, 1600, "no confirmation puts it off");
 });
 
-test("awareness: in [0, max - 1], and scales times by one more", () => {
+test("awareness: the score stays in [0, max - 1], and scales timeouts by score + 1", () => {
   const awareness = new Awareness(8);
   assert.equal(awareness.scaleMs(1000), 1000);
   awareness.apply(10);
@@ -117,7 +117,7 @@ test("awareness: in [0, max - 1], and scales times by one more", () => {
   assert.equal(off.score, 0);
 });
 
-test("logarithms: exact where a power is hit, which Math.log10 is not on every engine", () => {
+test("logarithms: results are exact at whole powers, unlike Math.log10 on some engines", () => {
   for (const [n, e] of [
     [0, 0],
     [1, 0],
@@ -159,7 +159,7 @@ test("logarithms: exact where a power is hit, which Math.log10 is not on every e
   }
 });
 
-test("logarithms: no value of the domain lies where engines could round it unlike", () => {
+test("logarithms: no input is so close to a boundary that engines could round it differently", () => {
   for (let n = 2; n <= 100_000; n += 1) {
     const billionths = Math.log10(n) * 1e9;
     // Values are rounded to 10^-9, then truncated to 10^-3. Engines could differ only just below a multiple.

@@ -48,7 +48,7 @@ function request(gossip: Gossip, message: Request): GossipAnswer {
 const wrong = (message: object): Request => message as unknown as Request;
 const record = (change: object): MemberRecord => ({ ...recordOf("b"), ...change });
 
-test("requests of a wrong shape are refused", () => {
+test("malformed requests are refused", () => {
   const state = { members: [], time: 1, eventTime: 1, events: [] };
   const row = { member: recordOf("b"), incarnation: 1, state: "alive", leaving: false, time: 0 };
   const rows: [string, object][] = [
@@ -91,7 +91,7 @@ test("requests of a wrong shape are refused", () => {
   }
 });
 
-test("wrong updates are dropped one by one, and those beside them count", () => {
+test("invalid updates are dropped, and valid ones in the same message are applied", () => {
   const event = { type: "user-event", time: 5, name: "e", payload: new Uint8Array(), coalesce: false };
   const rows: [string, unknown][] = [
     ["nothing", null],
@@ -126,14 +126,14 @@ test("wrong updates are dropped one by one, and those beside them count", () => 
   }
 });
 
-test("names and tags of an object's own are names like any other", () => {
+test("names and tags that match Object's properties are ordinary names", () => {
   const gossip = machine("constructor", "__proto__");
   assert.equal(gossip.counts.alive, 3);
   assert.equal(gossip.member("toString"), null);
   assert.equal(gossip.member("__proto__")?.status, "alive");
 });
 
-test("answers: of a wrong shape count as none, to no call are dropped", () => {
+test("malformed answers count as no answer, and unsolicited ones are dropped", () => {
   const answers: unknown[] = [
     null,
     { type: "ack" },
@@ -165,7 +165,7 @@ test("answers: of a wrong shape count as none, to no call are dropped", () => {
   }
 });
 
-test("a right answer to the wrong question is no answer", () => {
+test("a valid answer of the wrong type counts as no answer", () => {
   const gossip = machine("b");
   gossip.step(0, { type: "join", ref: 1, addresses: ["z:1"], ignoreOld: false });
   const [joined] = gossip.step(0, { type: "reply", id: 1, message: { type: "nack", from: "b", updates: [] } });
@@ -177,7 +177,7 @@ test("a right answer to the wrong question is no answer", () => {
   });
 });
 
-test("inputs that make no sense are dropped", () => {
+test("invalid inputs are dropped", () => {
   const early = new Gossip(optionsOf("me"));
   assert.deepEqual(early.step(0, { type: "timeout" }), []);
   assert.equal(early.dropped.unexpected, 1);
@@ -215,7 +215,7 @@ test("a flood of indirect probes is answered, and bounded", () => {
   assert.equal(gossip.dropped.overload, nacks);
 });
 
-test("a flood of intents of nobody is bounded, and forgotten", () => {
+test("a flood of intents for unknown members is bounded, and expires", () => {
   const gossip = machine("b");
   for (let i = 0; i < 5000; i += 1) {
     request(gossip, { type: "rumours", from: "b", updates: [{ type: "join-intent", name: `n${i}`, time: 5 }] });
@@ -223,7 +223,7 @@ test("a flood of intents of nobody is bounded, and forgotten", () => {
   assert.equal(gossip.dropped.overload, 5000 - 4096);
 });
 
-test("the last of all times, said once, does not close the pool to who comes later", () => {
+test("a message with the maximum Lamport time does not block later joins", () => {
   const gossip = machine("b");
   const last: Update = { type: "join-intent", name: "nobody", time: LAMPORT_TIME_MAX };
   request(gossip, {

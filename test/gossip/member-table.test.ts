@@ -41,7 +41,7 @@ test("status: a suspect is alive, a dead member has failed, and both may be leav
   assert.deepEqual(table.all.map(statusOf), ["leaving", "leaving", "failed", "left"]);
 });
 
-test("pick: different members that fit, as many as there are, each as likely as any", () => {
+test("pick: it chooses distinct matching members uniformly, up to the number available", () => {
   const table = tableOf(
     ...Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? ("alive" as const) : ("dead" as const))),
   );
@@ -59,7 +59,7 @@ test("pick: different members that fit, as many as there are, each as likely as 
   assert.equal(table.pick(2, random, () => false).length, 0);
 });
 
-test("ring: everybody is probed once in a round, in another order each time; the dead, leaves and this one are not", () => {
+test("ring: each round probes every member once in a new order, except the dead, leaves and itself", () => {
   const table = tableOf(...Array.from({ length: 12 }, () => "alive" as const), "dead", "left", "suspect");
   const leaf = table.add({ ...recordOf("leaf"), address: "", anchor: "m1" }, 0);
   table.setState(leaf, "alive", 0);
@@ -81,12 +81,12 @@ test("ring: everybody is probed once in a round, in another order each time; the
   assert.ok(two.filter((name) => name === "new").length >= 1);
 });
 
-test("ring: with nobody to probe there is no next", () => {
+test("ring: there is no next target if there is nobody to probe", () => {
   const table = tableOf("alive", "dead");
   assert.equal(new ProbeRing(table, new Random(1), table.get("m0")!).next(), null);
 });
 
-test("event buffer: each event once, the oldest forgotten, the too old refused", () => {
+test("event buffer: duplicates and very old events are refused, and the oldest are evicted", () => {
   const event = (time: number, name: string): GossipEvent => ({
     type: "user-event",
     time,
@@ -119,7 +119,7 @@ test("event buffer: each event once, the oldest forgotten, the too old refused",
   assert.equal(buffer.add(event(20, "one too many"), 21), false);
 });
 
-test("addresses: the host of each form", () => {
+test("addresses: the host is extracted from each form of address", () => {
   for (const [address, host] of [
     ["10.0.0.1:8301", "10.0.0.1"],
     ["[fd00::1]:8301", "fd00::1"],
@@ -133,7 +133,7 @@ test("addresses: the host of each form", () => {
   }
 });
 
-test("networks: an address must be in one of them", () => {
+test("networks: an address must be in one of the allowed networks", () => {
   const networks = [parseCidr("10.0.0.0/8")!, parseCidr("fd00::/8")!];
   for (const [address, allowed] of [
     ["10.9.9.9:1", true],
@@ -147,7 +147,7 @@ test("networks: an address must be in one of them", () => {
   }
 });
 
-test("versions: each must understand what the other speaks", () => {
+test("versions: each side must support the other's protocol version", () => {
   const spoken = (protocolCurrent: number, protocolMin = 1, protocolMax = 5): typeof VERSIONS => ({
     ...VERSIONS,
     protocolMin,

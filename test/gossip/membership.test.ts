@@ -43,7 +43,7 @@ test("a member alone has nothing to do", () => {
   assert.deepEqual(host.gossip.counts, { alive: 1, leaving: 0, left: 0, failed: 0 });
 });
 
-test("join: each address's outcome is told; the own one is no address", () => {
+test("join: each address's outcome is reported, and the member's own address is skipped", () => {
   const network = new Pool({ seed: 1, refuses: true });
   const [a, b] = [network.add("a"), network.add("b")];
   join(network, b, "a:8301", "nobody:8301", "b:8301");
@@ -71,14 +71,14 @@ test("leave: others see it leaving, then left, and never failed", () => {
   assert.equal(m1.gossip.deadline, null);
 });
 
-test("leave alone: at once", () => {
+test("leave: a lone member leaves at once", () => {
   const network = new Pool({ seed: 1 });
   const host = network.add("a");
   network.step(host, { type: "leave" });
   assert.equal(host.effects.at(-1)?.type, "left");
 });
 
-test("leave with nobody answering: goes on when time is over", () => {
+test("leave: it completes after a timeout if nobody answers", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   network.cut("m0", "m1");
@@ -90,7 +90,7 @@ test("leave with nobody answering: goes on when time is over", () => {
   assert.notEqual(status(m0, "m1"), "left");
 });
 
-test("a member that left comes back", () => {
+test("a member that left can rejoin", () => {
   const network = settled(3);
   const [m0, m1] = network.hosts as [Host, Host];
   network.step(m1, { type: "leave" });
@@ -104,7 +104,7 @@ test("a member that left comes back", () => {
   assert.ok(again.gossip.self.incarnation > 1, "it refuted its own leave");
 });
 
-test("force-leave: a failed member is left everywhere, and with prune forgotten", () => {
+test("force-leave: a failed member is marked as left everywhere, and prune removes it", () => {
   const network = settled(4);
   const [m0, m1, m2, m3] = network.hosts as [Host, Host, Host, Host];
   for (const host of [m2, m3]) network.kill(host);
@@ -128,7 +128,7 @@ test("force-leave: a failed member is left everywhere, and with prune forgotten"
   );
 });
 
-test("force-leave of a member that lives: it says so", () => {
+test("force-leave: a live member refutes it", () => {
   const network = settled(3);
   const [m0, m1] = network.hosts as [Host, Host];
   network.step(m0, { type: "force-leave", ref: 1, name: "m1", prune: true });
@@ -138,7 +138,7 @@ test("force-leave of a member that lives: it says so", () => {
   assert.deepEqual(told(m1), []);
 });
 
-test("force-leave on one side of a cut: the other side, which has never lost the member, keeps it when both meet", () => {
+test("force-leave: a member that is alive across a partition stays when the partition heals", () => {
   const network = settled(6);
   const [m0, , m2, , m4] = network.hosts as [Host, Host, Host, Host, Host];
   const [here, there] = [
@@ -157,7 +157,7 @@ test("force-leave on one side of a cut: the other side, which has never lost the
   );
 });
 
-test("reap: failed members are forgotten after their time, their own if a tag says one, and left ones after the tombstone's", () => {
+test("reap: failed members go after the reconnect timeout or their tag's, left ones after the tombstone", () => {
   const timings = { reconnectTimeoutMs: 600_000, tombstoneTimeoutMs: 300_000 };
   const network = new Pool({ seed: 1, timings });
   const change: Partial<GossipOptions> = { reconnectTimeoutTag: "rc_tm" };
@@ -219,7 +219,7 @@ test("a member restarted on another address gets its name once it has been dead 
   assert.ok(network.now - failedMs >= 30_000);
 });
 
-test("a member that starts anew on another address is found there by all, though a helper of those that probe the old one reaches it", () => {
+test("all members find a member that restarts on a new address, even if some still have the old one", () => {
   const network = settled(3);
   network.kill(network.host("m1"));
   // A member that never knew it accepts it immediately.
@@ -231,7 +231,7 @@ test("a member that starts anew on another address is found there by all, though
   until(network, 180_000, () => addresses().every((address) => address === "moved:8301"), "all have the new address");
 });
 
-test("two members of one name: it is told, and the one that came second must go", () => {
+test("a name conflict is reported, and the newer member must leave", () => {
   const network = settled(5);
   const second = network.add("m1", { address: "second:8301" });
   join(network, second, "m0:8301");
@@ -251,7 +251,7 @@ test("two members of one name: it is told, and the one that came second must go"
   assert.equal(network.host("m1").effects.filter(({ type }) => type === "name-lost").length, 0);
 });
 
-test("no word about a member is the last one: it can always be refuted", () => {
+test("a member can refute any claim about it, however high the incarnation", () => {
   for (const incarnation of [2 ** 47, 2 ** 48 - 1, 2 ** 48]) {
     const network = settled(4);
     const updates = [{ type: "dead", name: "m3", incarnation, from: "m1" }] as const;
@@ -262,7 +262,7 @@ test("no word about a member is the last one: it can always be refuted", () => {
   }
 });
 
-test("no event and no intent is so late that nothing comes after it", () => {
+test("no event or intent has a Lamport time so high that later ones are blocked", () => {
   const network = settled(4);
   for (const time of [2 ** 48, 2 ** 32]) {
     const updates = [
@@ -287,7 +287,7 @@ test("no event and no intent is so late that nothing comes after it", () => {
   assert.equal(status(network.host("m0"), "m3"), "left");
 });
 
-test("tags: what a member says of itself is known everywhere, with a new incarnation", () => {
+test("tags: a member's new tags reach everyone, with a new incarnation", () => {
   const network = settled(4);
   const m1 = network.host("m1");
   network.step(m1, { type: "tags", ref: 1, tags: { role: "db" } });
@@ -312,7 +312,7 @@ const RULES: MergeRule[] = [
   { type: "unique", tag: "id", message: "Member '{name}' has the id {value} of '{other}'" },
 ];
 
-test("merge rules: who breaks one is refused, and told why", () => {
+test("merge rules: a member that breaks one is refused with the reason", () => {
   const rows: [Record<string, string>, string][] = [
     [{ dc: "dc2", id: "2" }, "Member 'b' part of wrong datacenter 'dc2'"],
     [{ id: "2" }, "Member 'b' part of wrong datacenter ''"],
@@ -366,7 +366,7 @@ test("merge rules: a large pool is joined without comparing each of its members 
   assert.ok(reads < 20 * count, `${reads} looks at ${count} ids`);
 });
 
-test("merge rules: who joins a pool of others by mistake takes none of them in", () => {
+test("merge rules: a member that joins the wrong pool adds none of that pool's members", () => {
   const network = new Pool({ seed: 1 });
   network.add("a", { tags: { dc: "dc2" } });
   const b = network.add("b", { tags: { dc: "dc1" }, mergeRules: RULES });
@@ -377,7 +377,7 @@ test("merge rules: who joins a pool of others by mistake takes none of them in",
   assert.equal(b.gossip.counts.alive, 1);
 });
 
-test("networks: addresses outside may neither speak nor be members", () => {
+test("networks: addresses outside the allowed networks can neither send requests nor be members", () => {
   const network = new Pool({ seed: 1 });
   const allowedNetworks = [parseCidr("10.0.0.0/8")!];
   const a = network.add("a", { address: "10.0.0.1:8301", allowedNetworks });
@@ -400,7 +400,7 @@ test("networks: addresses outside may neither speak nor be members", () => {
   );
 });
 
-test("networks: a request from outside is refused, whatever it says", () => {
+test("networks: any request from outside the allowed networks is refused", () => {
   const network = new Pool({ seed: 1 });
   const a = network.add("a", { address: "10.0.0.1:8301", allowedNetworks: [parseCidr("10.0.0.0/8")!] });
   for (const [from, type] of [
@@ -414,7 +414,7 @@ test("networks: a request from outside is refused, whatever it says", () => {
   assert.equal(a.gossip.dropped.address, 1);
 });
 
-test("versions: members that do not understand each other do not mix", () => {
+test("versions: members with incompatible versions do not join each other", () => {
   const network = new Pool({ seed: 1 });
   const old = {
     protocolMin: 1,
@@ -433,7 +433,7 @@ test("versions: members that do not understand each other do not mix", () => {
   assert.equal(a.gossip.counts.alive, 1);
 });
 
-test("user events: each is delivered once, everywhere, and not to who joins later and wants none", () => {
+test("user events: each is delivered once everywhere, but not to a later joiner that ignores old ones", () => {
   const network = settled(6);
   const m1 = network.host("m1");
   network.step(m1, { type: "user-event", ref: 1, name: "deploy", payload: utf8("v2"), coalesce: false });
@@ -461,7 +461,7 @@ test("user events: each is delivered once, everywhere, and not to who joins late
   assert.equal(count(m1), 3, "the Lamport clock of one that came later is not behind");
 });
 
-test("a leaf, which nobody can call, is known everywhere, and hears of everybody", () => {
+test("a leaf is known to all members and learns of all, although it cannot be called", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -491,7 +491,7 @@ test("a leaf, which nobody can call, is known everywhere, and hears of everybody
   );
 });
 
-test("a leaf whose anchor dies finds another one, and is never held for dead", () => {
+test("a leaf whose anchor dies finds another one, and is never declared dead", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -504,7 +504,7 @@ test("a leaf whose anchor dies finds another one, and is never held for dead", (
   for (const host of network.hosts) if (host.isUp) assert.ok(!told(host).includes("failed leaf"), host.name);
 });
 
-test("a leaf that was cut off while a member moved to another address finds it there", () => {
+test("a leaf finds a member that changed its address while the leaf was partitioned", () => {
   const network = settled(4);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m0:8301");
@@ -526,7 +526,7 @@ test("a leaf that was cut off while a member moved to another address finds it t
   until(network, 120_000, () => address() === "moved:8301", `the leaf has it at ${address()}`);
 });
 
-test("a leaf whose anchors are all gone knows it, so that its host looks for others", () => {
+test("a leaf reports the loss of all its anchors, so that its host can look for others", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   const leaf = network.add("leaf", { address: "" });
@@ -539,7 +539,7 @@ test("a leaf whose anchors are all gone knows it, so that its host looks for oth
   until(network, 60_000, () => status(leaf, "m1") === "alive", "one is back");
 });
 
-test("a leaf that is gone together with its anchor is held for dead too", () => {
+test("a leaf that dies together with its anchor is declared dead too", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -548,7 +548,7 @@ test("a leaf that is gone together with its anchor is held for dead too", () => 
   until(network, 60_000, () => network.hosts.every((host) => !host.isUp || host.gossip.counts.failed === 2), "both");
 });
 
-test("two leaves of one name: the one that came second must go", () => {
+test("of two leaves with the same name, the newer one must leave", () => {
   const network = settled(4);
   const leaves = ["m1", "m2"].map((anchor, at) => {
     const leaf = network.add("leaf", { address: "", tags: { id: String(at) } });
@@ -566,7 +566,7 @@ test("two leaves of one name: the one that came second must go", () => {
   assert.deepEqual(network.host("m0").gossip.member("leaf")?.tags, { id: "0" });
 });
 
-test("a leaf that hears old news of itself says what is so, and keeps its name", () => {
+test("a leaf refutes outdated news about itself, and keeps its name", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -588,7 +588,7 @@ test("a leaf that hears old news of itself says what is so, and keeps its name",
   assert.ok(isLost());
 });
 
-test("a leaf and its anchor may probe at other intervals than each other: neither takes the other for silent", () => {
+test("a leaf and its anchor with different probe intervals do not suspect each other", () => {
   const often = { ...LAN_TIMINGS, probeIntervalMs: 100, probeTimeoutMs: 50, gossipIntervalMs: 100 };
   const seldom = { ...LAN_TIMINGS, probeIntervalMs: 10_000 };
   // Mix timings, such as those of a development agent, a browser, and an agent configured to gossip rarely.
@@ -609,7 +609,7 @@ test("a leaf and its anchor may probe at other intervals than each other: neithe
   }
 });
 
-test("a leaf leaves", () => {
+test("a leaf can leave the pool", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -619,7 +619,7 @@ test("a leaf leaves", () => {
   for (const name of ["m0", "m1", "m2"]) assert.equal(status(network.host(name), "leaf"), "left", name);
 });
 
-test("a leaf that shows life by other means than calls stays", () => {
+test("a leaf stays alive if it shows signs of life other than calls", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");

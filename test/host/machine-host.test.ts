@@ -39,7 +39,7 @@ function setUp(perform: (effect: Effect) => void): {
   return { clock, host, failures, timers };
 }
 
-test("what an effect dispatches is stepped after all effects of its step", () => {
+test("an input that an effect dispatches is handled after all effects of the current step", () => {
   const seen: string[] = [];
   const { host } = setUp((effect) => {
     seen.push(effect);
@@ -49,7 +49,7 @@ test("what an effect dispatches is stepped after all effects of its step", () =>
   assert.deepEqual(seen, ["a@0", "a!", "b@0", "b!"]);
 });
 
-test("the machine's deadline is kept, moved and dropped", () => {
+test("the machine's deadline is scheduled, moved and cancelled", () => {
   const seen: string[] = [];
   const { clock, host } = setUp((effect) => seen.push(effect));
   host.dispatch("at 50");

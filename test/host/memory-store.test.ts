@@ -23,7 +23,7 @@ test("memory log: every change is durable when the call returns", () => {
   assert.equal(store.reset(5, 2), undefined);
 });
 
-test("memory log: what load gave does not change with the store, nor the store with it", async () => {
+test("memory log: loaded data and the store do not affect each other", async () => {
   const store = new MemoryLogStore();
   store.append({ entries: [entry(1), entry(2)], hardState: { term: 1, vote: "a" } });
   const loaded = await store.load();

@@ -62,7 +62,7 @@ test("a timer set for now while firing waits for the next wake-up", () => {
   assert.equal(count, 3);
 });
 
-test("one that throws does not keep the others from being armed", () => {
+test("a timer that throws does not keep the others from being armed", () => {
   const { clock, timers } = setUp();
   timers.after(1, () => {
     throw new Error("bug");
@@ -93,7 +93,7 @@ test("random timers and cancellations fire as a sorted list would", () => {
   }
 });
 
-test("the alarm stands for the first lasting timer, and for no other; a platform without one is not asked", () => {
+test("the platform's alarm, if it has one, is set only for the earliest lasting timer", () => {
   const alarms: (number | null)[] = [];
   const clock = new VirtualClock();
   const timers = new Timers({

@@ -20,7 +20,7 @@ function setUp(rowsMax = 100) {
   return { turns: new TurnScheduler(timers, rowsMax), timers, done, work, turn };
 }
 
-test("a turn ends after its rows, even if the clock stands still", async () => {
+test("a turn ends at its row limit, even if the clock stands still", async () => {
   const { turns, timers, done, work, turn } = setUp();
   const result = turns.run(work("a", 250), { asker: "" });
   assert.deepEqual(done, {});

@@ -42,7 +42,7 @@ const refusals: [string, string, object | undefined][] = [
   ["maintenance mode of a service", "/v1/agent/service/maintenance/web?enable=true", undefined],
 ];
 for (const [what, path, body] of refusals) {
-  test(`${what} that cannot be written down is answered with 500 and the reason, and is not there`, async () => {
+  test(`${what} that cannot be persisted gets 500 with the reason, and is rolled back`, async () => {
     const before = await state();
     const names = (await blobs.list("")).filter((name) => /^(services|checks)/.test(name));
     blobs.failure = new OperationalError("disk-full", "no space left on device");
@@ -64,14 +64,14 @@ for (const [what, path, body] of refusals) {
   });
 }
 
-test("what was refused does not reach the catalog, or leaves it again", async () => {
+test("a refused registration does not reach the catalog, or is removed from it", async () => {
   blobs.failure = new Error("broken");
   assert.equal((await agent.fetch("PUT", "/v1/agent/service/register", { Name: "ghost" })).status, 500);
   await agent.advance(60_000);
   assert.deepEqual((await agent.fetch("GET", "/v1/catalog/service/ghost")).json(), []);
 });
 
-test("checks that a registration does not name go only for replace-existing-checks alone or true", async () => {
+test("unlisted checks are removed only if replace-existing-checks is empty or true", async () => {
   for (const [value, replaces] of [
     ["", false],
     ["?replace-existing-checks", true],

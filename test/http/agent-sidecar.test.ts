@@ -27,7 +27,7 @@ async function withAgent(
 const get = async (path: string, from = agent): Promise<any> => (await from.fetch("GET", path)).json();
 const register = (body: object, at = agent) => at.fetch("PUT", "/v1/agent/service/register", body);
 
-test("a sidecar has its service's name, tags, metadata and address, a port of the range, and two checks", async () => {
+test("a sidecar inherits its service's name, tags, meta and address, and gets a port and two checks", async () => {
   const web = { Name: "web", ID: "web-1", Port: 80, Tags: ["v1"], Meta: { a: "b" }, Address: "10.0.0.1" };
   assert.equal((await register({ ...web, Connect: { SidecarService: {} } })).status, 200);
   const sidecar = (await get("/v1/agent/services"))["web-1-sidecar-proxy"];
@@ -67,7 +67,7 @@ test("a sidecar has its service's name, tags, metadata and address, a port of th
   );
 });
 
-test("what the sidecar's definition says counts", async () => {
+test("a sidecar's own definition overrides the defaults", async () => {
   const SidecarService = {
     Name: "proxy",
     Port: 9999,
@@ -114,7 +114,7 @@ test("a sidecar keeps its port when its service is registered again", async () =
   assert.equal(await port(), first);
 });
 
-test("a sidecar goes with its service, from the agent and from the catalog; one that was registered by itself stays", async () => {
+test("a sidecar is deregistered with its service, unless it was registered separately", async () => {
   await register({ Name: "gone", Connect: { SidecarService: {} } });
   await register({ Name: "left" });
   const Proxy = { DestinationServiceName: "left", DestinationServiceID: "left" };
@@ -131,7 +131,7 @@ test("a sidecar goes with its service, from the agent and from the catalog; one 
   assert.ok(!Object.keys(await get("/v1/agent/checks")).some((id) => id.includes("gone")));
 });
 
-test("no two sidecars have the same port, and where none is left nothing is registered", () =>
+test("sidecars get distinct ports, and nothing is registered if the range is used up", () =>
   withAgent({ settings: { ports: { sidecar_min_port: 21_000, sidecar_max_port: 21_002 } } }, async (own) => {
     await register({ Name: "taken", Port: 21_001 }, own);
     for (const Name of ["a", "b"])
@@ -149,7 +149,7 @@ test("no two sidecars have the same port, and where none is left nothing is regi
     assert.ok(!("c" in (await get("/v1/agent/services", own))));
   }));
 
-test("without a range a sidecar must bring its port", () =>
+test("without a port range, a sidecar must specify its port", () =>
   withAgent({ settings: { ports: { sidecar_min_port: -1, sidecar_max_port: -1 } } }, async (own) => {
     const reply = await register({ Name: "a", Connect: { SidecarService: {} } }, own);
     assert.deepEqual(
@@ -159,7 +159,7 @@ test("without a range a sidecar must bring its port", () =>
     assert.equal((await register({ Name: "a", Connect: { SidecarService: { Port: 5 } } }, own)).status, 200);
   }));
 
-test("sidecars of configured services come and go with the file, and keep their ports over a reload", () => {
+test("sidecars from config files follow the file, and keep their ports across a reload", () => {
   const service = (name: string): object => ({ name, connect: { sidecar_service: {} } });
   return withAgent({ settings: { services: [service("a"), service("b")] } }, async (own) => {
     const ports = async (): Promise<Record<string, number>> => {
@@ -178,7 +178,7 @@ test("sidecars of configured services come and go with the file, and keep their 
   });
 });
 
-test("after a restart a sidecar is still one", async () => {
+test("a sidecar is still a sidecar after a restart", async () => {
   const stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
   const flags = ["-server", "-bootstrap-expect=1", "-data-dir=/unused"];
   let port = 0;

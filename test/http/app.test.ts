@@ -14,7 +14,7 @@ async function start(options: TestAgentOptions = {}): Promise<TestAgent> {
   return agent;
 }
 
-test("what is no route: is 404 without the API's headers, and the root says that there is no page", async () => {
+test("an unknown route gets 404 without the API's headers, and the root says that there is no page", async () => {
   const { fetch } = await start({ settings: { ui_config: { enabled: false } } });
   const cases: readonly [string, number, string][] = [
     ["/v1/nothing/here", 404, "Invalid URL path: not a recognized HTTP API endpoint\n"],
@@ -31,7 +31,7 @@ test("what is no route: is 404 without the API's headers, and the root says that
   }
 });
 
-test("paths: dots are resolved, double slashes redirected, what cannot be printed refused", async () => {
+test("paths: dots are resolved, double slashes redirected, and unprintable characters refused", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   assert.equal((await fetch("GET", "/v1/catalog/../kv/a?raw")).text, "1");
@@ -44,7 +44,7 @@ test("paths: dots are resolved, double slashes redirected, what cannot be printe
   assert.equal((await fetch("GET", "/v1/kv/a?raw")).text, "1");
 });
 
-test("a key that a dotted path leads to: is kept under its one name only", async () => {
+test("a key that is written through a path with dot segments is stored under its resolved name only", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   await fetch("GET", "/v1/kv/x/../a?raw");
@@ -52,7 +52,7 @@ test("a key that a dotted path leads to: is kept under its one name only", async
   assert.equal((await fetch("GET", "/v1/kv/x/../a?raw")).text, "2");
 });
 
-test("blocked endpoints: are 403 by prefix, also for what was answered before", async () => {
+test("blocked endpoints: matching prefixes get 403, even for cached replies", async () => {
   const { fetch } = await start({ settings: { http_config: { block_endpoints: ["/v1/kv/secret", "/v1/agent"] } } });
   for (const [method, path] of [
     ["GET", "/v1/kv/secret/a"],
@@ -68,7 +68,7 @@ test("blocked endpoints: are 403 by prefix, also for what was answered before", 
   assert.equal((await fetch("PUT", "/v1/kv/open", "x")).status, 200);
 });
 
-test("allow_write_http_from: lets only these networks write", async () => {
+test("allow_write_http_from: only the listed networks may write", async () => {
   const elsewhere = await start({ settings: { http_config: { allow_write_http_from: ["10.0.0.0/8"] } } });
   const refused = await elsewhere.fetch("PUT", "/v1/kv/a", "1");
   assert.deepEqual([refused.status, refused.text], [403, "Access is restricted"]);
@@ -79,7 +79,7 @@ test("allow_write_http_from: lets only these networks write", async () => {
   assert.equal((await here.fetch("PUT", "/v1/kv/a", "1")).status, 200);
 });
 
-test("blocked endpoints: a watch is blocked with the read that it repeats", async () => {
+test("blocked endpoints: blocking a read also blocks its watch", async () => {
   const { request, running } = await start({
     settings: { http_config: { block_endpoints: ["/v1/kv/secret", "/v1/catalog"] } },
   });
@@ -87,7 +87,7 @@ test("blocked endpoints: a watch is blocked with the read that it repeats", asyn
     assert.equal((await running.handle(request("GET", path))).status, 403, path);
 });
 
-test("namespaces and partitions are refused by name, also where the answer is at hand", async () => {
+test("namespaces and partitions are refused by name, even if the answer is cached", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   for (const name of ["X-Consul-Namespace", "X-Consul-Partition"]) {
@@ -96,7 +96,7 @@ test("namespaces and partitions are refused by name, also where the answer is at
   }
 });
 
-test("response_headers: are on every reply, also on errors and on replies given again", async () => {
+test("response_headers: they are on every reply, including errors and cached replies", async () => {
   const { fetch } = await start({ settings: { http_config: { response_headers: { "X-Mine": "yes" } } } });
   await fetch("PUT", "/v1/kv/a", "1");
   for (const path of ["/v1/kv/a", "/v1/kv/a", "/v1/kv/none", "/v1/nope", "/", "/v1/session/info/", "/v1/kv/%00"]) {
@@ -105,7 +105,7 @@ test("response_headers: are on every reply, also on errors and on replies given 
   assert.equal((await fetch("POST", "/v1/kv/a")).header("x-mine"), "yes");
 });
 
-test("response_headers: what no header can hold is sent as Go sends it", async () => {
+test("response_headers: invalid header characters are sent as Go sends them", async () => {
   const headers = { "X-Mine": "é –\r\nX-Other: 1\n", "no name": "1" };
   const { fetch } = await start({ settings: { http_config: { response_headers: headers } } });
   const reply = await fetch("GET", "/v1/status/leader");
@@ -113,7 +113,7 @@ test("response_headers: what no header can hold is sent as Go sends it", async (
   assert.equal(reply.header("no name"), null);
 });
 
-test("a name that somebody asks for is in a header as Go sends it: another form would end the process that writes it", async () => {
+test("a requested non-ASCII name is echoed in a header as UTF-8 bytes, as in Go", async () => {
   const { fetch } = await start();
   for (const path of ["id/%E6%97%A5", "name/%E6%97%A5"]) {
     const reply = await fetch("GET", `/v1/agent/health/service/${path}`);
@@ -141,16 +141,21 @@ const pages: readonly Page[] = [
   page("another port of this machine", "PUT", { origin: "http://127.0.0.1:3000", "sec-fetch-site": "same-site" }, 403),
   page("a page without an origin", "PUT", { origin: "null" }, 403),
   page("another site that sends no origin", "PUT", { "sec-fetch-site": "cross-site" }, 403),
-  page("another site that only reads, whose page sees nothing of it", "GET", { origin: "http://evil.example" }, 200),
+  page("a cross-site read, which the browser hides from the page", "GET", { origin: "http://evil.example" }, 200),
   page(
-    "a name led to 127.0.0.1, writing",
+    "DNS rebinding to 127.0.0.1, writing",
     "PUT",
     { origin: "http://evil.example:8500", host: "evil.example:8500" },
     403,
   ),
-  page("a name led to 127.0.0.1, reading", "GET", { "sec-fetch-site": "same-origin", host: "evil.example:8500" }, 403),
   page(
-    "a name led to 127.0.0.1, reading by plain HTTP",
+    "DNS rebinding to 127.0.0.1, reading",
+    "GET",
+    { "sec-fetch-site": "same-origin", host: "evil.example:8500" },
+    403,
+  ),
+  page(
+    "DNS rebinding to 127.0.0.1, reading by plain HTTP",
     "GET",
     { "accept-language": "en", "accept-encoding": "gzip, deflate", host: "evil.example:8500" },
     403,
@@ -192,7 +197,7 @@ for (const { name, method, headers, status } of pages) {
   });
 }
 
-test("web pages: an origin that the operator named may write, under the name that leads here", async () => {
+test("web pages: a configured origin may write under any host name, and other origins may not", async () => {
   const { fetch } = await start({
     settings: { http_config: { response_headers: { "Access-Control-Allow-Origin": "https://ui.example" } } },
   });
@@ -201,7 +206,7 @@ test("web pages: an origin that the operator named may write, under the name tha
   assert.equal((await fetch("PUT", "/v1/kv/a", "1", { ...headers, origin: "https://other.example" })).status, 403);
 });
 
-test("web pages: a browser hears what a page of the named origin may send and read, and nothing where none is named", async () => {
+test("web pages: CORS headers are sent only for a configured origin", async () => {
   const asked = { origin: "https://ui.example", "access-control-request-method": "PUT" };
   const headers = { ...asked, "access-control-request-headers": "content-type,x-consul-token" };
   const heard = async (configured: Record<string, string>, path = "/v1/kv/a"): Promise<(string | null)[]> => {
@@ -221,7 +226,7 @@ test("web pages: a browser hears what a page of the named origin may send and re
   assert.deepEqual(await heard(own), ["Age", "https://ui.example", "GET", "content-type,x-consul-token"]);
 });
 
-test("request limits: too many are refused, the agent's own routes and those of status are not counted", async () => {
+test("request limits: excess requests are refused, but agent and status routes are exempt", async () => {
   const { fetch, advance } = await start({
     settings: { limits: { request_limits: { mode: "enforcing", read_rate: 1, write_rate: 1 } } },
   });
@@ -256,7 +261,7 @@ test("request limits: a reload changes them", async () => {
   assert.equal(await read(), 200);
 });
 
-test("request limits in permissive mode: only say that they would refuse", async () => {
+test("request limits: permissive mode only logs what it would refuse", async () => {
   const { fetch, platform } = await start({
     settings: { limits: { request_limits: { mode: "permissive", read_rate: 0.1 } } },
   });
@@ -268,7 +273,7 @@ test("request limits in permissive mode: only say that they would refuse", async
   );
 });
 
-test("compression: large bodies for who takes gzip, the same reply compressed once", async () => {
+test("compression: large bodies are gzipped if the client accepts it, once per shared reply", async () => {
   const { fetch, agent: inner } = await start();
   for (let i = 0; i < 20; i++) await fetch("PUT", `/v1/kv/list/${i}`, "x".repeat(100));
   const plain = await fetch("GET", "/v1/kv/list/?recurse");
@@ -291,7 +296,7 @@ test("compression: large bodies for who takes gzip, the same reply compressed on
   assert.equal(small.header("content-encoding"), null);
 });
 
-test("a bug in a handler: is told to the log without the request's token", async () => {
+test("a bug in a handler is logged without the request's token", async () => {
   const { fetch, agent: inner, platform } = await start();
   Object.defineProperty(inner.route, "act", { value: () => (undefined as unknown as string[]).length });
   const reply = await fetch("GET", "/v1/status/peers?token=very-secret");
@@ -302,7 +307,7 @@ test("a bug in a handler: is told to the log without the request's token", async
   assert.doesNotMatch(JSON.stringify(event?.fields), /very-secret/);
 });
 
-test("agent/self: its statistics count services, checks, and of these the ones with a TTL", async () => {
+test("agent/self: its statistics count services, checks and TTL checks", async () => {
   const { fetch } = await start();
   const service = { Name: "web", Checks: [{ TTL: "1h" }, { TCP: "127.0.0.1:1", Interval: "1h" }] };
   assert.equal((await fetch("PUT", "/v1/agent/service/register", service)).status, 200);

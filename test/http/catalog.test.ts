@@ -13,14 +13,14 @@ afterEach(async () => {
 const register = (Definition: object): Promise<TestReply> =>
   agent.fetch("PUT", "/v1/catalog/register", { Node: "n", Address: "10.0.0.1", Check: { Name: "c", Definition } });
 
-test("the definition of a check: is shown by Consul's names, and without what says nothing", async () => {
+test("a check's definition is shown with Consul's field names, and without empty fields", async () => {
   const header = { Host: ["web"] };
   await register({ http: "http://web", header, interval: "90s", Timeout: 5e9, TCP: "", TLSSkipVerify: false, Odd: 1 });
   const [check] = (await agent.fetch("GET", "/v1/health/node/n")).json();
   assert.deepEqual({ ...check.Definition }, { Interval: "1m30s", Timeout: "5s", HTTP: "http://web", Header: header });
 });
 
-test("the definition of a check: one that Go's clients could not read is refused, not kept for them", async () => {
+test("a check definition that Go clients could not decode is refused", async () => {
   for (const wrong of [{ Header: { Host: "web" } }, { Interval: "soon" }, { HTTP: 80 }]) {
     const reply = await register(wrong);
     assert.equal(reply.status, 400, reply.text);
@@ -28,7 +28,7 @@ test("the definition of a check: one that Go's clients could not read is refused
   assert.deepEqual((await agent.fetch("GET", "/v1/health/node/n")).json(), []);
 });
 
-test("what Go's clients register without saying more: weights of zero are one, and the definition says the check's type", async () => {
+test("in a Go client's registration, zero weights become 1, and the definition sets the check's type", async () => {
   const Service = { ID: "s", Service: "s", Weights: { Passing: 0, Warning: 0 } };
   const Check = {
     Node: "",
@@ -42,7 +42,7 @@ test("what Go's clients register without saying more: weights of zero are one, a
   assert.equal(instance.Checks[0].Type, "tcp");
 });
 
-test("instances of a peer: none, as there are no peers", async () => {
+test("a query for a peer's instances returns none", async () => {
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "n", Address: "10.0.0.1", Service: { Service: "s" } });
   for (const area of ["catalog", "health"]) {
     assert.deepEqual((await agent.fetch("GET", `/v1/${area}/service/s?peer=east`)).json(), []);
@@ -50,7 +50,7 @@ test("instances of a peer: none, as there are no peers", async () => {
   }
 });
 
-test("a registration with a field that there is not: is refused, also where it names a namespace", async () => {
+test("a registration with an unknown field or a namespace is refused", async () => {
   const node = { Node: "strict", Address: "10.0.0.1" };
   const table: readonly (readonly [string, object, RegExp])[] = [
     ["register", { ...node, NodeMetas: {} }, /^Request decode failed: json: unknown field "NodeMetas"$/],
@@ -66,7 +66,7 @@ test("a registration with a field that there is not: is refused, also where it n
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/strict")).text.trim(), "null");
 });
 
-test("a registration: takes what was read before, and what the Go client sends", async () => {
+test("a registration accepts the output of a read, and the Go client's requests", async () => {
   const Service = { Kind: "", ID: "a", Service: "a", Meta: null, Weights: { Passing: 1, Warning: 1 }, PeerName: "" };
   const Check = { Node: "sent", Name: "c", Status: "passing", Definition: {}, CreateIndex: 7, ModifyIndex: 7 };
   const node = { ID: "", Node: "sent", Address: "10.0.0.1", Datacenter: "", SkipNodeUpdate: false, Locality: null };
@@ -176,7 +176,7 @@ test("a check in the catalog keeps any status, and only a passing one counts as 
   assert.deepEqual((await agent.fetch("GET", "/v1/health/service/worded?passing")).json(), []);
 });
 
-test("a service that was stored before such rules: can be deleted in a transaction by what was read of it", async () => {
+test("a stored service that is now invalid can be deleted in a transaction, using the record as read", async () => {
   const Service = { ID: "s", Service: "s", Kind: "connect-proxy", Meta: { "a b": "c" } };
   for (const Verb of ["delete", "get"]) {
     const reply = await agent.fetch("PUT", "/v1/txn", [{ Service: { Verb, Node: "n", Service } }]);
@@ -184,7 +184,7 @@ test("a service that was stored before such rules: can be deleted in a transacti
   }
 });
 
-test("a proxy: is taken in both spellings, and shown by Consul's names", async () => {
+test("a proxy is accepted in both spellings, and shown with Consul's field names", async () => {
   const Service = {
     Service: "web-proxy",
     Kind: "connect-proxy",
@@ -209,7 +209,7 @@ test("a proxy: is taken in both spellings, and shown by Consul's names", async (
   });
 });
 
-test("a record of a peer: is refused, since it would become one of this datacenter", async () => {
+test("a peer's record is refused, because it would be stored as a local one", async () => {
   const node = { Node: "n", Address: "10.0.0.1" };
   const PeerName = "east";
   for (const [path, body] of [
@@ -228,7 +228,7 @@ test("a record of a peer: is refused, since it would become one of this datacent
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/n")).json(), null);
 });
 
-test("the checks in a state: in any letter case, as names of nodes and services are", async () => {
+test("a check state is case-insensitive, like the names of nodes and services", async () => {
   await register({});
   for (const [state, names] of [
     ["critical", ["c"]],
@@ -242,7 +242,7 @@ test("the checks in a state: in any letter case, as names of nodes and services 
   }
 });
 
-test("the health of the agent's own services: as text for who takes that first", async () => {
+test("the health of a local service is returned as text if the client prefers text", async () => {
   for (const [accept, type] of [
     ["text/plain", "text/plain"],
     ["text/plain, */*", "text/plain"],

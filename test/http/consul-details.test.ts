@@ -63,7 +63,7 @@ withAgent("translate_wan_addrs marks every reply", { settings: { translate_wan_a
     assert.equal((await fetch("GET", `/v1/${path}`)).header("x-consul-translate-addresses"), "true");
 });
 
-test("the host's facts include the disk, the memory's details and the runtime", () => {
+test("the host information includes the disk, memory details and the runtime", () => {
   const { Disk, Memory } = hostFacts() as { Disk: { total: number; free: number }; Memory: { active: number } };
   assert.ok(Disk.total > Disk.free);
   if (process.platform === "linux") assert.ok(Memory.active > 0);

@@ -44,14 +44,14 @@ test("a waiting query on an empty prefix wakes for its own keys and its folder's
   assert.deepEqual(top, [200]);
 });
 
-test("a write does not wake a crowd that waits on empty prefixes in its folder", async () => {
+test("a write does not wake many queries that wait on empty prefixes in its folder", async () => {
   const ended = await park(Array.from({ length: 100 }, (_, at) => `/v1/kv/config/${at}/?recurse`));
   await put("config/7/a");
   await agent.advance(10);
   assert.deepEqual(ended, [200]);
 });
 
-test("a deleted folder can be undone while other keys change, unless it has changed itself", async () => {
+test("a folder's deletion can be undone while other keys change, unless the folder has changed", async () => {
   const [path, to] = ["/v1/kv/config/?recurse", await indexOf("/v1/kv/config/app/a")];
   const undo = async (cas: number) =>
     (await agent.fetch("PUT", `/v1/history/undo/kv/config/?recurse&to=${to}&cas=${cas}`)).text.trim();

@@ -63,7 +63,7 @@ async function busiestTurn(agent, sample, headers) {
   return most;
 }
 
-test("no read handles more than a few turns' worth of rows at once, with or without rights", async (t) => {
+test("no read processes more than a few turns' worth of rows at once, with or without rights", async (t) => {
   const agent = await startTestAgent({ settings: SETTINGS, platform: { turnRows: TURN_ROWS } });
   t.after(() => agent.stop());
   const fixtures = await populate(agent);

@@ -62,7 +62,7 @@ async function fill(): Promise<void> {
 
 const put = (entry: object): ReturnType<TestAgent["fetch"]> => agent.fetch("PUT", "/v1/config", entry);
 
-test("nodes: each with its services and its checks, filtered, and waited for", async () => {
+test("nodes: the list has each node's services and checks, and supports filters and blocking", async () => {
   await fill();
   const nodes = (await ui("nodes")) as { Node: string; Services: { ID: string }[]; Checks: { CheckID: string }[] }[];
   assert.deepEqual(
@@ -89,7 +89,7 @@ test("nodes: each with its services and its checks, filtered, and waited for", a
   assert.deepEqual((await waiting).json()[1].Checks, []);
 });
 
-test("a node: alone, or 404 without a body", async () => {
+test("node: one node is returned, or 404 without a body", async () => {
   await fill();
   const node = (await ui("node/a")) as Record<string, unknown>;
   assert.deepEqual(Object.keys(node), ["ID", "Node", "Address", "TaggedAddresses", "Meta", "Services", "Checks"]);
@@ -98,7 +98,7 @@ test("a node: alone, or 404 without a body", async () => {
   assert.equal((await agent.fetch("GET", "/v1/internal/ui/node/")).text, "Missing node name");
 });
 
-test("services: counted up, a proxy's checks with those of its service", async () => {
+test("services: the summary counts a proxy's checks with those of its service", async () => {
   await fill();
   const services = (await ui("services")) as Record<string, unknown>[];
   assert.deepEqual(
@@ -135,7 +135,7 @@ test("services: counted up, a proxy's checks with those of its service", async (
   );
 });
 
-test("the overview: tallies nodes, instances and checks by the worst of them", async () => {
+test("overview: nodes, instances and checks are counted by their worst status", async () => {
   await fill();
   const overview = await ui("catalog-overview");
   assert.deepEqual(overview.Nodes, [{ Total: 3, Passing: 2, Warning: 1, Critical: 0 }]);
@@ -146,7 +146,7 @@ test("the overview: tallies nodes, instances and checks by the worst of them", a
   assert.equal(overview.Checks.length, 5);
 });
 
-test("gateways: the services that their entries name, with addresses, counts and intentions", async () => {
+test("gateways: linked services are listed with addresses, counts and intentions", async () => {
   await fill();
   await put({ Kind: "proxy-defaults", Config: { protocol: "http" } });
   await put({
@@ -187,7 +187,7 @@ test("gateways: the services that their entries name, with addresses, counts and
   assert.deepEqual(await ui("gateway-services-nodes/none"), []);
 });
 
-test("gateways: /v1/catalog/gateway-services and /v1/health/ingress say what the entries link", async () => {
+test("gateways: /v1/catalog/gateway-services and /v1/health/ingress follow the config entries", async () => {
   await fill();
   const get = async (path: string): Promise<unknown> => (await agent.fetch("GET", path)).json();
   assert.deepEqual(await get("/v1/health/ingress/web"), []);
@@ -254,7 +254,7 @@ test("gateways: /v1/catalog/gateway-services and /v1/health/ingress say what the
   }
 });
 
-test("topology: what a service's proxies reach and who reaches it, with what intentions say", async () => {
+test("topology: a service's upstreams and downstreams are listed with their intention decisions", async () => {
   await fill();
   await put({ Kind: "service-defaults", Name: "web", Protocol: "grpc" });
   const web = await ui("service-topology/web?kind=");
@@ -307,7 +307,7 @@ const absent: readonly [string, string, number, string | RegExp][] = [
   ["GET", "/v1/internal/ui/metrics-proxy/api", 404, "Metrics proxy is not enabled"],
 ];
 for (const [method, path, status, text] of absent) {
-  test(`${method} ${path}: is ${status}`, async () => {
+  test(`${method} ${path} gets ${status}`, async () => {
     const reply = await agent.fetch(method, path, method === "GET" || method === "DELETE" ? undefined : {});
     assert.equal(reply.status, status, reply.text);
     if (typeof text === "string") assert.equal(reply.text, text);
@@ -322,7 +322,7 @@ test("rpc/methods: lists every endpoint once, in order", async () => {
     assert.ok(methods.includes(name), name);
 });
 
-test("an agent names Consul's version, and no gRPC port", async () => {
+test("an agent reports Consul's version, and no gRPC port", async () => {
   const { Config, DebugConfig } = (await agent.fetch("GET", "/v1/agent/self")).json();
   const { HumanVersion, ProconsulVersion } = (await agent.fetch("GET", "/v1/agent/version")).json();
   assert.deepEqual([Config.Version, HumanVersion, ProconsulVersion], [CONSUL_VERSION, CONSUL_VERSION, VERSION]);

@@ -52,7 +52,7 @@ test("a list at the limit is stored whole", async () => {
   assert.deepEqual(stored.ServiceTags, Tags);
 });
 
-test("the objects and nulls of all lists count together, before any rights", async () => {
+test("the objects and nulls of all lists count towards one limit, before ACLs are checked", async () => {
   for (const item of [{}, null]) {
     const links = (length) => zeros(length).map(() => item);
     const role = (more) => said("PUT", "/v1/acl/role", { Policies: links(ITEMS_MAX - 9), NodeIdentities: links(more) });

@@ -26,7 +26,7 @@ describe("a transaction with large trees", () => {
   });
   after(() => Promise.all(agents.map(({ agent }) => agent.stop())));
 
-  test("has the same reply in turns as at once, for every asker", async () => {
+  test("gives every asker the same reply whether it runs in turns or at once", async () => {
     for (const operations of [
       [kv("get-tree", "k/")],
       [kv("get", "k/2"), kv("get-tree", "k/1"), kv("get-or-empty", "k/1x"), kv("get-tree", "k/"), kv("get", "k/1")],

@@ -73,7 +73,7 @@ test("every gauge of a server is there", async () => {
   assert.deepEqual([...names].sort(), GAUGES);
 });
 
-test("api.http counts every request by method and route, one that is given a kept reply too", async () => {
+test("api.http counts every request by method and route, including cached replies", async () => {
   const line = 'consul_api_http_count{method="GET",path="v1.kv._"}';
   await agent.fetch("PUT", "/v1/kv/counted", "1");
   await agent.fetch("GET", "/v1/kv/counted");
@@ -83,7 +83,7 @@ test("api.http counts every request by method and route, one that is given a kep
   assert.equal((await prometheus(line)) - first, 6);
 });
 
-test("a blocking query is timed whole", async () => {
+test("a blocking query's timing includes its wait", async () => {
   await agent.fetch("PUT", "/v1/kv/held", "1");
   const { text } = await agent.fetch("GET", "/v1/kv/held?raw");
   assert.equal(text, "1");
@@ -118,7 +118,7 @@ test("the operations of the store are counted by their names", async () => {
   assert.ok((await prometheus("consul_rpc_query")) > 0);
 });
 
-test("DNS queries are counted, reverse ones by a name of their own", async () => {
+test("DNS queries are counted, and reverse lookups have their own metric", async () => {
   await agent.running.dns(queryPacket("A", "consul.service.consul"), "udp", "127.0.0.1");
   await agent.running.dns(queryPacket("A", "n1.node.consul"), "udp", "127.0.0.1");
   await agent.running.dns(queryPacket("PTR", "1.0.0.127.in-addr.arpa"), "udp", "127.0.0.1");
@@ -127,7 +127,7 @@ test("DNS queries are counted, reverse ones by a name of their own", async () =>
   assert.equal(await prometheus('consul_dns_query_count{node="n1",type="A"}'), 2);
 });
 
-test("Prometheus is served without a retention time, by its name or by what is accepted", async () => {
+test("Prometheus text is served without a retention time, selected by ?format or by Accept", async () => {
   for (const [path, accept, isPrometheus] of [
     ["?format=prometheus", "", true],
     ["", "application/openmetrics-text;version=1.0.0,text/plain;version=0.0.4;q=0.5", true],
@@ -160,7 +160,7 @@ test("every line of the Prometheus text is a comment or a sample, and no family 
   }
 });
 
-test("the stream gives an object at the end of each interval, and stops when its reader goes", async () => {
+test("the stream sends an object after each interval, and stops when its reader disconnects", async () => {
   const stream = await startTestAgent();
   try {
     const response = await stream.running.fetch(new Request("http://127.0.0.1/v1/agent/metrics/stream"));
@@ -182,7 +182,7 @@ test("the stream gives an object at the end of each interval, and stops when its
   }
 });
 
-test("a wake-up that is late shows as delay of the event loop", async () => {
+test("a late timer shows as event loop delay", async () => {
   const late = await startTestAgent();
   try {
     await late.advance(1000);
@@ -197,7 +197,7 @@ test("a wake-up that is late shows as delay of the event loop", async () => {
   }
 });
 
-test("telemetry settings of a file hold", async () => {
+test("telemetry settings from a file take effect", async () => {
   const named = await startTestAgent({
     settings: {
       telemetry: { metrics_prefix: "dc", disable_hostname: true, prefix_filter: ["-dc.raft", "+dc.raft.appl"] },

@@ -14,7 +14,7 @@ const AUTOPILOT = "/v1/operator/autopilot/configuration";
 const HEALTH = "/v1/operator/autopilot/health";
 const ID = "11111111-1111-1111-1111-111111111111";
 
-test("the Raft configuration: lists the one server, who leads", async () => {
+test("the Raft configuration lists the only server as the leader", async () => {
   for (const path of ["/v1/operator/raft/configuration", "/v1/operator/raft/configuration?stale"]) {
     const body = (await agent.fetch("GET", path)).json();
     assert.deepEqual(
@@ -46,13 +46,13 @@ const removals: readonly [string, number, string][] = [
   ["?id=x&dc=elsewhere", 500, "No path to datacenter"],
 ];
 for (const [query, status, text] of removals) {
-  test(`removing a server ${query}: is ${status}`, async () => {
+  test(`removing a server ${query} gets ${status}`, async () => {
     const reply = await agent.fetch("DELETE", `/v1/operator/raft/peer${query}`);
     assert.deepEqual([reply.status, reply.text], [status, text]);
   });
 }
 
-test("handing leadership over: needs somebody to take it", async () => {
+test("a leadership transfer needs another server", async () => {
   const alone = await agent.fetch("POST", "/v1/operator/raft/transfer-leader");
   assert.equal(alone.status, 500);
   assert.match(alone.text, /another voting server/);
@@ -62,7 +62,7 @@ test("handing leadership over: needs somebody to take it", async () => {
   assert.equal(agent.agent.server.leading, true);
 });
 
-test("a change of the group: adds a server that counts for nothing until it is promoted", async () => {
+test("a server is added as a non-voter, and does not count until it is promoted", async () => {
   const { group } = agent.agent.server;
   await group.change({ kind: "add", id: "s2", address: "127.0.0.2:8300" });
   const { Servers } = (await agent.fetch("GET", "/v1/operator/raft/configuration")).json();
@@ -78,7 +78,7 @@ test("a change of the group: adds a server that counts for nothing until it is p
   assert.equal(group.servers.length, 1);
 });
 
-test("the autopilot configuration: begins as the files say, and is replaced whole", async () => {
+test("the autopilot configuration starts from the config files, and a write replaces all of it", async () => {
   const first = (await agent.fetch("GET", AUTOPILOT)).json();
   const { CreateIndex, ModifyIndex, ...settings } = first;
   assert.equal(CreateIndex, ModifyIndex);
@@ -105,7 +105,7 @@ test("the autopilot configuration: begins as the files say, and is replaced whol
   assert.equal((await agent.fetch("GET", AUTOPILOT)).json().CleanupDeadServers, true);
 });
 
-test("the autopilot configuration of the files: is that of a new cluster only", async () => {
+test("the autopilot settings in config files apply only to a new cluster", async () => {
   await agent.stop();
   const settings = { autopilot: { max_trailing_logs: 7, last_contact_threshold: "1s" } };
   const { log, blobs } = (agent = await startTestAgent({ settings })).platform;
@@ -145,7 +145,7 @@ const faults: readonly [string, unknown, RegExp][] = [
   ["?cas", {}, /^Error parsing cas value: /],
 ];
 for (const [query, body, text] of faults) {
-  test(`an autopilot configuration ${query} ${JSON.stringify(body)}: is refused`, async () => {
+  test(`the autopilot configuration ${query} ${JSON.stringify(body)} is refused`, async () => {
     assert.equal((await agent.fetch("PUT", AUTOPILOT, { MaxTrailingLogs: 7 })).status, 200);
     const before = (await agent.fetch("GET", AUTOPILOT)).json();
     const reply = await agent.fetch("PUT", AUTOPILOT + query, body as object);
@@ -155,7 +155,7 @@ for (const [query, body, text] of faults) {
   });
 }
 
-test("health: a server is not healthy before it was looked at, and then as it is", async () => {
+test("health: a server is unhealthy until it is first checked, then shows its real health", async () => {
   const young = await agent.fetch("GET", HEALTH);
   assert.equal(young.status, 429);
   assert.equal(young.json().Healthy, false);
@@ -181,14 +181,14 @@ test("health: a server is not healthy before it was looked at, and then as it is
   assert.equal((await agent.fetch("GET", HEALTH)).json().Servers[0].StableSince, "2030-01-01T00:00:03Z");
 });
 
-test("health: a server alone asks for no timer", async () => {
+test("health: a single server sets no timer", async () => {
   await agent.advance(3000);
   const { pending } = agent.agent.timers;
   await agent.fetch("GET", HEALTH);
   assert.equal(agent.agent.timers.pending, pending);
 });
 
-test("autopilot's state: says what each server is", async () => {
+test("the autopilot state describes each server", async () => {
   await agent.advance(3000);
   const state = (await agent.fetch("GET", "/v1/operator/autopilot/state")).json();
   assert.deepEqual(
@@ -200,7 +200,7 @@ test("autopilot's state: says what each server is", async () => {
   assert.deepEqual(Meta, { rack: "7" });
 });
 
-test("usage: counts what is registered, and blocks", async () => {
+test("usage counts the catalog's contents, and supports blocking queries", async () => {
   await agent.fetch("PUT", "/v1/catalog/register", {
     Node: "a",
     Address: "10.0.0.1",
@@ -238,7 +238,7 @@ const keyring: readonly [string, string, number, RegExp][] = [
   ["GET", "?local-only=maybe", 400, /^Error parsing local-only: /],
 ];
 for (const [method, query, status, text] of keyring) {
-  test(`${method} of the keyring ${query}: is ${status}`, async () => {
+  test(`${method} of the keyring ${query} gets ${status}`, async () => {
     const reply = await agent.fetch(
       method,
       `/v1/operator/keyring${query}`,
@@ -249,7 +249,7 @@ for (const [method, query, status, text] of keyring) {
   });
 }
 
-test("utilization: is not of this edition", async () => {
+test("utilization is not available in this edition", async () => {
   const reply = await agent.fetch("GET", "/v1/operator/utilization");
   assert.deepEqual([reply.status, reply.text], [404, "operator utilization requires Consul Enterprise"]);
 });

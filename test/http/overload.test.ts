@@ -37,7 +37,7 @@ test("work beyond the limit waits, and starts in rotation between askers", () =>
   assert.deepEqual(started, ["a1", "a1", "b1", "a3"]);
 });
 
-test("too many open lists get 429, for one asker and in all, until one ends or stalls", () =>
+test("too many open lists get 429, per asker and in total, until one ends or stalls", () =>
   withKeys(async (agent) => {
     const own = await times(128, (at) => open(agent, at));
     const refused = await open(agent, 128);
@@ -56,7 +56,7 @@ test("too many open lists get 429, for one asker and in all, until one ends or s
     await assert.rejects(own[2]!.text());
   }));
 
-test("too many large reads get 429, but the agent's own read does not, and clients that leave make room", () =>
+test("too many large reads get 429, except the agent's own, and disconnects free their slots", () =>
   withKeys(async (agent) => {
     const send = (at: number) => agent.send("GET", `/v1/kv/?keys&separator=-${at}`);
     const waiting = Array.from({ length: 512 }, (_, at) => send(at));

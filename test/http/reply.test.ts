@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { briefReply, SharedReply, textReply, toResponse, withHeaders } from "../../src/http/reply.ts";
 
-test("a shared reply: each response has headers of its own", async () => {
+test("each response of a shared reply has its own headers", async () => {
   const plain = textReply(404, "none", ["X-Twice", "1", "X-Twice", "2"]);
   const shared = new SharedReply(plain);
   const first = toResponse(shared);
@@ -13,7 +13,7 @@ test("a shared reply: each response has headers of its own", async () => {
   assert.deepEqual([second.status, await second.text()], [404, "none"]);
 });
 
-test("a brief reply lets go of a large body, and keeps it once it is needed again", () => {
+test("a brief reply drops a large body after a delay, and keeps it once it is needed again", () => {
   const text = "é".repeat(70_000);
   const timers: (() => void)[] = [];
   let encoded = 0;

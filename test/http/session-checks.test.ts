@@ -22,26 +22,26 @@ interface Made {
   nodeChecks: string[];
 }
 const made: readonly Made[] = [
-  { name: "nothing", body: {}, checks: undefined, nodeChecks: ["serfHealth"] },
+  { name: "no check list", body: {}, checks: undefined, nodeChecks: ["serfHealth"] },
   {
-    name: "the old list",
+    name: "the legacy Checks list",
     body: { Checks: ["serfHealth", "hb"] },
     checks: ["serfHealth", "hb"],
     nodeChecks: ["serfHealth"],
   },
-  { name: "the old list without the node's own", body: { Checks: ["hb"] }, checks: ["hb"], nodeChecks: ["serfHealth"] },
+  { name: "a Checks list without serfHealth", body: { Checks: ["hb"] }, checks: ["hb"], nodeChecks: ["serfHealth"] },
   {
-    name: "the old list that says the default",
+    name: "a Checks list that equals the default",
     body: { Checks: ["serfHealth"] },
     checks: undefined,
     nodeChecks: ["serfHealth"],
   },
-  { name: "an empty old list", body: { Checks: [] }, checks: undefined, nodeChecks: [] },
-  { name: "the new list", body: { NodeChecks: ["hb"] }, checks: undefined, nodeChecks: ["hb"] },
+  { name: "an empty Checks list", body: { Checks: [] }, checks: undefined, nodeChecks: [] },
+  { name: "the NodeChecks list", body: { NodeChecks: ["hb"] }, checks: undefined, nodeChecks: ["hb"] },
 ];
 
 for (const { name, body, checks, nodeChecks } of made) {
-  test(`a session made with ${name}: shows its checks, and ends with any of them`, async () => {
+  test(`a session made with ${name} shows its checks, and ends when any of them fails`, async () => {
     const created = await agent.fetch("PUT", "/v1/session/create", { ...body, LockDelay: "0s" });
     assert.equal(created.status, 200, created.text);
     const id = created.json().ID as string;
@@ -59,7 +59,7 @@ for (const { name, body, checks, nodeChecks } of made) {
   });
 }
 
-test("a session whose old list names no check: is refused", async () => {
+test("a session whose legacy Checks list names an unknown check is refused", async () => {
   const reply = await agent.fetch("PUT", "/v1/session/create", { Checks: ["nope"] });
   assert.deepEqual([reply.status, reply.text], [500, "apply failed: Missing check 'nope' registration"]);
 });

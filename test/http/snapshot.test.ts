@@ -26,7 +26,7 @@ const save = async (query = ""): Promise<Uint8Array> => {
 };
 const value = async (key: string): Promise<string> => (await agent.fetch("GET", `/v1/kv/${key}?raw`)).text;
 
-test("a snapshot: is an archive as Consul's, which the tool reads", async () => {
+test("a snapshot is an archive in Consul's format, which the CLI can read", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const reply = await agent.fetch("GET", "/v1/snapshot");
   assert.equal(reply.header("content-type"), "application/x-gzip");
@@ -39,7 +39,7 @@ test("a snapshot: is an archive as Consul's, which the tool reads", async () => 
   assert.equal(String(meta.Index), reply.header("x-consul-index"));
 });
 
-test("a snapshot: holds whatever was taken, however deep or large", async () => {
+test("a snapshot holds any accepted data, however deep or large", async () => {
   const deep = `${'{"a":'.repeat(62)}1${"}".repeat(62)}`;
   const entry = `{"Kind":"proxy-defaults","Name":"global","Config":${deep}}`;
   assert.equal((await agent.fetch("PUT", "/v1/config", entry)).text, "true");
@@ -54,7 +54,7 @@ test("a snapshot: holds whatever was taken, however deep or large", async () => 
   assert.equal(await read(), before);
 });
 
-test("a restore: puts everything back, wakes who waits, and indexes go on", async () => {
+test("a restore brings back all data, wakes blocking queries, and keeps indexes increasing", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const snapshot = await save();
   await agent.fetch("PUT", "/v1/kv/a", "2");
@@ -71,7 +71,7 @@ test("a restore: puts everything back, wakes who waits, and indexes go on", asyn
   assert.ok(ModifyIndex > index);
 });
 
-test("a restore of another cluster's state: this server is in the catalog again", async () => {
+test("a server registers itself again after a restore of another cluster's state", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "old");
   const snapshot = await save();
   await agent.stop();
@@ -84,7 +84,7 @@ test("a restore of another cluster's state: this server is in the catalog again"
   assert.equal((await agent.fetch("GET", "/v1/health/node/other")).json()[0].Status, "passing");
 });
 
-test("a restore: outlives a restart", async () => {
+test("a restore survives a restart", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const snapshot = await save();
   await agent.fetch("PUT", "/v1/kv/a", "2");
@@ -116,12 +116,12 @@ function forged(good: Uint8Array): Uint8Array {
 }
 
 const damaged: readonly [string, (good: Uint8Array) => Uint8Array, RegExp][] = [
-  ["no gzip", () => utf8("not a snapshot"), /not a gzip file/],
-  ["nothing", () => new Uint8Array(0), /^failed to read snapshot file/],
-  ["a piece", (good) => good.subarray(0, good.length >> 1), /truncated or corrupt/],
+  ["data that is not gzip", () => utf8("not a snapshot"), /not a gzip file/],
+  ["an empty body", () => new Uint8Array(0), /^failed to read snapshot file/],
+  ["a truncated archive", (good) => good.subarray(0, good.length >> 1), /truncated or corrupt/],
   ["gzip of something else", () => gzipSync(utf8("x".repeat(2000))), /^failed to read snapshot file/],
   [
-    "a flipped bit",
+    "an archive with a flipped bit",
     (good) => {
       const tar = gunzipSync(good);
       tar[1600] = (tar[1600] as number) ^ 1;
@@ -134,7 +134,7 @@ const damaged: readonly [string, (good: Uint8Array) => Uint8Array, RegExp][] = [
   ["an empty state", () => archive(new Uint8Array(0)), /^failed to restore from snapshot: /],
 ];
 for (const [name, damage, text] of damaged) {
-  test(`a restore of ${name}: is refused, and nothing is changed`, async () => {
+  test(`a restore of ${name} is refused, and changes nothing`, async () => {
     await agent.fetch("PUT", "/v1/kv/a", "1");
     const good = await save();
     await agent.fetch("PUT", "/v1/kv/a", "2");
@@ -145,14 +145,14 @@ for (const [name, damage, text] of damaged) {
   });
 }
 
-test("stale: is for saving only", async () => {
+test("?stale applies only to saving", async () => {
   await save("?stale");
   const reply = await agent.fetch("PUT", "/v1/snapshot?stale", "x");
   assert.deepEqual([reply.status, reply.text], [500, "stale not allowed for restore"]);
   assert.equal((await agent.fetch("POST", "/v1/snapshot", "")).status, 405);
 });
 
-test("a backup: needs no room on the disk, and what an earlier version left there is gone after a start", async () => {
+test("saving needs no disk space, and a start deletes files that an earlier version left behind", async () => {
   const staged = (): Promise<string[]> => agent.platform.blobs.list("backups/");
   const { create } = agent.platform.blobs;
   agent.platform.blobs.create = () => Promise.reject(new OperationalError("disk-full", "full"));
@@ -168,7 +168,7 @@ test("a backup: needs no room on the disk, and what an earlier version left ther
   assert.deepEqual(await staged(), []);
 });
 
-test("writes during a save: are not in it", async () => {
+test("writes during a save are not in the snapshot", async () => {
   for (let i = 0; i < 50; i++) await agent.fetch("PUT", `/v1/kv/k/${i}`, "1");
   const saving = agent.fetch("GET", "/v1/snapshot");
   await agent.fetch("PUT", "/v1/kv/late", "1");

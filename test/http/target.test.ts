@@ -31,13 +31,13 @@ const forms: readonly [string, string][] = [
 ];
 
 for (const [sent, wanted] of forms) {
-  test(`the path of ${sent}: is ${wanted}`, () => {
+  test(`the path of ${sent} is ${wanted}`, () => {
     assert.equal(canonicalTarget(sent, false), wanted);
     assert.equal(canonicalTarget(wanted, false), wanted, "once is enough");
   });
 
   if (!/[\u0080-\u00ff]/.test(sent) && sent.startsWith("/")) {
-    test(`the path of ${sent}: is the same where the web's URL parser came first`, () => {
+    test(`the path of ${sent} is the same after the WHATWG URL parser has handled it`, () => {
       const { target } = new WebRequest(new Request(`http://127.0.0.1:8500${sent}`));
       assert.equal(canonicalTarget(target, false), wanted);
     });
@@ -62,7 +62,7 @@ const refused: readonly string[] = [
 ];
 
 for (const sent of refused) {
-  test(`the path of ${JSON.stringify(sent)}: is refused`, () => {
+  test(`the path of ${JSON.stringify(sent)} is refused`, () => {
     assert.throws(
       () => canonicalTarget(sent, false),
       (error) => error instanceof OperationalError && error.code === "invalid-request",
@@ -70,22 +70,22 @@ for (const sent of refused) {
   });
 }
 
-test("characters that cannot be printed: pass where the operator lets them, but for control characters", () => {
+test("unprintable characters can be allowed by a setting, except control characters", () => {
   assert.equal(canonicalTarget("/v1/kv/%E2%80%8B", true), "/v1/kv/%E2%80%8B");
   assert.throws(() => canonicalTarget("/v1/kv/%0A", true), OperationalError);
 });
 
-test("double slashes: are looked for elsewhere, but not those of the query", () => {
+test("double slashes cause a redirect in the path, but not in the query", () => {
   assert.equal(collapsedTarget("/v1//kv///a?x=//"), "/v1/kv/a?x=//");
   assert.equal(collapsedTarget("/v1/kv/a?x=//"), null);
 });
 
-test("a target in the log: has no secrets", () => {
+test("a logged request target has no secrets", () => {
   assert.equal(redacted("/v1/kv/a?token=abc&raw&Token=def"), "/v1/kv/a?token=<hidden>&raw&Token=<hidden>");
   assert.equal(redacted("/v1/kv/token=a?raw"), "/v1/kv/token=a?raw");
 });
 
-test("a long path of any kind: is judged in time that grows with its length", () => {
+test("a long path of any kind is checked in linear time", () => {
   const started = performance.now();
   for (const part of ["/a", "/.", "/%2e%2e", "/-!"]) canonicalTarget(part.repeat(50_000), false);
   canonicalTarget(`${"/a".repeat(50_000)}/..`, false);

@@ -15,7 +15,7 @@ const kv = (Verb: string, Key: string, more: object = {}): object => ({ KV: { Ve
 const node = { Node: { Verb: "set", Node: { Node: "n", Address: "10.0.0.1", Datacenter: "elsewhere" } } };
 const appliedIndex = (): number => agent.agent.server.appliedIndex;
 
-test("a transaction that only reads: says how it was read, and is no entry of the log", async () => {
+test("a read-only transaction has a read's headers, and adds no log entry", async () => {
   await txn(kv("set", "a", { Value: "MQ==" }));
   const before = appliedIndex();
   const reply = await txn(kv("get", "a"), kv("check-not-exists", "b"));
@@ -39,20 +39,20 @@ test("a transaction that only reads: says how it was read, and is no entry of th
   assert.equal(appliedIndex(), before);
 });
 
-test("a transaction that only reads: does not wait, whatever index comes with it", async () => {
+test("a read-only transaction never blocks, whatever index it is given", async () => {
   let answered = false;
   void agent.fetch("PUT", "/v1/txn?index=3", [kv("get-or-empty", "a")]).then(() => (answered = true));
   await agent.settle();
   assert.ok(answered);
 });
 
-test("a transaction that writes: has none of a read's headers", async () => {
+test("a transaction that writes has none of a read's headers", async () => {
   const reply = await txn(kv("set", "a", { Value: "MQ==" }), kv("get", "a"));
   assert.equal(reply.header("x-consul-knownleader"), null);
   assert.deepEqual(Object.keys(reply.json()), ["Results", "Errors"]);
 });
 
-test("an unknown verb: is refused before anybody reads", async () => {
+test("an unknown verb is refused before anything is read", async () => {
   const reply = await txn(kv("odd", "a"), kv("get", "none"));
   assert.equal(reply.status, 409);
   assert.equal(reply.header("x-consul-knownleader"), "false");
@@ -60,7 +60,7 @@ test("an unknown verb: is refused before anybody reads", async () => {
   assert.deepEqual([Errors, Index, KnownLeader], [[{ OpIndex: 0, What: "unknown KV operation: odd" }], 0, false]);
 });
 
-test("faults that need no store: are all told, and nothing reaches the log", async () => {
+test("all validation errors are reported together, and nothing reaches the log", async () => {
   const before = appliedIndex();
   const reply = await txn(
     kv("set", "a", { Value: "MQ==" }),
@@ -86,7 +86,7 @@ test("faults that need no store: are all told, and nothing reaches the log", asy
   assert.equal(appliedIndex(), before);
 });
 
-test("results: show nodes in this datacenter, services as under their node, what was not given as null", async () => {
+test("results have Consul's shape: nodes name their datacenter, and unset fields are null", async () => {
   const reply = await txn(
     node,
     { Service: { Verb: "set", Node: "n", Service: { Service: "web", Port: 80 } } },
@@ -118,14 +118,14 @@ test("a node and a service are read by their IDs alone", async () => {
   assert.deepEqual([Node.Node, Service.Service], ["n", "web"]);
 });
 
-test("an operation that is two: is refused, not half done", async () => {
+test("an operation with two types is refused, not half applied", async () => {
   const reply = await txn({ ...kv("set", "a"), ...node });
   assert.equal(reply.status, 400);
   assert.match(reply.text, /an operation has more than one of KV, Node, Service and Check/);
   assert.equal((await agent.fetch("GET", "/v1/kv/a")).status, 404);
 });
 
-test("namespaces: the default one may be named, others are Consul Enterprise's", async () => {
+test("namespaces: the default one is accepted, and others need Consul Enterprise", async () => {
   assert.equal((await txn(kv("set", "a", { Namespace: "default", Partition: "" }))).status, 200);
   const reply = await txn(kv("set", "b", { Namespace: "team" }));
   assert.equal(reply.status, 400);

@@ -70,7 +70,7 @@ const ops = ({ Changes }: Message): string[] =>
     Op === "put" ? `${Key}=${Buffer.from((Value as { Value: string }).Value, "base64")}` : `-${Key}`,
   );
 
-test("a prefix: all of it, then puts and deletes, and nothing of other keys", async () => {
+test("a prefix watch sends the whole state, then puts and deletes under that prefix only", async () => {
   await put("a/1", "one");
   await put("b/1", "other");
   const events = await Events.open("kv/a/?recurse");
@@ -86,7 +86,7 @@ test("a prefix: all of it, then puts and deletes, and nothing of other keys", as
   await events.close();
 });
 
-test("a key: its absence is a state too, and an entry looks as a read shows it", async () => {
+test("a key watch reports a missing key, and shows an entry as a read does", async () => {
   const events = await Events.open("kv/k");
   assert.deepEqual((await events.next()).Changes, []);
   await put("k", "v");
@@ -100,7 +100,7 @@ test("a key: its absence is a state too, and an entry looks as a read shows it",
   await events.close();
 });
 
-test("a slow reader: is told what there is when it reads, once, in the order of the changes", async () => {
+test("a slow reader gets each key's latest value once, in the order of the changes", async () => {
   const events = await Events.open("kv/?recurse");
   await events.next();
   for (const value of ["1", "2", "3"]) await put("x", value);
@@ -111,7 +111,7 @@ test("a slow reader: is told what there is when it reads, once, in the order of 
   await events.close();
 });
 
-test("a watch goes on from its last id: by the header or ?since, without the state", async () => {
+test("a watch resumes from its last ID, given by the header or ?since, without resending the state", async () => {
   const events = await Events.open("kv/?recurse");
   await put("a", "1");
   await put("b", "1");
@@ -132,7 +132,7 @@ test("a watch goes on from its last id: by the header or ?since, without the sta
   await quiet.close();
 });
 
-test("deletions that were forgotten: compacted, then the state", async () => {
+test("resuming after reaped deletions sends `compacted`, then the state", async () => {
   const events = await Events.open("kv/?recurse");
   await put("a", "1");
   await put("b", "1");
@@ -150,7 +150,7 @@ test("deletions that were forgotten: compacted, then the state", async () => {
   await again.close();
 });
 
-test("one who watches all the time is never too late, however quiet it is; signs of life say how far all is", async () => {
+test("a watcher of a quiet prefix stays current through progress events, and is never compacted", async () => {
   const events = await Events.open("kv/quiet/?recurse");
   const first = await events.next();
   let last = first.Index;
@@ -170,7 +170,7 @@ test("one who watches all the time is never too late, however quiet it is; signs
   await events.close();
 });
 
-test("a restored snapshot: whoever watches, and whoever comes back, is told the state anew", async () => {
+test("after a snapshot restore, connected and resuming watchers get the state again", async () => {
   await put("a", "before");
   const { bytes } = await agent.fetch("GET", "/v1/snapshot");
   const events = await Events.open("kv/a");
@@ -185,7 +185,7 @@ test("a restored snapshot: whoever watches, and whoever comes back, is told the 
   await events.close();
 });
 
-test("another store with the same indexes: its places are not those of the one before", async (t) => {
+test("an ID from another store is not resumed, even if the indexes match", async (t) => {
   await put("a", "here");
   const events = await Events.open("kv/a");
   await events.next();
@@ -200,7 +200,7 @@ test("another store with the same indexes: its places are not those of the one b
   await events.close();
 });
 
-test("a large state comes in parts, and only the last one names a place", async () => {
+test("a large state comes in parts, and only the last part has an ID", async () => {
   const value = "x".repeat(300_000);
   for (const key of ["a", "b", "c"]) await put(key, value);
   const events = await Events.open("kv/?recurse");
@@ -216,7 +216,7 @@ test("a large state comes in parts, and only the last one names a place", async 
   await events.close();
 });
 
-test("a service: its instances, one more, one that fails, one that is gone", async () => {
+test("a service watch sends its instances, then additions, failures and removals", async () => {
   const register = (ID: string, more: object = {}): Promise<unknown> =>
     agent.fetch("PUT", "/v1/catalog/register", {
       Node: ID,
@@ -251,7 +251,7 @@ test("a service: its instances, one more, one that fails, one that is gone", asy
   await late.close();
 });
 
-test("a list that many watch is compared with the one before once, not for each of them", async (t) => {
+test("a list with many watchers is diffed once, not once per watcher", async (t) => {
   const register = (count: number, Port: number): Promise<unknown[]> =>
     Promise.all(
       Array.from({ length: count }, (_, at) =>
@@ -275,7 +275,7 @@ test("a list that many watch is compared with the one before once, not for each 
   for (const events of watchers) await events.close();
 });
 
-test("the lists of nodes and services", async () => {
+test("the lists of nodes and services can be watched", async () => {
   const nodes = await Events.open("catalog/nodes");
   const services = await Events.open("catalog/services");
   assert.deepEqual(
@@ -303,7 +303,7 @@ test("the lists of nodes and services", async () => {
   await services.close();
 });
 
-test("what makes no sense is refused, with what is wrong", async () => {
+test("an invalid watch is refused with the reason", async () => {
   for (const [path, headers, message] of [
     ["kv/a", { "last-event-id": "12" }, /Invalid Last-Event-ID/],
     ["kv/a?since=12.x", {}, /Invalid Last-Event-ID/],
@@ -323,7 +323,7 @@ test("what makes no sense is refused, with what is wrong", async () => {
   assert.equal((await agent.fetch("GET", "/v1/watch/status/leader")).status, 404);
 });
 
-test("a reader who goes leaves nothing behind", async () => {
+test("a reader that disconnects leaves nothing behind", async () => {
   const waiting = (): unknown => agent.agent.timers.pending;
   await put("a", "1");
   const before = waiting();
@@ -349,7 +349,7 @@ async function keysAfterCompacted(events: Events): Promise<string[]> {
   return parts.flatMap(({ Changes }) => Changes.map(({ Key }) => Key));
 }
 
-test("keys that change by 8 MiB are one change, and with one byte more they are `compacted` and the state", async () => {
+test("8 MiB of changed keys are one change, and one byte more sends `compacted` and the state", async () => {
   const keys = [..."0123456789abcdef"].map((name) => `a/${name}`);
   await put("a/old", "unchanged");
   const events = await Events.open("kv/a/?recurse");
@@ -364,7 +364,7 @@ test("keys that change by 8 MiB are one change, and with one byte more they are 
   await events.close();
 });
 
-test("a list that changes by more than 8 MiB is `compacted` and the state, and changes follow", async () => {
+test("a list that changes by more than 8 MiB sends `compacted` and the state, then further changes", async () => {
   const register = async (CheckID: string, Notes: string): Promise<void> => {
     const body = { Node: "n2", Address: "10.0.0.2", Check: { CheckID, Name: "c", Status: "warning", Notes } };
     assert.equal((await agent.fetch("PUT", "/v1/catalog/register", body)).status, 200);

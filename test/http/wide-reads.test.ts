@@ -93,7 +93,7 @@ for (const [turnRows, how] of [
     });
   });
 
-test("a long answer is that of its index, although writes go on meanwhile", async (t) => {
+test("a long answer is consistent with its index, despite concurrent writes", async (t) => {
   const { agent } = await filled(16);
   t.after(() => agent.stop());
   for (const [path, write] of [

@@ -9,15 +9,15 @@ const FILES = { ca_file: "ca.pem", cert_file: "cert.pem", key_file: "key.pem" };
 const SERVER = ["-server", "-bootstrap-expect=1", "-data-dir=/data"];
 
 const REFUSED: readonly [name: string, flags: readonly string[], settings: Record<string, unknown>, says: RegExp][] = [
-  ["joining what a cloud names", [...SERVER, "-retry-join=provider=aws tag_key=a tag_value=b"], {}, /^retry_join:/],
+  ["cloud auto-join", [...SERVER, "-retry-join=provider=aws tag_key=a tag_value=b"], {}, /^retry_join:/],
   [
-    "joining datacenters that a cloud names",
+    "cloud auto-join on the WAN",
     [...SERVER, "-retry-join-wan=provider=aws tag_key=a tag_value=b"],
     {},
     /^retry_join_wan:/,
   ],
   ["HTTPS", SERVER, { ports: { https: 8501 } }, /^ports.https:/],
-  ["verifying who calls", SERVER, { ...FILES, verify_incoming: true }, /^tls.verify_incoming:/],
+  ["verifying incoming connections", SERVER, { ...FILES, verify_incoming: true }, /^tls.verify_incoming:/],
   ["verifying servers", CLIENT, { ...FILES, verify_outgoing: true }, /^tls.verify_outgoing: this platform/],
   [
     "verifying servers' names",
@@ -26,15 +26,15 @@ const REFUSED: readonly [name: string, flags: readonly string[], settings: Recor
     /^tls.verify_server_hostname: this platform/,
   ],
   [
-    "verifying servers' names between agents alone",
+    "verifying servers' names for internal RPC only",
     SERVER,
     { tls: { internal_rpc: { ...FILES, verify_server_hostname: true } } },
     /^tls.verify_server_hostname:/,
   ],
-  ["verifying by tls.https", SERVER, { tls: { https: { verify_outgoing: true } } }, /^tls.verify_outgoing:/],
-  ["certificates from servers", CLIENT, { ...FILES, auto_encrypt: { tls: true } }, /cannot apply TLS/],
+  ["verify_outgoing in tls.https", SERVER, { tls: { https: { verify_outgoing: true } } }, /^tls.verify_outgoing:/],
+  ["getting certificates from servers", CLIENT, { ...FILES, auto_encrypt: { tls: true } }, /cannot apply TLS/],
   [
-    "settings from servers",
+    "getting settings from servers",
     CLIENT,
     { ...FILES, verify_outgoing: true, auto_config: { enabled: true, intro_token: "x", server_addresses: ["a"] } },
     /cannot apply TLS/,
@@ -55,7 +55,7 @@ for (const [name, flags, settings, says] of REFUSED)
     await assert.rejects(startTestAgent({ flags, settings }), unsupported(says));
   });
 
-test("what is refused is refused with a group of servers handed in, too", async () => {
+test("unsupported settings are also refused when bootstrap servers are passed in", async () => {
   for (const [settings, says] of [[{ ...FILES, verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
     const config = testConfig({ settings });
     const made = createAgent({ config, platform: new TestPlatform({}), bootstrap: { servers: [] }, stopped: () => {} });
@@ -63,7 +63,7 @@ test("what is refused is refused with a group of servers handed in, too", async 
   }
 });
 
-test("a reload refuses it as a start does", async () => {
+test("a reload refuses unsupported settings, as a start does", async () => {
   const { running, stop } = await startTestAgent();
   try {
     const config = testConfig({ settings: { ...FILES, verify_outgoing: true } });

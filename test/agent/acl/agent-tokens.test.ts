@@ -25,7 +25,7 @@ for (const isPersisted of [true, false])
     await withServer(async (agent) => assert.equal(await statusOf(agent, "agent/self", ""), wanted), options);
   });
 
-test("a damaged token file stops the start without being quoted", async () => {
+test("a damaged token file fails the start, and the error does not quote it", async () => {
   const blobs = new MemoryBlobs();
   await blobs.write("acl-tokens.json", utf8(`{"agent": ${ROOT}`));
   const started = withServer(async () => {}, { blobs, config: { acl: aclOn({ enableTokenPersistence: true }) } });
@@ -97,7 +97,7 @@ test("an alias of a local service follows its status, but quotes only what its t
     assert.match(ofNode, /may not read it/);
   }));
 
-test("a registration needs write access to everything that it replaces or stands for", () =>
+test("a registration needs write access to everything that it replaces or proxies", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "agent/service/register", { Name: "db", Check: { CheckID: "db-up", TTL: "1m" } });
     const { secret } = await newToken(agent, writes("web"));

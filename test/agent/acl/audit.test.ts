@@ -15,7 +15,7 @@ const audited = (write: (line: string) => void, more: object = {}): TestAgentOpt
   platform: { rotatedFile: () => ({ write, close: () => {} }) },
 });
 
-test("audit: every request is logged by accessor, also a cached or refused one", () => {
+test("audit: every request is logged with its accessor ID, even a cached or refused one", () => {
   const lines: string[] = [];
   return withServer(
     async (agent) => {
@@ -149,7 +149,7 @@ test("no secret appears in a log of any level, an error, a metric or agent/self"
   );
 });
 
-test("an agent beyond loopback without ACLs gets a warning, except with -dev", () => {
+test("an agent that listens beyond loopback without ACLs logs a warning, except with -dev", () => {
   const warning = (...flags: string[]) => exposureWarning(testConfig({ flags: ["-data-dir=x", ...flags] }));
   assert.match(warning("-client=0.0.0.0") ?? "", /^ACLs ARE OFF and this agent listens on 0.0.0.0:/);
   assert.equal(warning(), null);
@@ -157,7 +157,7 @@ test("an agent beyond loopback without ACLs gets a warning, except with -dev", (
   assert.equal(warning("-client=0.0.0.0", "-hcl=acl { enabled = true }"), null);
 });
 
-test("audit: a stranger's long texts and many parameters are cut", () => {
+test("audit: an anonymous request's long texts and parameter lists are truncated", () => {
   const lines: string[] = [];
   return withServer(
     async (agent) => {

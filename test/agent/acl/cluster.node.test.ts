@@ -49,7 +49,7 @@ test("a follower accepts a token that the leader has only just created", async (
   await cluster.stop();
 });
 
-test("a client agent fetches a token once, and keeps it for the shortest time to live", async (t) => {
+test("a client agent fetches a token once, and caches it for the shortest TTL", async (t) => {
   const { cluster, server, client, self } = await serverAndClient({ tokenTtlMs: 60_000, policyTtlMs: TTL_MS });
   const token = await newToken(api(server), READ_AGENT);
   const { mock } = t.mock.method(server.running!.agent.route, "act");
@@ -73,7 +73,7 @@ for (const [downPolicy, used, unseen] of [
   ["deny", 403, 403],
   ["allow", 200, 200],
 ] as const)
-  test(`down_policy ${downPolicy}`, async () => {
+  test(`a client agent without servers obeys down_policy ${downPolicy}`, async () => {
     const { cluster, server, self } = await serverAndClient({ downPolicy });
     const token = await newToken(api(server), READ_AGENT);
     const expiring = await newToken(api(server), READ_AGENT, { ExpirationTTL: "1m" });

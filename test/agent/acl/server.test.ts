@@ -16,7 +16,7 @@ import {
   withServer,
 } from "./fixture.ts";
 
-test("a cached reply ends with a change to the policy, the role or the token", () =>
+test("a change to the policy, the role or the token invalidates a cached reply", () =>
   withServer(async (agent) => {
     const stored = await manage(agent, "PUT", "kv/a", "1");
     assert.equal(stored.header("x-consul-default-acl-policy"), "deny");
@@ -36,7 +36,7 @@ test("a cached reply ends with a change to the policy, the role or the token", (
   }));
 
 for (const ending of ["deletion", "expiry", "new rules", "restore"] as const)
-  test(`${ending} ends blocking queries and streams`, () =>
+  test(`blocking queries and streams end when their token loses access (${ending})`, () =>
     withServer(async (agent) => {
       await manage(agent, "PUT", "kv/a", "1");
       await manage(agent, "PUT", "agent/service/register", { Name: "web" });
@@ -77,7 +77,7 @@ for (const [path, resource] of [
   ["watch/kv/?recurse", "key"],
   ["watch/catalog/services?", "service"],
 ] as const)
-  test(`${path} sends a new state if rights change between two waits or before it resumes`, () =>
+  test(`${path} resends the state if rights change between two waits or before it resumes`, () =>
     withServer(async (agent) => {
       for (const name of ["a", "b"]) {
         await manage(agent, "PUT", `kv/${name}`, "1");

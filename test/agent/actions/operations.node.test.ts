@@ -47,7 +47,7 @@ async function statuses(cluster: Cluster, node: Node): Promise<string> {
 
 // -------------------------------------------------------------------------------------------------------------- the group
 
-test("remove-peer: of what is not there is refused; of a server that is alive it is taken in again, without a vote at first", async () => {
+test("remove-peer: an unknown server is refused, and a live one rejoins as a non-voter first", async () => {
   await withDatacenter(51, async (cluster, leader, client) => {
     const peer = "/v1/operator/raft/peer";
     assert.equal(
@@ -69,7 +69,7 @@ test("remove-peer: of what is not there is refused; of a server that is alive it
   });
 });
 
-test("remove-peer: of the leader itself makes another one lead, which takes it in again", async () => {
+test("remove-peer: removing the leader elects another, which adds it again", async () => {
   await withDatacenter(52, async (cluster, leader, client) => {
     assert.equal(await said(cluster, client, "DELETE", `/v1/operator/raft/peer?id=${leader.id}`), "200 ");
     const next = await cluster.untilLeader(cluster.servers.filter((node) => node !== leader));
@@ -79,7 +79,7 @@ test("remove-peer: of the leader itself makes another one lead, which takes it i
   });
 });
 
-test("remove-peer: down to one server, which cannot be removed and works on alone", async () => {
+test("remove-peer: the last server cannot be removed, and keeps working alone", async () => {
   await withDatacenter(53, async (cluster, leader, client) => {
     // Servers announce themselves again once they learn their cluster id. One removed before that would be re-added.
     await cluster.advance(1000);
@@ -95,7 +95,7 @@ test("remove-peer: down to one server, which cannot be removed and works on alon
   });
 });
 
-test("transfer-leader: to the one named, or to any; not to who is not there, has no vote, or leads", async () => {
+test("transfer-leader: the target is optional, and must be a known voter other than the leader", async () => {
   await withDatacenter(54, async (cluster, leader, client) => {
     const path = "/v1/operator/raft/transfer-leader";
     const [other] = cluster.servers.filter((node) => node !== leader) as [Node];
@@ -116,7 +116,7 @@ test("transfer-leader: to the one named, or to any; not to who is not there, has
   });
 });
 
-test("leave: a server is out of the group and of the catalog, the quorum counts without it, and it can come back", async () => {
+test("leave: a server is removed from Raft, the quorum and the catalog, and can rejoin", async () => {
   for (const who of ["leader", "follower"]) {
     await withDatacenter(55, async (cluster, leader, client) => {
       const gone = who === "leader" ? leader : (cluster.servers.find((node) => node !== leader) as Node);
@@ -144,7 +144,7 @@ test("leave: a server is out of the group and of the catalog, the quorum counts 
   }
 });
 
-test("force-leave: a dead server is out of the group at once; -prune takes it off the list of members", async () => {
+test("force-leave: a dead server is removed from Raft at once, and from the members with -prune", async () => {
   await withDatacenter(56, async (cluster, leader, client) => {
     const [first] = cluster.servers.filter((node) => node !== leader) as [Node];
     // MinQuorum stops autopilot from removing the server by itself.
@@ -167,7 +167,7 @@ test("force-leave: a dead server is out of the group at once; -prune takes it of
 
 // ------------------------------------------------------------------------------------------------------------------ reads
 
-test("stale: at a follower that is cut off the last contact grows and no leader is known, also through its client", async () => {
+test("stale: a partitioned follower and its client agent report a growing last contact and no leader", async () => {
   await withDatacenter(57, async (cluster, leader, client) => {
     await put(cluster, client, "a", "1");
     await cluster.untilEqual();
@@ -203,7 +203,7 @@ test("stale: at a follower that is cut off the last contact grows and no leader 
 // --------------------------------------------------------------------------------------------------------------- snapshots
 
 for (const through of ["follower", "client", "leader"]) {
-  test(`restore through a ${through}: blocked queries wake with the restored state, and sessions are those of then`, async () => {
+  test(`restore through a ${through}: blocking queries wake, and sessions are restored`, async () => {
     await withDatacenter(58, async (cluster, leader, client) => {
       const follower = cluster.servers.find((node) => node !== leader) as Node;
       const node = { follower, client, leader }[through] as Node;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { decode, queryPacket } from "../../dns/ask.ts";
 import { startTestAgent } from "../../support/agent.ts";
 
-test("dns: a question that no server answers is answered before the resolver gives up", async () => {
+test("dns: if no server responds, the agent replies before the resolver times out", async () => {
   const client = await startTestAgent({ flags: ["-data-dir=/none"] });
   const answered = client.running.dns(queryPacket("A", "web.service.consul"), "udp", "10.0.0.9");
   let reply: Uint8Array | null = null;
@@ -14,7 +14,7 @@ test("dns: a question that no server answers is answered before the resolver giv
   await client.stop();
 });
 
-test("dns: a whole agent gives all instances by TCP, and by UDP as many as a small datagram may have", async () => {
+test("dns: an agent returns all instances over TCP, and a limited number over UDP", async () => {
   const agent = await startTestAgent();
   for (let at = 0; at < 40; at += 1) {
     const instance = { Node: `n${at}`, Address: `10.0.0.${at}`, Service: { Service: "web" } };

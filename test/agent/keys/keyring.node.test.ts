@@ -72,7 +72,7 @@ async function withEncrypted(
 
 const stored = async (node: Node): Promise<unknown> => JSON.parse(text((await node.blobs.read(FILE)) as Uint8Array));
 
-test("keyring: a key is rotated in three datacenters, at a server and at a client, while requests go on", async () => {
+test("keyring: a key is rotated in three datacenters while requests continue", async () => {
   await withEncrypted(["dc1", "dc2", "dc3"], { seed: 71 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc2");
     await cluster.until(() => client.running?.agent.members(false).length === 3, "the client is there");
@@ -127,7 +127,7 @@ test("keyring: a key is rotated in three datacenters, at a server and at a clien
   });
 });
 
-test("keyring: what cannot be: to use what is not installed, to remove what encrypts, a key that is none", async () => {
+test("keyring: using an unknown key, removing the primary key and installing a bad key are refused", async () => {
   await withEncrypted(["dc1", "dc2"], { seed: 72 }, async (cluster, first) => {
     const use = await ask(cluster, first, "PUT", PATH, { Key: NEW });
     assert.equal(use.status, 500);
@@ -154,7 +154,7 @@ test("keyring: what cannot be: to use what is not installed, to remove what encr
   });
 });
 
-test("keyring: a datacenter that cannot be reached is named, the others are done, and it is spoken to with the key that it has", async () => {
+test("keyring: an unreachable datacenter is reported and keeps its key, and the others are updated", async () => {
   await withEncrypted(["dc1", "dc2", "dc3"], { seed: 73 }, async (cluster, first) => {
     cluster.cutLink("dc1", "dc2");
     cluster.cutLink("dc3", "dc2");
@@ -194,7 +194,7 @@ test("keyring: a datacenter that cannot be reached is named, the others are done
   });
 });
 
-test("keyring: a member that the asked one cannot reach is asked by others with relay-factor; without, it is named", async () => {
+test("keyring: an unreachable member is reported, unless relay-factor reaches it through others", async () => {
   const cluster = await Cluster.start(4, { seed: 74, config: ENCRYPTED, cipherOf: () => cipher });
   try {
     await cluster.untilLeader();
@@ -210,7 +210,7 @@ test("keyring: a member that the asked one cannot reach is asked by others with 
   }
 });
 
-test("keyring: a leaf, which nobody can call, is asked and changed too", async () => {
+test("keyring: a leaf is included in listings and rotations", async () => {
   const cluster = await Cluster.start(2, { seed: 75, config: ENCRYPTED, cipherOf: () => cipher });
   try {
     const first = await cluster.untilLeader();
@@ -237,7 +237,7 @@ test("keyring: a leaf, which nobody can call, is asked and changed too", async (
   }
 });
 
-test("keyring: nothing is told or done in the clear", async () => {
+test("keyring: keys are never sent unencrypted", async () => {
   const config = { ...ENCRYPTED, encryptVerifyIncoming: false, encryptVerifyOutgoing: false };
   await withEncrypted(["dc1", "dc2"], { seed: 76, config }, async (cluster, first) => {
     const seen: string[] = [];
@@ -261,7 +261,7 @@ test("keyring: nothing is told or done in the clear", async () => {
   });
 });
 
-test("keyring: while calls in the clear are taken, a leaf changes no key: the event that asks for it may be anybody's", async () => {
+test("keyring: a leaf changes no key while unencrypted calls are accepted", async () => {
   const config = { ...ENCRYPTED, encryptVerifyIncoming: false, encryptVerifyOutgoing: false };
   const cluster = await Cluster.start(1, { seed: 77, config, cipherOf: () => cipher });
   try {

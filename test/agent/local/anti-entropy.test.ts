@@ -76,7 +76,7 @@ class World {
   }
 }
 
-test("start: everything goes, a service with its checks, and is quiet then", async () => {
+test("start: the node, services and checks are synced once", async () => {
   const world = new World({ agent: "a", default: "u", configFile: "" });
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   world.local.addCheck(check({ Name: "mem", TTL: "1s" }), "own", "remote");
@@ -100,7 +100,7 @@ test("start: everything goes, a service with its checks, and is quiet then", asy
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?"]);
 });
 
-test("changes: a registration goes at once and whole, a state too, an output when its time has come", async () => {
+test("changes: registrations and statuses sync at once, and deferred outputs later", async () => {
   const world = await new World().started();
   world.catalog.taken();
   world.local.addService(service({ Name: "web", Checks: [{ TTL: "1s" }, { TTL: "2s" }] }));
@@ -121,7 +121,7 @@ test("changes: a registration goes at once and whole, a state too, an output whe
   world.agrees();
 });
 
-test("removals: they go at once, and what the catalog has too much at the next comparison", async () => {
+test("removals: local ones sync at once, and extra catalog entries go at the next full sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   await world.started();
@@ -146,7 +146,7 @@ test("removals: they go at once, and what the catalog has too much at the next c
   assert.deepEqual([world.local.removedServices.size, world.local.removedChecks.size], [0, 0]);
 });
 
-test("repair: what others change in the catalog is put right", async () => {
+test("repair: changes that others make in the catalog are reverted", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Port: 80, Check: { TTL: "1s" } }));
   await world.started();
@@ -164,7 +164,7 @@ test("repair: what others change in the catalog is put right", async () => {
   assert.equal(world.catalog.node?.["Address"], "127.0.0.1");
 });
 
-test("node: a change of its information goes at once", async () => {
+test("node: a change of the node's information syncs at once", async () => {
   const world = await new World().started();
   world.catalog.taken();
   world.identity = { ...world.identity, Meta: { rack: "r2" } };
@@ -174,7 +174,7 @@ test("node: a change of its information goes at once", async () => {
   assert.deepEqual(world.catalog.node?.Meta, { rack: "r2" });
 });
 
-test("node: what changes while it is sent is sent again", async () => {
+test("node: a change during a sync is sent again", async () => {
   const world = new World();
   const held = gate();
   world.catalog.fault = (call) => (call === "+ node" ? held.opened : undefined);
@@ -186,7 +186,7 @@ test("node: what changes while it is sent is sent again", async () => {
   assert.deepEqual(world.catalog.node?.Meta, { rack: "r3" });
 });
 
-test("node: when an ACL forbids it, it is tried once for each comparison", async () => {
+test("node: an update that ACLs deny is tried once per full sync", async () => {
   const world = new World();
   world.catalog.fault = (call) => (call === "+ node" ? denied() : undefined);
   await world.started();
@@ -196,7 +196,7 @@ test("node: when an ACL forbids it, it is tried once for each comparison", async
   assert.ok(world.log.lines.some((line) => line.startsWith("warn Node info update blocked by ACLs error=")));
 });
 
-test("tags: with EnableTagOverride the catalog's are taken over and kept", async () => {
+test("tags: with EnableTagOverride the agent adopts and keeps the catalog's tags", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Tags: ["a"], EnableTagOverride: true, Check: { TTL: "1s" } }));
   await world.started();
@@ -212,7 +212,7 @@ test("tags: with EnableTagOverride the catalog's are taken over and kept", async
   assert.deepEqual(world.catalog.services.get("web")?.Tags, ["z"]);
 });
 
-test("failure: it is tried again 15 to 30 seconds later, and the rest is sent meanwhile", async () => {
+test("failure: a failed item is retried after 15 to 30 seconds, and the rest is sent meanwhile", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.local.addService(service({ Name: "b" }));
@@ -228,7 +228,7 @@ test("failure: it is tried again 15 to 30 seconds later, and the rest is sent me
   world.agrees();
 });
 
-test("failure: without a leader nothing is sent, and a server that appears ends the wait", async () => {
+test("failure: nothing is sent without a leader, and a new server triggers a sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.catalog.fault = noLeader;
@@ -241,7 +241,7 @@ test("failure: without a leader nothing is sent, and a server that appears ends 
   world.agrees();
 });
 
-test("failure: when the node cannot be registered, nothing of it is", async () => {
+test("failure: if the node cannot be registered, neither are its services and checks", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.catalog.fault = (call) => (call === "+ node" ? noLeader() : undefined);
@@ -249,7 +249,7 @@ test("failure: when the node cannot be registered, nothing of it is", async () =
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ node"]);
 });
 
-test("failure: what the servers do not take holds nothing else back", async () => {
+test("failure: an item that the servers refuse does not block the others", async () => {
   const world = await new World().started();
   world.catalog.fault = (call) => {
     if (call === "+ bad") throw new OperationalError("refused", "Invalid service address");
@@ -264,7 +264,7 @@ test("failure: what the servers do not take holds nothing else back", async () =
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ bad"]);
 });
 
-test("ACL: what is forbidden is tried once for each comparison", async () => {
+test("ACL: a denied item is tried once per full sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.local.addService(service({ Name: "b" }));
@@ -294,7 +294,7 @@ test("ACL: what is forbidden is tried once for each comparison", async () => {
   assert.equal(world.local.removedServices.size, 0);
 });
 
-test("races: what changes while it is sent is sent again", async () => {
+test("races: an item that changes while it is being sent is sent again", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   const held = gate();
@@ -308,7 +308,7 @@ test("races: what changes while it is sent is sent again", async () => {
   assert.equal(world.catalog.services.get("web")?.Port, 99);
 });
 
-test("races: what changes while the catalog is asked is not taken to be in sync", async () => {
+test("races: an item that changes during a catalog read is not marked as in sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Port: 1 }));
   await world.started();
@@ -322,7 +322,7 @@ test("races: what changes while the catalog is asked is not taken to be in sync"
   world.agrees();
 });
 
-test("races: a service that comes back while it is removed stays", async () => {
+test("races: a service that is registered again during its removal stays", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web" }));
   await world.started();
@@ -336,7 +336,7 @@ test("races: a service that comes back while it is removed stays", async () => {
   world.agrees();
 });
 
-test("races: a service that comes back before it was removed has none of its old checks", async () => {
+test("races: a service that is registered again before its removal syncs loses its old checks", async () => {
   const world = new World();
   world.local.addService(
     service({
@@ -360,7 +360,7 @@ test("races: a service that comes back before it was removed has none of its old
   world.agrees();
 });
 
-test("pause: changes made together go together", async () => {
+test("pause: changes made during a pause are sent together", async () => {
   const world = await new World().started();
   world.catalog.taken();
   const held = gate();
@@ -378,7 +378,7 @@ test("pause: changes made together go together", async () => {
   assert.deepEqual(world.catalog.taken(), ["+ b"]);
 });
 
-test("a server that appears is not asked by all agents of a large cluster within 3 seconds", async () => {
+test("in a large cluster, agents spread their syncs to a new server over more than 3 seconds", async () => {
   let late = 0;
   for (let seed = 1; seed <= 20; seed += 1) {
     const world = await new World(undefined, seed).started();
@@ -391,7 +391,7 @@ test("a server that appears is not asked by all agents of a large cluster within
   assert.ok(late > 10, `${late} of 20 waited longer`);
 });
 
-test("stop: nothing is sent any more", async () => {
+test("stop: nothing is sent afterwards", async () => {
   const world = new World();
   for (const name of ["a", "b", "c"]) world.local.addService(service({ Name: name }));
   const held = gate();
@@ -406,7 +406,7 @@ test("stop: nothing is sent any more", async () => {
   assert.equal(world.time.timers.pending, 0);
 });
 
-test("a bug in the client is told and ends nothing", async () => {
+test("an unexpected exception in a call is reported, and syncing continues", async () => {
   const world = new World();
   world.catalog.fault = () => {
     throw new TypeError("x is not a function");
@@ -419,7 +419,7 @@ test("a bug in the client is told and ends nothing", async () => {
   world.agrees();
 });
 
-test("whatever happens, the catalog agrees once the faults have ended", async () => {
+test("the catalog converges after random faults end", async () => {
   for (let seed = 1; seed <= 30; seed += 1) {
     const random = new Random(seed);
     const world = new World(undefined, seed);

@@ -68,32 +68,36 @@ const checkOf = (catalog: Catalog, id: string): HealthCheck =>
 const nodeOf = (catalog: Catalog): Node => catalog.node.node;
 
 const rows: [situation: string, change: (catalog: Catalog, local: LocalState) => void, wanted: string[]][] = [
-  ["all is the same", () => {}, []],
+  ["nothing differs", () => {}, []],
   ["the node has another ID", (c) => (nodeOf(c).ID = "x"), ["node"]],
   ["the node has another address", (c) => (nodeOf(c).Address = "10.0.0.1"), ["node"]],
   ["a tagged address of the node differs", (c) => (nodeOf(c).TaggedAddresses = { lan: "127.0.0.1" }), ["node"]],
   ["the node's metadata differ", (c) => (nodeOf(c).Meta = { rack: "r2" }), ["node"]],
   ["the order of metadata differs", (c) => (nodeOf(c).TaggedAddresses = { wan: "127.0.0.1", lan: "127.0.0.1" }), []],
   ["a service is missing", (c) => c.node.services.pop(), ["web"]],
-  ["a service is there too much", (c) => c.node.services.push({ ...webOf(c), ID: "x" }), ["-x"]],
-  ["the servers' own service", (c) => c.node.services.push({ ...webOf(c), ID: "consul", Service: "consul" }), []],
+  ["the catalog has an extra service", (c) => c.node.services.push({ ...webOf(c), ID: "x" }), ["-x"]],
+  [
+    "the consul service is left alone",
+    (c) => c.node.services.push({ ...webOf(c), ID: "consul", Service: "consul" }),
+    [],
+  ],
   ["a service has another port", (c) => (webOf(c).Port = 81), ["web"]],
   ["a service has other tags", (c) => (webOf(c).Tags = ["b"]), ["web"]],
   ["a service has other metadata", (c) => (webOf(c).Meta = { k: "w" }), ["web"]],
   ["a service has other weights", (c) => (webOf(c).Weights = { Passing: 2, Warning: 1 }), ["web"]],
   ["a service has an address", (c) => (webOf(c).Address = "10.0.0.1"), ["web"]],
   ["a service is a gateway", (c) => (webOf(c).Kind = "mesh-gateway"), ["web"]],
-  ["a service may be retagged", (c) => (webOf(c).EnableTagOverride = true), ["web"]],
+  ["a service differs in EnableTagOverride", (c) => (webOf(c).EnableTagOverride = true), ["web"]],
   ["a service has a locality", (c) => (webOf(c).Locality = { Region: "r" }), ["web"]],
   ["a service is native", (c) => (webOf(c).Connect = { Native: true }), ["web"]],
   [
-    "empty is as good as absent",
+    "an empty field equals an absent one",
     (c) => Object.assign(webOf(c), { Ports: [], TaggedAddresses: {}, Connect: { Native: false }, Proxy: {} }),
     [],
   ],
-  ["an empty value is a value", (c) => (webOf(c).Meta = { k: "v", e: "" }), ["web"]],
+  ["an empty metadata value differs from an absent one", (c) => (webOf(c).Meta = { k: "v", e: "" }), ["web"]],
   [
-    "a proxy's own configuration counts as written",
+    "a proxy's opaque configuration is compared as written",
     (c, l) => {
       (l.requireService("web").service as NodeService).Proxy = { Config: { a: 0 } };
       webOf(c).Proxy = { Config: {} };
@@ -109,7 +113,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
     [],
   ],
   [
-    "tags are the catalog's",
+    "with EnableTagOverride the catalog's tags win",
     (c, l) => {
       (l.requireService("web").service as NodeService).EnableTagOverride = true;
       Object.assign(webOf(c), { EnableTagOverride: true, Tags: ["z"] });
@@ -118,7 +122,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
     ['web takes {"Tags":["z"]}'],
   ],
   [
-    "tags are the catalog's, the rest is not",
+    "with EnableTagOverride other fields are still synced",
     (c, l) => {
       (l.requireService("web").service as NodeService).EnableTagOverride = true;
       Object.assign(webOf(c), { EnableTagOverride: true, Tags: ["z"], Port: 1 });
@@ -126,34 +130,34 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
     ["web", 'web takes {"Tags":["z"]}'],
   ],
   [
-    "a server made a tagged address",
+    "a tagged address that a server added is adopted",
     (c) => (webOf(c).TaggedAddresses = { "consul-virtual": { Address: "240.0.0.1", Port: 80 } }),
     ['web takes {"TaggedAddresses":{"consul-virtual":{"Address":"240.0.0.1","Port":80}}}'],
   ],
   [
-    "another tagged address is nobody's",
+    "any other extra tagged address is a difference",
     (c) => (webOf(c).TaggedAddresses = { virtual: { Address: "240.0.0.1", Port: 80 } }),
     ["web"],
   ],
   ["a check is missing", (c) => c.checks.pop(), ["/mem"]],
-  ["a check is there too much", (c) => c.checks.push({ ...checkOf(c, "mem"), CheckID: "x" }), ["-/x"]],
+  ["the catalog has an extra check", (c) => c.checks.push({ ...checkOf(c, "mem"), CheckID: "x" }), ["-/x"]],
   [
-    "a check goes with its service",
+    "an extra check is removed with its service",
     (c) => {
       c.node.services.push({ ...webOf(c), ID: "x" });
       c.checks.push({ ...checkOf(c, "w"), CheckID: "x", ServiceID: "x" });
     },
     ["-x"],
   ],
-  ["the servers' own check", (c) => c.checks.push({ ...checkOf(c, "mem"), CheckID: "serfHealth" }), []],
-  ["a check has another state", (c) => (checkOf(c, "w").Status = "passing"), ["/w"]],
+  ["the serfHealth check is left alone", (c) => c.checks.push({ ...checkOf(c, "mem"), CheckID: "serfHealth" }), []],
+  ["a check has another status", (c) => (checkOf(c, "w").Status = "passing"), ["/w"]],
   ["a check has another output", (c) => (checkOf(c, "w").Output = "x"), ["/w"]],
   ["a check has other notes", (c) => (checkOf(c, "w").Notes = "x"), ["/w"]],
   ["a check has another name", (c) => (checkOf(c, "w").Name = "x"), ["/w"]],
-  ["a check belongs elsewhere", (c) => (checkOf(c, "w").ServiceID = ""), ["/w"]],
+  ["a check belongs to another service", (c) => (checkOf(c, "w").ServiceID = ""), ["/w"]],
   ["a check has other tags", (c) => (checkOf(c, "w").ServiceTags = []), ["/w"]],
   [
-    "an output waits for its time",
+    "a deferred output is not a difference",
     (c, l) => {
       l.requireCheck("w").deferred = true;
       checkOf(c, "w").Output = "x";
@@ -161,7 +165,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
     [],
   ],
   [
-    "a state does not wait",
+    "a new status is a difference, even with a deferred output",
     (c, l) => {
       l.requireCheck("w").deferred = true;
       Object.assign(checkOf(c, "w"), { Output: "x", Status: "passing" });
@@ -169,7 +173,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
     ["/w"],
   ],
   [
-    "the interval is another",
+    "a check has another interval",
     (c) => Object.assign(checkOf(c, "w"), { Interval: "1s", Timeout: "2s", Type: "http" }),
     [],
   ],
@@ -184,11 +188,11 @@ for (const [situation, change, wanted] of rows) {
   });
 }
 
-test("compare: the catalog does not know the node", () => {
+test("compare: the node is missing from the catalog", () => {
   assert.deepEqual(found(newState(), null), ["node", "web", "/w", "/mem"]);
 });
 
-test("compare: neither side is touched", () => {
+test("compare: neither the local state nor the catalog is modified", () => {
   const local = newState();
   const catalog = catalogOf(local);
   webOf(catalog).Port = 81;
@@ -211,7 +215,7 @@ const pending: [
   tokens: Partial<SyncTokens>,
   wanted: string[],
 ][] = [
-  ["all is new", () => {}, false, {}, ["+ node with node by agent", "+ web /w by user", "+ node /mem by user"]],
+  ["everything is new", () => {}, false, {}, ["+ node with node by agent", "+ web /w by user", "+ node /mem by user"]],
   ["the node is known", () => {}, true, {}, ["+ web /w by user", "+ node /mem by user"]],
   [
     "only a check changed",
@@ -233,7 +237,7 @@ const pending: [
     [],
   ],
   [
-    "a service and a check went",
+    "a service and a check were removed",
     (l) => {
       l.removeService("web");
       l.removeCheck("mem");
@@ -250,7 +254,7 @@ const pending: [
     ["+ web by user", "+ web /w by own", "+ node /mem by user"],
   ],
   [
-    "definitions of files have their token",
+    "definitions from files use the config file token",
     (l) => {
       l.addCheck(check({ Name: "mem", TTL: "1s" }), "", "local");
       l.addCheck(check({ Name: "own", TTL: "1s" }), "own", "local");
@@ -260,7 +264,7 @@ const pending: [
     ["+ web /w by user", "+ node /mem by file", "+ node /own by own"],
   ],
   [
-    "files without a token",
+    "definitions from files fall back to the default token",
     (l) => l.addCheck(check({ Name: "mem", TTL: "1s" }), "", "local"),
     true,
     {},
@@ -275,7 +279,7 @@ for (const [situation, change, nodeInSync, own, wanted] of pending) {
   });
 }
 
-test("requests: what is sent is not what is shown here later", () => {
+test("requests: a later local change does not alter a request that was already built", () => {
   const local = newState();
   const [sent] = pendingRequests(local, identity, true, tokens);
   local.updateCheck("w", "passing", "later", "now");

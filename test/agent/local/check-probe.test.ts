@@ -54,7 +54,7 @@ async function run(given: CheckSpec, platform: Partial<ProbeMeans["platform"]>):
 
 const never = <T>(): Promise<T> => new Promise<T>(() => {});
 
-test("http: Consul's headers, the check's own, its method and body", async () => {
+test("http: a probe sends Consul's headers and the check's own headers, method and body", async () => {
   const seen: Request[] = [];
   const fetch: Fetch = async (request) => {
     seen.push(request);
@@ -82,13 +82,13 @@ test("http: Consul's headers, the check's own, its method and body", async () =>
   );
 });
 
-test("http: 429 is a warning, other answers are critical", async () => {
+test("http: 429 is a warning, and other error statuses are critical", async () => {
   assert.equal((await run(http(), { fetch: async () => new Response("", { status: 429 }) })).status, "warning");
   assert.equal((await run(http(), { fetch: async () => new Response("", { status: 500 }) })).status, "critical");
   assert.equal((await run(http(), { fetch: async () => new Response(null, { status: 204 }) })).status, "passing");
 });
 
-test("http: a body is read up to the limit, and given up then", async () => {
+test("http: a body is read up to the limit, then cancelled", async () => {
   let pulled = 0;
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({
@@ -106,7 +106,7 @@ test("http: a body is read up to the limit, and given up then", async () => {
   assert.ok(cancelled && pulled < 6, `${pulled} chunks of an endless body`);
 });
 
-test("http: a body that breaks off leaves the status as it is", async () => {
+test("http: a truncated body does not change the status", async () => {
   let first = true;
   const body = new ReadableStream<Uint8Array>({
     pull(controller) {
@@ -120,7 +120,7 @@ test("http: a body that breaks off leaves the status as it is", async () => {
   assert.equal(outcome.status, "passing");
 });
 
-test("http: no answer in time is critical, also when the platform does not listen to the abort", async () => {
+test("http: a timeout is critical, even if the platform ignores the abort", async () => {
   let signal: AbortSignal | undefined;
   const bench = new Bench().start(http({ timeoutMs: 1500 }), {
     fetch: (request) => {
@@ -139,7 +139,7 @@ test("http: no answer in time is critical, also when the platform does not liste
   assert.equal(signal?.aborted, true);
 });
 
-test("http: a body that does not end counts as far as it came in time", async () => {
+test("http: an endless body is read until the timeout", async () => {
   const body = new ReadableStream<Uint8Array>({
     start(controller) {
       controller.enqueue(utf8("slow"));
@@ -153,7 +153,7 @@ test("http: a body that does not end counts as far as it came in time", async ()
   assert.deepEqual(bench.outcome, { status: "passing", output, bypass: false });
 });
 
-test("http: what the network said is told, not that fetch failed", async () => {
+test('http: the output shows the network error instead of "fetch failed"', async () => {
   const refused = new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED 127.0.0.1:1") });
   const outcome = await run(http({ method: "POST" }), { fetch: () => Promise.reject(refused) });
   assert.deepEqual(
@@ -163,7 +163,7 @@ test("http: what the network said is told, not that fetch failed", async () => {
   assert.equal((await run(http({ url: "nonsense" }), {})).status, "critical");
 });
 
-test("http: an abort ends it", async () => {
+test("http: an abort ends the probe", async () => {
   const bench = new Bench().start(http(), { fetch: () => never() });
   await settle();
   bench.stop.abort();
@@ -181,13 +181,13 @@ const lacking: [string, Record<string, unknown>, string][] = [
     "this runtime's fetch cannot skip the verification of certificates (tls_skip_verify)",
   ],
   [
-    "a name for TLS",
+    "a TLS server name",
     { url: "https://svc/", tlsServerName: "a" },
     "this runtime's fetch cannot set the name for TLS (tls_server_name)",
   ],
 ];
 for (const [what, more, why] of lacking) {
-  test(`http: ${what} is done by an HTTP probe, and refused rather than dropped without one`, async () => {
+  test(`http: ${what} needs the platform's HTTP probe, and is refused without one`, async () => {
     const refused = await run(http(more), {});
     assert.equal(refused.status, "critical");
     assert.ok(refused.output.endsWith(why), refused.output);
@@ -207,12 +207,12 @@ for (const [what, more, why] of lacking) {
   });
 }
 
-test("http: settings of TLS do not matter without TLS", async () => {
+test("http: TLS settings are ignored for a plain HTTP URL", async () => {
   const outcome = await run(http({ tlsSkipVerify: true, tlsServerName: "a" }), { fetch: async () => new Response("") });
   assert.equal(outcome.status, "passing");
 });
 
-test("tcp: a connection is passing, also to an IPv6 address", async () => {
+test("tcp: a successful connection is passing, over IPv6 too", async () => {
   const asked: unknown[] = [];
   const connect = async (host: string, port: number, timeoutMs: number): Promise<void> => {
     asked.push([host, port, timeoutMs]);
@@ -229,7 +229,7 @@ test("tcp: a connection is passing, also to an IPv6 address", async () => {
   ]);
 });
 
-test("tcp: what cannot be connected to is critical and says why", async () => {
+test("tcp: a failed connection is critical, with the reason", async () => {
   const refuse = { connect: () => Promise.reject(new Error("dial tcp a:1: connection refused")) };
   assert.deepEqual(await run(tcp("a:1"), { tcp: refuse }), {
     status: "critical",
@@ -244,7 +244,7 @@ test("tcp: what cannot be connected to is critical and says why", async () => {
   );
 });
 
-test("tcp: a platform that does not keep the timeout is not waited for", async () => {
+test("tcp: the timeout applies even if the platform ignores it", async () => {
   const bench = new Bench().start(tcp("a:1"), { tcp: { connect: () => never() } });
   await bench.time.advance(10_000);
   assert.equal(bench.outcome?.output, "dial tcp a:1: i/o timeout");
@@ -288,7 +288,7 @@ for (const [what, result, wanted] of scripts) {
   });
 }
 
-test("script: one that cannot start, or run here at all, counts at once", async () => {
+test("script: a script that cannot be started is critical at once, bypassing the thresholds", async () => {
   const exec = { run: () => Promise.reject(new Error("executable file not found in $PATH")) };
   assert.deepEqual(await run(script(), { exec }), {
     status: "critical",
@@ -300,7 +300,7 @@ test("script: one that cannot start, or run here at all, counts at once", async 
   assert.equal(none.bypass, true);
 });
 
-test("grpc: what the server says of the service that is asked for", async () => {
+test("grpc: the status follows the server's answer for the requested service", async () => {
   const asked: unknown[] = [];
   const http2 = {
     ping: () => never<void>(),
@@ -322,7 +322,7 @@ test("grpc: what the server says of the service that is asked for", async () => 
   ]);
 });
 
-test("grpc, h2ping: no answer in time is critical, and so is a runtime without HTTP/2", async () => {
+test("grpc, h2ping: a timeout is critical, and so is a runtime without HTTP/2", async () => {
   const http2 = { ping: () => never<void>(), post: () => never<never>() };
   for (const [given, name] of [
     [grpc(), "grpc"],
@@ -337,7 +337,7 @@ test("grpc, h2ping: no answer in time is critical, and so is a runtime without H
   assert.equal((await run(grpc({ address: "a" }), { http2 })).output, "grpc check a: missing port in address");
 });
 
-test("http: against a real server", async () => {
+test("http: a probe works against a real server", async () => {
   const seen: IncomingMessage[] = [];
   const server = createServer((request: IncomingMessage, response: ServerResponse) => {
     seen.push(request);

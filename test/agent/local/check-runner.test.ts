@@ -49,7 +49,7 @@ class World {
 
 const http = { ID: "h", Name: "h", HTTP: "http://svc/", Interval: "10s", Timeout: "2s" };
 
-test("http: it runs within the interval, then once in each", async () => {
+test("http: a check first runs within its interval, then once per interval", async () => {
   const world = new World();
   world.local.addCheck(check(http), "", "remote");
   await world.time.advance(10_000);
@@ -67,7 +67,7 @@ test("http: it runs within the interval, then once in each", async () => {
   assert.deepEqual(world.bugs, []);
 });
 
-test("http: a run that hangs ends by its timeout, and the next comes an interval later", async () => {
+test("http: a hanging run times out, and the next starts an interval later", async () => {
   const world = new World();
   world.answer = () => new Promise(() => {});
   world.local.addCheck(check(http), "", "remote");
@@ -77,13 +77,13 @@ test("http: a run that hangs ends by its timeout, and the next comes an interval
   assert.ok(world.fetched.slice(0, -1).every(({ signal }) => signal.aborted));
 });
 
-test("checks that are there already run too", async () => {
+test("checks that were registered before the runner started run too", async () => {
   const world = new World({}, (local) => local.addCheck(check(http), "", "local"));
   await world.time.advance(10_000);
   assert.equal(world.fetched.length, 1);
 });
 
-test("removal: a run under way is ended, and what it would have said is not heard", async () => {
+test("removal: a running probe is aborted, and its result is ignored", async () => {
   const world = new World();
   world.answer = () => new Promise(() => {});
   world.local.addCheck(check({ ...http, Timeout: "1m" }), "", "remote");
@@ -98,7 +98,7 @@ test("removal: a run under way is ended, and what it would have said is not hear
   assert.equal(world.fetched[1]?.url, "http://other/");
 });
 
-test("ttl: the application's word counts, until it is too old", async () => {
+test("ttl: an update sets the status until the TTL expires", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
   world.runner.updateTtl("service:web", "passing", "fine");
@@ -119,7 +119,7 @@ test("ttl: the application's word counts, until it is too old", async () => {
   assert.throws(() => world.runner.updateTtl("_node_maintenance", "passing", ""), { code: "refused" });
 });
 
-test("output: a new one is shown at once, and told of as deferred", async () => {
+test("output: a new output is shown at once, but its sync is deferred", async () => {
   const world = new World();
   world.local.addCheck(check({ Name: "t", TTL: "1h", Status: "passing" }), "", "remote");
   const changes = changesOf(world.local);
@@ -143,7 +143,7 @@ test("deregister: a service that stays critical is removed with its checks", asy
   assert.deepEqual(world.bugs, []);
 });
 
-test("maintenance: its check is never run", async () => {
+test("maintenance: a maintenance check is never run", async () => {
   const world = new World();
   world.local.enableNodeMaintenance("", "");
   await world.time.advance(100_000);
@@ -151,7 +151,7 @@ test("maintenance: its check is never run", async () => {
   assert.equal(world.time.timers.pending, 0);
 });
 
-test("alias: it follows a service of this node, and the node", async () => {
+test("alias: a check follows a local service and its node", async () => {
   const world = new World();
   world.local.addCheck(check({ Name: "a", AliasService: "web" }), "", "remote");
   assert.deepEqual(world.shows("a"), ["critical", "Service web could not be found on node "]);
@@ -176,7 +176,7 @@ test("alias: it follows a service of this node, and the node", async () => {
   assert.deepEqual(world.bugs, []);
 });
 
-test("alias: aliases of each other come to rest, and do not quote one another for ever", async () => {
+test("alias: mutual aliases settle, and their outputs stop growing", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a", Check: { CheckID: "a", Name: "a", AliasService: "b" } }));
   world.local.addService(service({ Name: "b", Check: { CheckID: "b", Name: "b", AliasService: "a" } }));
@@ -232,7 +232,7 @@ test("alias: another node's checks are followed by blocking queries", async () =
   assert.equal(aliases.asked.length, 4);
 });
 
-test("alias: one failure is passed over, the second shows; pauses double up to a minute", async () => {
+test("alias: the second failed query is reported, and the backoff doubles up to a minute", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web", Status: "passing" }), "", "remote");
@@ -254,7 +254,7 @@ test("alias: one failure is passed over, the second shows; pauses double up to a
   assert.equal(world.shows("a")[0], "passing");
 });
 
-test("alias: without a catalog to ask it says so", () => {
+test("alias: the output says so if there is no catalog to query", () => {
   const world = new World();
   world.local.addCheck(check({ Name: "a", AliasNode: "n2" }), "", "remote");
   assert.deepEqual(world.shows("a"), [
@@ -263,7 +263,7 @@ test("alias: without a catalog to ask it says so", () => {
   ]);
 });
 
-test("stop: runs end, and nothing is left to wake for", async () => {
+test("stop: running probes end, and no timer remains", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.answer = () => new Promise(() => {});

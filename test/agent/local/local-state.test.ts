@@ -28,7 +28,7 @@ const refusal =
     return true;
   };
 
-test("services: shown as Consul shows them, sorted by id", () => {
+test("services: they are shown in Consul's format, sorted by ID", () => {
   const local = newState();
   local.addService(
     service({
@@ -75,7 +75,7 @@ test("services: shown as Consul shows them, sorted by id", () => {
   });
 });
 
-test("services: what is set beside the usual is shown, and given tagged addresses stay", () => {
+test("services: optional fields are shown, and explicit tagged addresses are kept", () => {
   const local = newState();
   local.addService(
     service({
@@ -118,7 +118,7 @@ test("services: the content hash changes with the content, and only then", () =>
   assert.notEqual(hash(), first);
 });
 
-test("services: who watches one hears of its changes, and of no other's", () => {
+test("services: a watcher is notified only of changes to its own service", () => {
   const local = newState();
   let heard = 0;
   const stop = local.watchService("web", () => (heard += 1));
@@ -135,7 +135,7 @@ test("services: who watches one hears of its changes, and of no other's", () => 
   assert.equal(heard, 3);
 });
 
-test("checks: those of a service get Consul's ids and names, and are shown as Consul shows them", () => {
+test("checks: a service's checks get Consul's IDs, names and format", () => {
   const local = newState();
   local.addService(service({ Name: "checked", Port: 1, Check: { TTL: "15s" } }));
   local.addService(
@@ -177,7 +177,7 @@ test("checks: those of a service get Consul's ids and names, and are shown as Co
   assert.deepEqual([third?.["Interval"], third?.["Timeout"], third?.["ServiceTags"]], ["10s", "1s", ["t"]]);
 });
 
-test("checks: a node's check shows its durations, also those that are zero", () => {
+test("checks: a node's check shows its durations, even if they are zero", () => {
   const local = newState();
   local.addCheck(check({ Name: "mem", TTL: "15s", Notes: "memory" }), "", "remote");
   local.addCheck(check({ ID: "g", Name: "grpc", GRPC: "127.0.0.1:1", Interval: "10s" }), "", "remote");
@@ -186,7 +186,7 @@ test("checks: a node's check shows its durations, also those that are zero", () 
   assert.deepEqual([shown["g"]?.Interval, shown["g"]?.Timeout, shown["g"]?.Type], ["10s", "0s", "grpc"]);
 });
 
-test("checks: a registration again keeps the state, and a service's checks stay unless they are replaced", () => {
+test("checks: registering again keeps the status, and keeps a service's checks unless they are replaced", () => {
   const local = newState();
   local.addService(
     service({
@@ -211,7 +211,7 @@ test("checks: a registration again keeps the state, and a service's checks stay 
   assert.equal(local.requireCheck("a").check.Status, "passing");
 });
 
-test("checks: one that moves to another service is the other's", () => {
+test("checks: a check that moves to another service belongs only to that service", () => {
   const local = newState();
   local.addService(service({ Name: "a", Check: { CheckID: "c", TTL: "1s" } }));
   local.addService(service({ Name: "b" }));
@@ -221,7 +221,7 @@ test("checks: one that moves to another service is the other's", () => {
   assert.equal(local.checks.has("c"), true);
 });
 
-test("removal: a service goes with its checks, which need no removal of their own", () => {
+test("removal: a service's checks are removed with it, without separate deregistrations", () => {
   const local = newState();
   local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   local.addCheck(check({ Name: "node", TTL: "1s" }), "", "remote");
@@ -291,7 +291,7 @@ const unknown: [string, (local: LocalState) => void, string, string][] = [
   ],
 ];
 for (const [what, act, code, message] of unknown) {
-  test(`refused: ${what}, and nothing is changed`, () => {
+  test(`refused without any change: ${what}`, () => {
     const local = newState();
     const changes = changesOf(local);
     assert.throws(() => act(local), refusal(code, message));
@@ -299,7 +299,7 @@ for (const [what, act, code, message] of unknown) {
   });
 }
 
-test("scripts: those of files, or all of them, can be allowed", () => {
+test("scripts: script checks can be allowed from files only, or from everywhere", () => {
   const script = check({ Name: "s", Args: ["true"], Interval: "1s" });
   newState({ scriptChecks: { local: true, remote: false } }).addCheck(script, "", "local");
   newState({ scriptChecks: { local: false, remote: true } }).addCheck(script, "", "local");
@@ -307,7 +307,7 @@ test("scripts: those of files, or all of them, can be allowed", () => {
   assert.throws(() => newState({ scriptChecks: { local: true, remote: false } }).addCheck(script, "", "remote"));
 });
 
-test("limits: what has to be raised is told", () => {
+test("limits: an interval below the minimum is raised, with a warning", () => {
   const told: string[] = [];
   const local = newState({ warn: (message, id) => told.push(`${id}: ${message}`) });
   local.addCheck(check({ Name: "fast", TCP: "a:1", Interval: "1ms" }), "", "remote");
@@ -315,7 +315,7 @@ test("limits: what has to be raised is told", () => {
   assert.deepEqual(told, ["fast: check has interval below minimum: minimum_interval=1s"]);
 });
 
-test("updates: a new state is told, the same again is not", () => {
+test("updates: a new status is announced, and a repeated one is not", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s" }), "", "remote");
   const record = local.requireCheck("c");
@@ -330,7 +330,7 @@ test("updates: a new state is told, the same again is not", () => {
   assert.equal(record.inSync, true);
 });
 
-test("updates: a deferred output is shown at once and out of sync later", () => {
+test("updates: a deferred output is shown at once, and marked out of sync later", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s", Status: "passing" }), "", "remote");
   const record = local.requireCheck("c");
@@ -341,7 +341,7 @@ test("updates: a deferred output is shown at once and out of sync later", () => 
   assert.deepEqual([record.check.Output, record.inSync, record.deferred], ["new", false, false]);
 });
 
-test("updates: discarded outputs are no changes", () => {
+test("updates: a discarded output does not count as a change", () => {
   const local = newState({ discardCheckOutput: true });
   local.addCheck(check({ Name: "c", TTL: "1s", Status: "passing" }), "", "remote");
   const changes = changesOf(local);
@@ -353,7 +353,7 @@ test("updates: discarded outputs are no changes", () => {
   assert.equal(local.requireCheck("c").check.Output, "noise");
 });
 
-test("maintenance: a node's and a service's, shown as Consul shows them", () => {
+test("maintenance: node and service maintenance are shown in Consul's format", () => {
   const local = newState();
   local.addService(service({ Name: "m", Port: 9 }));
   local.enableServiceMaintenance("m", "upgrade", "");
@@ -404,7 +404,7 @@ test("maintenance: a service's default reason names the service", () => {
   );
 });
 
-test("health: by id and by name, with the node's checks, in Consul's shape", () => {
+test("health: lookups by ID and by name include the node's checks, in Consul's format", () => {
   const local = newState();
   local.addService(service({ Name: "checked", Port: 1, Check: { TTL: "15s" } }));
   local.updateCheck("service:checked", "passing", "all good", "now");
@@ -501,7 +501,7 @@ test("configured: a reload removes what the file no longer has, and leaves what 
   );
 });
 
-test("configured: a file with a check that cannot be changes nothing", () => {
+test("configured: a file with an invalid check changes nothing", () => {
   const local = newState();
   local.setConfigured([service({ Name: "web" }, "local"), service({ Name: "old" }, "local")], []);
   const changes = changesOf(local);
@@ -515,7 +515,7 @@ test("configured: a file with a check that cannot be changes nothing", () => {
   assert.deepEqual(changes, []);
 });
 
-test("restored: a check shows again what it showed, once, and only if it is of that kind", () => {
+test("restored: a saved status is applied once, and only to a check of the same kind", () => {
   const local = newState();
   const before = { kind: "ttl", status: "passing", output: "fine" } as const;
   local.setRestored(
@@ -532,7 +532,7 @@ test("restored: a check shows again what it showed, once, and only if it is of t
   assert.equal(local.requireCheck("a").check.Status, "critical");
 });
 
-test("user keys: maps of users inherit nothing", () => {
+test("user keys: names such as __proto__ are ordinary keys", () => {
   const local = newState();
   local.addService(
     service(

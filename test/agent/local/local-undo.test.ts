@@ -33,7 +33,7 @@ const shown = ({ services, checks }: LocalState): unknown => ({
     .sort(),
 });
 
-test("a new service goes with its checks, and from the catalog", () => {
+test("undo removes a new service and its checks, from the catalog too", () => {
   const state = local();
   const before = shown(state);
   const undo = undoable(state, { serviceIds: ["db"], checkIds: ["service:db"] }, () =>
@@ -45,7 +45,7 @@ test("a new service goes with its checks, and from the catalog", () => {
   assert.deepEqual([...state.removedServices.keys()], ["db"]);
 });
 
-test("a service that was there comes back with the checks it had and what they showed", () => {
+test("undo restores a replaced service with its checks and their statuses", () => {
   const state = local();
   const before = shown(state);
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a", "c"] }, () =>
@@ -70,7 +70,7 @@ test("a service that was there comes back with the checks it had and what they s
   assert.deepEqual([...state.removedChecks], ["c"]);
 });
 
-test("a check goes, or comes back with the service that it was taken from", () => {
+test("undo removes a new check, or returns a moved check to its service", () => {
   const state = local();
   state.addService(service({ Name: "db" }));
   const before = shown(state);
@@ -94,7 +94,7 @@ test("a check goes, or comes back with the service that it was taken from", () =
   );
 });
 
-test("maintenance mode ends again, and stays where it was on before", () => {
+test("undo ends maintenance mode, unless it was already on", () => {
   const state = local();
   const enable = () =>
     undoable(state, { serviceIds: [], checkIds: ["_node_maintenance"] }, () => state.enableNodeMaintenance("", ""));
@@ -105,7 +105,7 @@ test("maintenance mode ends again, and stays where it was on before", () => {
   assert.ok(state.checks.has("_node_maintenance"));
 });
 
-test("what somebody else changed since is left alone", () => {
+test("undo leaves later changes by others alone", () => {
   const state = local();
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a"] }, () =>
     state.addService(service({ Name: "web", Port: 2 })),
@@ -117,7 +117,7 @@ test("what somebody else changed since is left alone", () => {
   assert.ok(!state.checks.has("b"));
 });
 
-test("a result that comes meanwhile is kept, and does not stand in the way", () => {
+test("a check result that arrives meanwhile is kept, and does not block the undo", () => {
   const state = local();
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a"] }, () =>
     state.addService(service({ Name: "web", Port: 2, Check: { CheckID: "a", TTL: "5m" } })),
@@ -128,7 +128,7 @@ test("a result that comes meanwhile is kept, and does not stand in the way", () 
   assert.deepEqual([state.checks.get("a")?.check.Status, state.checks.get("a")?.check.Output], ["warning", "late"]);
 });
 
-test("a change that throws changes nothing and gives nothing to undo", () => {
+test("a change that throws has no effect and leaves nothing to undo", () => {
   const state = local();
   const before = shown(state);
   assert.throws(

@@ -70,7 +70,7 @@ class Agent {
 const names = (disk: Disk): Promise<string[]> => disk.list("");
 const shown = (agent: Agent): string => JSON.stringify([agentServices(agent.local, "dc1"), agentChecks(agent.local)]);
 
-test("round trip: services and checks of every kind come back as they were", async () => {
+test("round trip: services and checks of every kind are restored unchanged", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(
@@ -134,7 +134,7 @@ test("round trip: services and checks of every kind come back as they were", asy
   assert.equal(Object.getPrototypeOf(Object.getPrototypeOf(second.local.requireService("web/1").service.Meta)), null);
 });
 
-test("names: as in Consul's data directory", async () => {
+test("names: files are named as in Consul's data directory", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
@@ -147,7 +147,7 @@ test("names: as in Consul's data directory", async () => {
   ]);
 });
 
-test("files: what they define is not remembered, what they take over is forgotten", async () => {
+test("files: services and checks from config files are not persisted, and replace persisted ones", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Port: 1, Check: { TTL: "15s" } }));
@@ -169,7 +169,7 @@ test("files: what they define is not remembered, what they take over is forgotte
   assert.deepEqual(await names(disk), []);
 });
 
-test("removal: what is deregistered is forgotten, with its state", async () => {
+test("removal: a deregistration deletes the saved definition and state", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
@@ -180,7 +180,7 @@ test("removal: what is deregistered is forgotten, with its state", async () => {
   assert.deepEqual(await names(disk), []);
 });
 
-test("ttl: a state counts until it runs out, of configured checks too", async () => {
+test("ttl: a saved status holds until it expires, for checks from config files too", async () => {
   for (const [laterMs, status, output] of [
     [14_000, "passing", "fine"],
     [15_000, "critical", ""],
@@ -203,7 +203,7 @@ test("ttl: a state counts until it runs out, of configured checks too", async ()
   }
 });
 
-test("last state: a check that the API registered shows it again until it has run", async () => {
+test("last state: a check from the API shows its saved status until it runs", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addCheck(check({ Name: "h", HTTP: "http://a/", Interval: "10s" }), "", "remote");
@@ -218,7 +218,7 @@ test("last state: a check that the API registered shows it again until it has ru
   assert.equal(third.local.requireCheck("h").check.Status, "critical");
 });
 
-test("last state: one that began as passing, and has stayed so, is passing after a restart", async () => {
+test("last state: a check that has been passing from the start is passing after a restart", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Check: { HTTP: "http://a/", Interval: "10s", Status: "passing" } }));
@@ -228,7 +228,7 @@ test("last state: one that began as passing, and has stayed so, is passing after
   assert.equal(second.local.requireCheck("service:web").check.Status, "passing");
 });
 
-test("last state: it is of the kind that it was, and goes with its check", async () => {
+test("last state: it applies only to the same kind of check, and is deleted with the check", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addCheck(check({ Name: "c", HTTP: "http://a/", Interval: "10s" }), "", "remote");
@@ -241,7 +241,7 @@ test("last state: it is of the kind that it was, and goes with its check", async
   assert.deepEqual([third.local.checks.size, await names(disk)], [0, []]);
 });
 
-test("maintenance: it survives, with its reason", async () => {
+test("maintenance: it survives a restart, with its reason", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web" }));
@@ -257,7 +257,7 @@ test("maintenance: it survives, with its reason", async () => {
   assert.deepEqual(await names(disk), []);
 });
 
-test("a check whose service is gone is forgotten, and told of", async () => {
+test("a saved check whose service is gone is deleted and logged", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
@@ -271,15 +271,15 @@ test("a check whose service is gone is forgotten, and told of", async () => {
 });
 
 const damages: [string, (bytes: Uint8Array) => Uint8Array][] = [
-  ["cut short", (bytes) => bytes.subarray(0, bytes.length - 5)],
+  ["truncated", (bytes) => bytes.subarray(0, bytes.length - 5)],
   ["cut in half", (bytes) => bytes.subarray(0, bytes.length >> 1)],
   ["empty", () => new Uint8Array(0)],
-  ["a bit flipped", (bytes) => bytes.map((byte, at) => (at === 30 ? byte ^ 1 : byte))],
-  ["no UTF-8", (bytes) => bytes.map((byte, at) => (at === 30 ? 0xff : byte))],
-  ["another's", () => utf8("{}\n")],
+  ["corrupted by one bit", (bytes) => bytes.map((byte, at) => (at === 30 ? byte ^ 1 : byte))],
+  ["not UTF-8", (bytes) => bytes.map((byte, at) => (at === 30 ? 0xff : byte))],
+  ["in a foreign format", () => utf8("{}\n")],
 ];
 for (const [what, damage] of damages) {
-  test(`damage: a blob that is ${what} is named and passed over, the rest is restored`, async () => {
+  test(`damage: a blob that is ${what} is logged and skipped, and the rest is restored`, async () => {
     const disk = new Disk();
     const first = await Agent.start(disk);
     for (const name of ["good", "bad"]) first.local.addService(service({ Name: name, Port: 80, Check: { TTL: "1h" } }));
@@ -311,7 +311,7 @@ for (const [what, damage] of damages) {
   });
 }
 
-test("damage: a blob by another's name is passed over", async () => {
+test("damage: a blob that is stored under the wrong name is skipped", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web" }));
@@ -322,7 +322,7 @@ test("damage: a blob by another's name is passed over", async () => {
   assert.equal(second.log.lines.filter((line) => line.startsWith("error")).length, 1);
 });
 
-test("settled: it waits for what changed before, and tells when that could not be kept", async () => {
+test("settled: it waits for earlier changes, and rejects if they could not be saved", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let open = (): void => {};
@@ -353,7 +353,7 @@ test("settled: it waits for what changed before, and tells when that could not b
   assert.equal((await names(disk)).length, 2);
 });
 
-test("settled: a failure is heard by those whose change it was, also when another change follows", async () => {
+test("settled: a failed write rejects its waiters, even if another change follows", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let fail = (): void => {};
@@ -371,7 +371,7 @@ test("settled: a failure is heard by those whose change it was, also when anothe
   assert.deepEqual(await names(disk), [`services/${sha256("b")}`]);
 });
 
-test("a write that failed is tried again with the next change, whose own success it does not touch", async () => {
+test("a failed write is retried with the next change, and does not make that change fail", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   disk.fault = (name) => (name.endsWith(sha256("a")) ? Promise.reject(new Error("I/O error")) : undefined);
@@ -386,7 +386,7 @@ test("a write that failed is tried again with the next change, whose own success
   assert.deepEqual(await names(disk), [`services/${sha256("a")}`]);
 });
 
-test("many changes of one thing are one write", async () => {
+test("many changes to one item are combined into one write", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addCheck(check({ Name: "mem", TTL: "1h" }), "", "remote");
@@ -397,7 +397,7 @@ test("many changes of one thing are one write", async () => {
   assert.match(state, /"Output":"99"/);
 });
 
-test("stop: nothing is written any more", async () => {
+test("stop: nothing is written afterwards", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.persistence.stop();
@@ -406,7 +406,7 @@ test("stop: nothing is written any more", async () => {
   assert.deepEqual(await names(disk), []);
 });
 
-test("stopping waits for what is being written", async () => {
+test("stopping waits for pending writes", async () => {
   const disk = new Disk();
   const flags = ["-server", "-bootstrap-expect=1", "-data-dir=/unused"];
   await withAgent({ log: new MemoryLogStore(), blobs: disk, flags }, async (own) => {
@@ -435,7 +435,7 @@ async function withAgent(options: TestAgentOptions, body: (own: TestAgent) => Pr
   }
 }
 
-test("a check that a platform can never run is refused, and one that an earlier version took is still there", async () => {
+test("a check that the platform cannot run is refused, but one saved by an earlier version is kept", async () => {
   const stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
   const flags = ["-server", "-bootstrap-expect=1", "-data-dir=/unused"];
   const fetch = (): Promise<Response> => Promise.resolve(new Response());

@@ -115,7 +115,7 @@ class World {
   }
 }
 
-test("a check is handed to every region, changed and taken back; what is the same is not sent again", async () => {
+test("every region gets new, changed and removed checks, but not unchanged ones", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -137,7 +137,7 @@ test("a check is handed to every region, changed and taken back; what is the sam
   assert.equal(world.calls, last, "nothing is asked where there is nothing");
 });
 
-test("what a checker did not take is sent until it does, also after a sleep", async () => {
+test("an update that a checker missed is retried until it arrives, even after a sleep", async () => {
   const world = new World("weur");
   world.checker("weur").isReachable = false;
   world.set("a", http("http://a/"));
@@ -159,7 +159,7 @@ test("what a checker did not take is sent until it does, also after a sleep", as
   assert.equal(spec?.kind === "http" && spec.url, "http://c/");
 });
 
-test("one region's report counts at once; an old one, of another definition or of what is gone, does not", async () => {
+test("a region's report applies at once, unless its check was changed or removed", async () => {
   const world = new World("weur");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -178,7 +178,7 @@ test("one region's report counts at once; an old one, of another definition or o
   assert.equal(world.shown.get("a"), "critical o", "told again: the shown state may be older than the row");
 });
 
-test("two regions disagree: who is there is asked at once, then each minute; who falls silent does not count any more", async () => {
+test("when regions disagree, their checkers are polled, and a silent one stops counting", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -207,7 +207,7 @@ test("two regions disagree: who is there is asked at once, then each minute; who
   assert.match(world.shown.get("a") ?? "", /^passing/);
 });
 
-test("a checker that answers and has not run a check for three intervals does not count for it", async () => {
+test("a checker that has not run a check for three intervals does not count for that check", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/", 60_000));
   await world.time.advance(10);
@@ -221,7 +221,7 @@ test("a checker that answers and has not run a check for three intervals does no
   assert.match(world.shown.get("a") ?? "", /^critical/);
 });
 
-test("all is well: everybody is asked every ten minutes, and sleeps do not move that", async () => {
+test("healthy checkers are polled every ten minutes, regardless of sleeps", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -240,7 +240,7 @@ test("all is well: everybody is asked every ten minutes, and sleeps do not move 
   assert.deepEqual([...world.checker("enam").tasks.keys()], ["a"]);
 });
 
-test("a region that is added or left out: its checker is given the checks, or loses them", async () => {
+test("an added region's checker gets the checks, and a removed region's checker loses them", async () => {
   const world = new World("weur");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -256,7 +256,7 @@ test("a region that is added or left out: its checker is given the checks, or lo
   assert.equal(world.checker("weur").tasks.size + world.checker("oc").tasks.size, 0);
 });
 
-test("a checker takes 200 checks; a place that became free is taken again", async () => {
+test("a checker holds 200 checks, and a freed slot is reused", async () => {
   const world = new World("weur");
   for (let at = 0; at < 401; at++) world.set(`c${at}`, http("http://a/"));
   await world.time.advance(10);

@@ -40,10 +40,10 @@ const scales: [number, number][] = [
   [8192, 7],
 ];
 for (const [nodes, factor] of scales) {
-  test(`scale: ${nodes} nodes spread by ${factor}`, () => assert.equal(scaleFactor(nodes), factor));
+  test(`scale: ${nodes} nodes multiply the interval by ${factor}`, () => assert.equal(scaleFactor(nodes), factor));
 }
 
-test("nothing happens before the start, which is a full synchronisation", () => {
+test("nothing happens before the start, which triggers a full sync", () => {
   const run = new Run();
   run.input({ type: "changed" });
   run.input({ type: "server-up" });
@@ -55,7 +55,7 @@ test("nothing happens before the start, which is a full synchronisation", () => 
   assert.equal(run.machine.deadline, null);
 });
 
-test("full synchronisations come every minute and a random part of one, the more the larger the cluster", () => {
+test("full syncs run every minute plus a jitter that grows with the cluster", () => {
   for (const [nodes, most] of [
     [1, 120_000],
     [1024, 60_000 + 4 * 60_000],
@@ -73,7 +73,7 @@ test("full synchronisations come every minute and a random part of one, the more
   }
 });
 
-test("a change starts a partial one at once; changes during it one more", () => {
+test("a change starts a partial sync at once, and changes during it start one more", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });
@@ -89,7 +89,7 @@ test("a change starts a partial one at once; changes during it one more", () => 
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("a failure is mended by a full one 15 to 30 seconds later, and changes wait for it", () => {
+test("a failure is followed by a full sync 15 to 30 seconds later, and changes wait for it", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const run = new Run(seed);
     run.input({ type: "start" });
@@ -110,7 +110,7 @@ test("a failure is mended by a full one 15 to 30 seconds later, and changes wait
   }
 });
 
-test("a change after a partial one that failed does not wait: a check may have turned critical", () => {
+test("a change after a failed partial sync is sent without waiting", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });
@@ -122,7 +122,7 @@ test("a change after a partial one that failed does not wait: a check may have t
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("a server that appears brings the next full one within 3 seconds, also after a failure", () => {
+test("a new server triggers a full sync within 3 seconds, even after a failure", () => {
   for (const ok of [true, false]) {
     const run = new Run();
     run.input({ type: "start" });
@@ -136,7 +136,7 @@ test("a server that appears brings the next full one within 3 seconds, also afte
   }
 });
 
-test("a server that appears during one is not forgotten", () => {
+test("a server that appears during a sync still brings the next sync forward", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "server-up" });
@@ -145,7 +145,7 @@ test("a server that appears during one is not forgotten", () => {
   assert.ok((run.machine.deadline as number) < 3000);
 });
 
-test("while paused nothing starts; pauses nest", () => {
+test("no sync starts during a pause, and pauses nest", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });

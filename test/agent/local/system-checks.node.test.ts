@@ -40,7 +40,7 @@ test("UDP, Docker and OS service checks run from files, or say that the runtime 
   );
 });
 
-test("they survive a restart, but a Docker check only while scripts are allowed", async () => {
+test("system checks survive a restart, but a Docker check only while scripts are allowed", async () => {
   const options = { platform, blobs: new MemoryBlobs(), flags: ["-server", "-bootstrap", "-data-dir=unused"] };
   const settings = { enable_script_checks: true };
   const first = await startTestAgent({ ...options, settings });

@@ -125,7 +125,7 @@ function hello(name: string, n: number, more: Record<string, string> = {}): stri
 const statuses = (pool: AnchorPool): string[] =>
   pool.members.filter(({ name }) => name !== "object").map(({ name, status }) => `${name} ${status}`);
 
-test("a leaf comes in, is told of the others, and they of it; an event reaches all", async () => {
+test("members learn of a new leaf and it learns of them, and events reach everyone", async () => {
   const world = new World();
   const pool = await world.instance();
   const [a, b] = [world.open("a"), world.open("b")];
@@ -143,7 +143,7 @@ test("a leaf comes in, is told of the others, and they of it; an event reaches a
   await assert.rejects(pool.fire("x", new Uint8Array(5000), false), /exceeds the limit/);
 });
 
-test("a leaf whose socket is closed may come back; else it has failed after the grace, which is remembered", async () => {
+test("a leaf whose socket closes may reconnect within the grace period, or is stored as failed", async () => {
   const world = new World();
   let pool = await world.instance();
   const first = world.open("a");
@@ -169,7 +169,7 @@ test("a leaf whose socket is closed may come back; else it has failed after the 
   assert.deepEqual(statuses(pool), []);
 });
 
-test("one that pings lives, however often the agent sleeps; one that does not fails at the next look", async () => {
+test("a leaf that pings stays alive while the anchor sleeps, and a silent one fails", async () => {
   const world = new World();
   let pool = await world.instance();
   const [a, b] = [world.open("a"), world.open("b")];
@@ -195,7 +195,7 @@ test("one that pings lives, however often the agent sleeps; one that does not fa
   assert.deepEqual([a.closedWith, b.closedWith], [SILENT, SILENT]);
 });
 
-test("when the runtime has dropped all sockets, members have half a minute to come back", async () => {
+test("members have 30 seconds to reconnect after the runtime drops all sockets", async () => {
   const world = new World();
   world.nodes = [
     { name: "m1", id: uuidOf(1), address: "10.0.0.1", isPassing: true },
@@ -210,7 +210,7 @@ test("when the runtime has dropped all sockets, members have half a minute to co
   assert.deepEqual(world.said, ["update m1", "failed m2"]);
 });
 
-test("who may not come in is told why; who has the same name and id takes the place of its former socket", async () => {
+test("a refused leaf gets the reason, and a leaf with the same name and ID replaces its old socket", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");
@@ -239,7 +239,7 @@ test("who may not come in is told why; who has the same name and id takes the pl
   assert.deepEqual(statuses(pool), ["m1 alive"]);
 });
 
-test("a leaf leaves; one that has failed is taken for left, and forgotten with prune", async () => {
+test("a leaf can leave, and force-leave with prune removes a failed one", async () => {
   const world = new World();
   const pool = await world.instance();
   const [a, b, c] = [world.open("a"), world.open("b"), world.open("c")];

@@ -26,7 +26,7 @@ const tagOf = (node: Node): string => node.running?.agent.lan.pool.self.tags["cl
 const isIn = (node: Node, member: Node): boolean =>
   node.running?.agent.members(false).some(({ Name, Status }) => Name === member.name && Status === 1) === true;
 
-test("a client that was restarted and finds no server of its own: is refused by another cluster", async () => {
+test("a restarted client agent whose servers are down cannot join another cluster", async () => {
   await withClient(async (cluster, own, other, client) => {
     await own.crash();
     await client.crash();
@@ -38,7 +38,7 @@ test("a client that was restarted and finds no server of its own: is refused by 
   });
 });
 
-test("a client without its servers: is refused by another cluster, and let in after two minutes", async () => {
+test("a client agent that lost its servers can join another cluster only after two minutes", async () => {
   await withClient(async (cluster, own, other, client) => {
     await own.crash();
     await cluster.until(() => !isIn(client, own), "the server is missed");
@@ -66,7 +66,7 @@ test("a client without its servers: is refused by another cluster, and let in af
   });
 });
 
-test("a client whose servers have become another cluster: is back as soon as they are", async () => {
+test("a client agent rejoins at once when its servers are rebuilt as a new cluster", async () => {
   await withClient(async (cluster, own, _other, client) => {
     const before = tagOf(own);
     await own.crash();
@@ -80,7 +80,7 @@ test("a client whose servers have become another cluster: is back as soon as the
   });
 });
 
-test("what only a server can do: a client names the servers to ask, and no request there is an internal error", async () => {
+test("a client agent answers server-only requests by naming the servers, not with an internal error", async () => {
   await withClient(async (cluster, own, _other, client) => {
     for (const method of ["GET", "PUT"]) {
       const { status, text } = await cluster.run(client.fetch(method, "/v1/operator/raft/recovery?lead=x&index=1"));

@@ -34,7 +34,7 @@ test("a coordinate that the catalog has is not written again", () =>
     assert.equal(agent.agent.server.raft.lastIndex, lastIndex);
   }));
 
-test("a coordinate that the catalog has lost is written anew within half a minute", () =>
+test("a coordinate that the catalog has lost is written again within 30 seconds", () =>
   withAgent({}, async (agent) => {
     await agent.advance(2000);
     await agent.fetch("PUT", "/v1/catalog/deregister", { Node: "n1" });

@@ -13,7 +13,7 @@ import { PoolNetwork, type TestMember } from "./pool-network.ts";
 
 const others = (network: PoolNetwork, one: TestMember): TestMember[] => network.members.filter((each) => each !== one);
 
-test("pool: members join through any of them, and all know all", async () => {
+test("pool: members can join through any member, and all learn of each other", async () => {
   const network = await PoolNetwork.joined(5);
   for (const { pool } of network.members) {
     assert.deepEqual(
@@ -27,7 +27,7 @@ test("pool: members join through any of them, and all know all", async () => {
   assert.deepEqual(first!.memberEvents[0], ["join", "n1"]);
 });
 
-test("pool: a killed member has failed in the time the formulas say, and a restarted one is alive again", async () => {
+test("pool: a killed member fails within the computed time, and is alive again after a restart", async () => {
   const network = await PoolNetwork.joined(5);
   const victim = network.members[4]!;
   await network.advance(2000);
@@ -50,7 +50,7 @@ test("pool: a killed member has failed in the time the formulas say, and a resta
   assert.ok(victim.lines.some((line) => line.includes("serf: Re-joined to previously known node")));
 });
 
-test("pool: a member that leaves has left, does not come back by itself, and does with rejoin_after_leave", async () => {
+test("pool: a member that left rejoins only with rejoin_after_leave", async () => {
   for (const rejoinAfterLeave of [false, true]) {
     const network = await PoolNetwork.joined(3);
     const leaver = network.member("leaver", { rejoinAfterLeave });
@@ -70,7 +70,7 @@ test("pool: a member that leaves has left, does not come back by itself, and doe
   }
 });
 
-test("pool: force-leave makes a failed member one that has left, and with prune forgets it", async () => {
+test("pool: force-leave marks a failed member as left, and prune removes it", async () => {
   const network = await PoolNetwork.joined(4);
   const [first, second, third, fourth] = network.members as [TestMember, TestMember, TestMember, TestMember];
   third.kill();
@@ -86,7 +86,7 @@ test("pool: force-leave makes a failed member one that has left, and with prune 
   );
 });
 
-test("pool: an event comes to every member once, and not to who joins later", async () => {
+test("pool: an event reaches every member once, but not members that join later", async () => {
   const network = await PoolNetwork.joined(4);
   const [first] = network.members;
   await network.run(first!.pool.fire("deploy", utf8("v2"), false));
@@ -109,7 +109,7 @@ test("pool: an event comes to every member once, and not to who joins later", as
   );
 });
 
-test("pool: Lamport times survive a restart of all, and old events stay delivered", async () => {
+test("pool: Lamport times survive a full restart, and old events are not delivered again", async () => {
   const network = await PoolNetwork.joined(2);
   const [first, second] = network.members as [TestMember, TestMember];
   for (let at = 0; at < 5; at += 1) await network.run(first.pool.fire("e", Uint8Array.of(at), false));
@@ -128,7 +128,7 @@ test("pool: Lamport times survive a restart of all, and old events stay delivere
   assert.ok(first.events[5]!.time >= before);
 });
 
-test("pool: an event comes to a member that was being restarted, once", async () => {
+test("pool: a member that was restarting receives an event once", async () => {
   const network = await PoolNetwork.joined(3);
   const [first, , third] = network.members as [TestMember, TestMember, TestMember];
   await network.run(first.pool.fire("deploy", utf8("v1"), false));
@@ -145,7 +145,7 @@ test("pool: an event comes to a member that was being restarted, once", async ()
   );
 });
 
-test("pool: changed tags come to all", async () => {
+test("pool: changed tags reach all members", async () => {
   const network = await PoolNetwork.joined(3);
   const [first, , third] = network.members as [TestMember, TestMember, TestMember];
   await network.run(first.pool.setTags({ ...first.pool.self.tags, acls: "1" }));
@@ -153,7 +153,7 @@ test("pool: changed tags come to all", async () => {
   assert.ok(third.memberEvents.some(([event, name]) => event === "update" && name === "n1"));
 });
 
-test("pool: retry_join tries until somebody is there", async () => {
+test("pool: retry_join retries until a member answers", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["10.0.0.2", "seeds.example"], intervalMs: 30_000, attemptsMax: 0 };
   const early = network.member("early", { retryJoin });
@@ -175,7 +175,7 @@ test("pool: retry_join tries until somebody is there", async () => {
   assert.ok(!early.lines.slice(lines).some((line) => line.includes("joining")), "and no more");
 });
 
-test("pool: retry_join gives up after so many attempts, and says so once", async () => {
+test("pool: retry_join gives up after the maximum number of attempts, and reports it once", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["10.0.0.9"], intervalMs: 1000, attemptsMax: 2 };
   const lonely = network.member("lonely", { retryJoin });
@@ -186,7 +186,7 @@ test("pool: retry_join gives up after so many attempts, and says so once", async
   assert.equal(lonely.exhausted, 1);
 });
 
-test("pool: a name that is this agent itself is nobody; the others that it names are joined", async () => {
+test("pool: retry_join skips the agent's own address, and joins the other addresses of a name", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["servers.example"], intervalMs: 5000, attemptsMax: 0 };
   network.names.set("servers.example", ["10.0.0.1", "10.0.0.2"]);
@@ -208,7 +208,7 @@ test("pool: a name that is this agent itself is nobody; the others that it names
   );
 });
 
-test("pool: agents of another datacenter, of the other pool, or with a taken node id do not get in", async () => {
+test("pool: agents of another datacenter or pool, or with a duplicate node ID, cannot join", async () => {
   const network = await PoolNetwork.joined(1);
   const foreign = network.member("foreign", { datacenter: "dc2" });
   const wan = network.member("wan", {}, "wan");
@@ -236,7 +236,7 @@ test("pool: agents of another datacenter, of the other pool, or with a taken nod
   assert.equal(network.members[0]!.pool.members.length, 1);
 });
 
-test("pool: only addresses of the allowed networks may speak", async () => {
+test("pool: requests from outside the allowed networks are refused", async () => {
   const network = new PoolNetwork();
   const base = network.member("first").config.gossipLan;
   const guarded = network.member("guarded", {
@@ -250,7 +250,7 @@ test("pool: only addresses of the allowed networks may speak", async () => {
   assert.match(failures[0]!.text, /requests from 10\.0\.0\.4 are not allowed/);
 });
 
-test("pool: hostile bytes at the door are refused, and nothing comes of them", async () => {
+test("pool: malformed requests are refused, and have no effect", async () => {
   const network = await PoolNetwork.joined(2);
   const { pool } = network.members[0]!;
   const random = new Random(7);
@@ -276,7 +276,7 @@ test("pool: hostile bytes at the door are refused, and nothing comes of them", a
   );
 });
 
-test("pool: an agent whose loop was late lowers its own health, not others'", async () => {
+test("pool: an agent with a stalled event loop marks itself less healthy, then recovers", async () => {
   const network = await PoolNetwork.joined(3);
   const { pool } = network.members[0]!;
   pool.loopDelay(50);
@@ -294,7 +294,7 @@ test("pool: members learn coordinates from the round trips of probes", async () 
   assert.ok(pool.coordinateOf("n2") !== null);
 });
 
-test("pool: who has stopped answers that it takes no part, and its own requests fail", async () => {
+test("pool: a stopped member refuses requests, and its own requests fail", async () => {
   const network = await PoolNetwork.joined(2);
   const { pool } = network.members[1]!;
   const joining = pool.join(["10.9.9.9"], true);

@@ -55,7 +55,7 @@ class Setting {
   }
 }
 
-test("leaf: one that has lost its anchor comes back to it, and one that was stopped does not", async () => {
+test("leaf: a leaf reconnects to a lost anchor, unless it was stopped", async () => {
   for (const when of ["while it is in", "before it tries again", "while it tries again"]) {
     const setting = new Setting();
     const { pool, time } = setting;

@@ -50,7 +50,7 @@ const alive = (incarnation: number): Update => ({
   },
 });
 
-test("a member that was held for dead and says at once that it lives is passing, however slow the disk", async () => {
+test("a member that is declared dead and refutes it at once ends up passing, however slow the disk", async () => {
   const log = new HeldLog();
   const agent = await startTestAgent({ log });
   try {
@@ -70,7 +70,7 @@ test("a member that was held for dead and says at once that it lives is passing,
   }
 });
 
-test("a member that somebody takes out of the catalog is soon there again, though the server led alone at first", async () => {
+test("a live member that is deregistered soon returns, even if the leader started alone", async () => {
   const answer = sealAnswer(encodeAnswer({ type: "ack", from: "c1", updates: [], coordinate: null, sequence: 0 }));
   const agent = await startTestAgent({ platform: { peers: { call: () => Promise.resolve(answer) } } });
   try {
@@ -86,7 +86,7 @@ test("a member that somebody takes out of the catalog is soon there again, thoug
   }
 });
 
-test("a server that leads alone and was taken out of the catalog is soon there again, and can hold sessions", async () => {
+test("a single server that is deregistered soon returns, and can hold sessions", async () => {
   const agent = await startTestAgent();
   try {
     await agent.fetch("PUT", "/v1/catalog/deregister", { Node: "n1" });
@@ -97,7 +97,7 @@ test("a server that leads alone and was taken out of the catalog is soon there a
   }
 });
 
-test("a failed member that an operator takes out of the catalog stays out", async () => {
+test("a failed member that an operator deregisters stays out of the catalog", async () => {
   const agent = await startTestAgent();
   try {
     await agent.settle();

@@ -37,7 +37,7 @@ const view = (tags: Tags, change: Partial<MemberView> = {}): MemberView => ({
   ...change,
 });
 
-test("member tags: a server's say what others need to know of it", () => {
+test("member tags: a server's tags describe it to other agents", () => {
   const base = config();
   const tags = memberTags({ ...base, bootstrapExpect: 3, ports: { ...base.ports, grpc: 8502, grpcTls: 8503 } });
   const { build, ...rest } = tags;
@@ -76,7 +76,7 @@ test("member tags: a server's say what others need to know of it", () => {
   });
 });
 
-test("member tags: a client's, and the time it asks to be remembered", () => {
+test("member tags: a client agent's tags include its reconnect timeout", () => {
   const tags = memberTags(config({ server: false, advertiseReconnectTimeoutMs: 90_000 }));
   assert.equal(tags.role, "node");
   assert.equal(tags.rc_tm, "1m30s");
@@ -86,7 +86,7 @@ test("member tags: a client's, and the time it asks to be remembered", () => {
   assert.equal(catalogMember(view(tags)).server, null);
 });
 
-test("member tags: what the catalog and the API are told of a member", () => {
+test("member tags: a member is converted for the catalog and the API", () => {
   const tags = memberTags(config());
   const member = catalogMember(view({ ...tags, read_replica: "1" }, { status: "failed" }));
   assert.equal(member.address, "10.0.0.1");
@@ -101,14 +101,14 @@ test("member tags: what the catalog and the API are told of a member", () => {
   }
 });
 
-test("member tags: tags of who means no good say nothing", () => {
+test("member tags: invalid or missing tags are ignored", () => {
   for (const port of ["", "-1", "1e3", "70000", "8300x", "123456"])
     assert.equal(serverTags(view({ role: "consul", port })), null, port);
   const member = catalogMember(view({}));
   assert.deepEqual([member.id, member.datacenter, member.server], ["", "", null]);
 });
 
-test("pool addresses: hosts, ports and what is between", () => {
+test("pool addresses: hosts and ports are parsed", () => {
   const rows: [string, string, number][] = [
     ["10.0.0.1:8301", "10.0.0.1", 8301],
     ["10.0.0.1", "10.0.0.1", 0],
@@ -125,7 +125,7 @@ test("pool addresses: hosts, ports and what is between", () => {
   assert.equal(plainIp("fe80::1%eth0"), "fe80::1");
 });
 
-test("pool addresses: names are resolved where the platform can, once each", async () => {
+test("pool addresses: each name is resolved once, if the platform can resolve names", async () => {
   const resolve = async (name: string): Promise<readonly string[]> => {
     if (name !== "a.example") throw new Error(`lookup ${name}: no such host`);
     return ["10.0.0.1", "fd00::1"];
@@ -143,7 +143,7 @@ test("pool addresses: names are resolved where the platform can, once each", asy
   });
 });
 
-test("pool settings: timings of the configuration, in an order that the machine takes", () => {
+test("pool settings: the configured timings become valid gossip options", () => {
   const base = config();
   const lan = poolSettings(base, "lan");
   checkOptions({ ...lan.gossip, seed: 1 });
@@ -160,7 +160,7 @@ test("pool settings: timings of the configuration, in an order that the machine 
   assert.equal(wan.gossip.reconnectTimeoutTag, null);
 });
 
-test("pool snapshot: comes back as it was written, and lines that are none are passed over", () => {
+test("pool snapshot: it survives a round trip, and malformed lines are skipped", () => {
   const memory = {
     members: [
       { name: "a b", address: "10.0.0.1:8301", isAlive: true },

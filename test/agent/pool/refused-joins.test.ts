@@ -71,7 +71,7 @@ test("refused: another cluster of the same datacenter name, in the LAN pool and 
     );
 });
 
-test("refused: a third datacenter that brings a cluster of a name that is taken", async () => {
+test("refused: a WAN join that brings in a second cluster with the same datacenter name", async () => {
   await withStrangers(
     (name) => (name === "c" ? { datacenter: "a" } : {}),
     async (cluster, one, other) => {
@@ -86,7 +86,7 @@ test("refused: a third datacenter that brings a cluster of a name that is taken"
   );
 });
 
-test("not refused: a server that is new in the place of one of the same name; a restart; a member that joins its own cluster", async () => {
+test("accepted: a replacement server with the same name, a restart, and a join of the same cluster", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 42 });
   try {
     for (const node of [...cluster.serversOf("dc2"), cluster.serversOf("dc1")[1] as Node]) {
@@ -128,7 +128,7 @@ test("not refused: a server that is new in the place of one of the same name; a 
   }
 });
 
-test("refused: calls of another version of the protocol, with both versions named", async () => {
+test("refused: calls with another protocol version, and the error names both versions", async () => {
   const cluster = await Cluster.start(1, { seed: 44 });
   try {
     const [server] = cluster.servers as [Node];

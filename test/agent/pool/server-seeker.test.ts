@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { OperationalError } from "../../../src/types/error.ts";
 import { startTestAgent } from "../../support/agent.ts";
 
-test("a server whose retry_join stood for itself alone finds the others when they are there", async () => {
+test("a server whose retry_join name resolved only to itself finds servers that appear later", async () => {
   const called = new Set<string>();
   const hosts = ["10.0.0.1"];
   const agent = await startTestAgent({

@@ -61,7 +61,7 @@ async function estrange(cluster: Cluster, change: (node: Node) => void): Promise
   for (const node of third) assert.notEqual(wanStatus(node, "s3.dc2"), 1);
 }
 
-test("wan: who joined through a datacenter that had given a third one up finds that one by what it remembers", async () => {
+test("wan: a server finds a datacenter by its saved addresses after its join target has forgotten it", async () => {
   for (const seed of [51, 52])
     await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302"], seed, LONG_MS, async (cluster) => {
       await estrange(cluster, () => {});
@@ -77,7 +77,7 @@ test("wan: who joined through a datacenter that had given a third one up finds t
     });
 });
 
-test("wan: servers that remember nothing find each datacenter by the addresses that they were given", async () => {
+test("wan: servers without saved members find each datacenter by their configured addresses", async () => {
   await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302", "10.0.1.3:8302"], 54, LONG_MS, async (cluster) => {
     await estrange(cluster, (node) => void node.blobs.delete("serf/remote.snapshot"));
     const third = cluster.serversOf("dc3");
@@ -96,7 +96,7 @@ test("wan: servers that remember nothing find each datacenter by the addresses t
   });
 });
 
-test("wan: datacenters that were apart until each had forgotten the other meet again", async () => {
+test("wan: datacenters reconnect after a partition so long that they forgot each other", async () => {
   await withDatacenters(["dc1", "dc2"], ["10.0.0.1:8302"], 55, SHORT_MS, async (cluster) => {
     cluster.cutLink("dc1", "dc2");
     const [first, second] = [cluster.serversOf("dc1"), cluster.serversOf("dc2")];

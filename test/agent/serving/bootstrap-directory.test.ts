@@ -5,7 +5,7 @@ import { BootstrapDirectory, type BootstrapDirectoryOptions } from "../../../src
 import type { Peer } from "../../../src/rpc/peer-door.ts";
 import { VirtualTime } from "../local/local-fixture.ts";
 
-test("a server that comes while nobody is being asked, as the last one has gone, is asked", async () => {
+test("a server that appears just as bootstrap polling ends is still polled", async () => {
   const time = new VirtualTime();
   const peers: Peer[] = [];
   const asked: string[] = [];

@@ -19,7 +19,7 @@ class SlowLog extends MemoryLogStore {
 /** Anti-entropy runs within this time after a server appears. A retry after a failure takes at least 15 seconds. */
 const SERVER_UP_MS = 3000;
 
-test("a server that comes to lead is soon told what it does not know", async () => {
+test("a server syncs its local services soon after it becomes the leader", async () => {
   const log = new SlowLog();
   const settings = { services: [{ name: "web" }], performance: { rpc_hold_timeout: "1ms" } };
   const agent = await startTestAgent({ log, settings });

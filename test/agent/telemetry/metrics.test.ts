@@ -43,7 +43,7 @@ function metricsAt(telemetry: Partial<TelemetryConfig> = {}) {
   };
 }
 
-test("metrics before the first interval has ended are those of the interval under way", () => {
+test("metrics show the current interval until the first one has ended", () => {
   const { metrics, summary } = metricsAt();
   metrics.counter("a.count", "A").add(2);
   assert.deepEqual(summary(), {
@@ -101,7 +101,7 @@ test("an instrument is made once for its name and labels", () => {
   assert.notEqual(metrics.counter("a", "A", [["l", "1"]]), metrics.counter("a", "A", [["l", "2"]]));
 });
 
-test("gauges have the host's name in theirs unless it is disabled, in JSON", () => {
+test("gauge names in JSON include the hostname, unless that is disabled", () => {
   for (const [disableHostname, name] of [
     [false, "consul.web1.raft.last_index"],
     [true, "consul.raft.last_index"],
@@ -119,7 +119,7 @@ test("gauges have the host's name in theirs unless it is disabled, in JSON", () 
   }
 });
 
-test("a metrics prefix of one's own, or none, is what names begin with", () => {
+test("names start with the configured metrics prefix, which may be empty", () => {
   for (const [metricsPrefix, name, text] of [
     ["my.prefix", "my.prefix.a.b", "my_prefix_a_b 1"],
     ["", "a.b", "a_b 1"],
@@ -131,7 +131,7 @@ test("a metrics prefix of one's own, or none, is what names begin with", () => {
   }
 });
 
-test("of the filter's prefixes the longest that matches says it", () => {
+test("the longest matching prefix of the filter wins", () => {
   const names = (telemetry: Partial<TelemetryConfig>): string[] => {
     const { metrics, summary } = metricsAt(telemetry);
     for (const name of ["raft.apply", "raft.apply.more", "rpc.query"]) metrics.counter(name, "A").add(1);
@@ -156,7 +156,7 @@ test("a reload changes the filter and nothing else", () => {
   assert.equal(summary().Counters[0]?.Name, "consul.raft.apply");
 });
 
-test("the Prometheus text has every total since the start, a family under its HELP and TYPE", () => {
+test("the Prometheus text has totals since the start, with HELP and TYPE for each family", () => {
   const { metrics, advance } = metricsAt();
   const get = metrics.sample("api.http", "Time\nit takes", [["path", 'v1.kv."_\\']]);
   metrics.sample("api.http", "Time\nit takes", [["path", "unused"]]);
@@ -189,7 +189,7 @@ consul_txn_apply_count 0
   );
 });
 
-test("a labelled series without news for the retention time leaves the Prometheus text, and comes back", () => {
+test("an idle labelled series leaves the Prometheus text after the retention time, and can return", () => {
   const { metrics, advance } = metricsAt({ prometheusRetentionMs: 60_000 });
   const sample = metrics.sample("api.http", "A", [["path", "v1.kv._"]]);
   sample.add(1);
@@ -203,7 +203,7 @@ test("a labelled series without news for the retention time leaves the Prometheu
   assert.match(prometheusText(metrics), /consul_api_http_count\{path="v1.kv._"\} 2/);
 });
 
-test("whoever follows gets each interval as it ends, until he stops", () => {
+test("a subscriber gets each interval as it ends, until it unsubscribes", () => {
   const { metrics, advance } = metricsAt();
   const seen: Interval[] = [];
   const off = metrics.follow((interval) => seen.push(interval));
@@ -220,7 +220,7 @@ test("whoever follows gets each interval as it ends, until he stops", () => {
   );
 });
 
-test("a wake-up that comes late makes one long interval, and the next begins where the clock is", () => {
+test("a late timer makes one long interval, and the next starts at the current time", () => {
   const { metrics, advance, summary } = metricsAt();
   const counter = metrics.counter("a", "A");
   advance(7000);

@@ -18,7 +18,7 @@ async function start(t: TestContext, telemetry: object, platform: TestAgentOptio
 
 const HOSTILE = `/v1/health/service/web?tag=${encodeURIComponent("a:1|c\nb,#c")}`;
 
-test("statsd gets labels and the host in names, each count once, and the last interval at a stop", async (t) => {
+test("statsd gets labels and the host inside names, each count once, and a final flush on stop", async (t) => {
   const { server, metrics, sent } = await start(t, { statsd_address: ":8125", prefix_filter: ["-consul.raft"] });
   metrics.gauges((gauge) => [-5, Number.NaN].forEach((value) => gauge("signed", value, "")));
   for (let i = 0; i < 2; i++) await server.fetch("GET", HOSTILE);
@@ -54,7 +54,7 @@ test("DogStatsD gets tags, and a busy timer keeps its count, mean and extremes i
   assert.ok(Math.abs(total((value) => value) / sample.totalSum - 1) < 0.01);
 });
 
-test("a hanging sink is cut off, is logged once, recovers, and delays a stop by half a second", async (t) => {
+test("a hanging sink times out, is logged once, recovers, and delays a stop by half a second", async (t) => {
   const signals: AbortSignal[] = [];
   const { server, metrics } = await start(
     t,
@@ -146,7 +146,7 @@ test("OTLP names units only if otlp_units is set", async (t) => {
   }
 });
 
-test("bad sink settings", async (t) => {
+test("invalid sink settings are refused or ignored", async (t) => {
   const config = (telemetry: object) => testConfig({ settings: { telemetry } }).telemetry;
   for (const address of ["host", "host:0", "unix:///a"])
     assert.deepEqual(config({ statsd_address: address }).statsdSinks, []);
@@ -158,7 +158,7 @@ test("bad sink settings", async (t) => {
   await assert.rejects(start(t, { dogstatsd_addr: "a:1", retry_failed_connection: false }, platform), /no such host/);
 });
 
-test("host and runtime metrics have Consul's units, and shares cover only the last interval", async (t) => {
+test("host and runtime metrics have Consul's units, and percentages cover only the last interval", async (t) => {
   const { server, metrics, sent } = await start(t, { enable_host_metrics: true, dogstatsd_addr: "unix:///a" });
   await server.advance(20_000);
   for (const line of [
@@ -196,7 +196,7 @@ function total(node: Node, name: string): number {
   return series.reduce((sum, { instrument }) => sum + instrument.totalCount, 0);
 }
 
-test("a forwarded query is counted once on each side, and a member that returns has flapped", async (t) => {
+test("a forwarded query is counted once on each side, and a returning member counts as a flap", async (t) => {
   const cluster = await Cluster.start(1, { config: { disableCoordinates: true } });
   t.after(() => cluster.stop());
   const server = await cluster.untilLeader();

@@ -29,7 +29,7 @@ async function text(cluster: Cluster, node: Node, path: string): Promise<string>
 
 const names = (reply: TestReply): string[] => (reply.json() as { Name: string }[]).map(({ Name }) => Name);
 
-test("federation: one server of each datacenter joins, and every server knows all; a client knows none", async () => {
+test("federation: one join per datacenter connects all servers, and client agents stay out of the WAN", async () => {
   await withFederation(3, { seed: 1 }, async (cluster) => {
     const all = ["s1.dc1", "s2.dc1", "s3.dc1", "s4.dc2", "s5.dc2", "s6.dc2", "s7.dc3", "s8.dc3", "s9.dc3"];
     for (const node of cluster.servers)
@@ -46,7 +46,7 @@ test("federation: one server of each datacenter joins, and every server knows al
   });
 });
 
-test("federation: any agent writes and reads in any datacenter, and the others have nothing of it", async () => {
+test("federation: any agent can read and write in any datacenter, and the data stays there", async () => {
   await withFederation(3, { seed: 2 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     await cluster.until(() => client.running?.agent.route !== undefined, "it runs");
@@ -71,7 +71,7 @@ test("federation: any agent writes and reads in any datacenter, and the others h
   });
 });
 
-test("federation: the catalog, sessions, transactions, operator, status and events of another datacenter", async () => {
+test("federation: catalog, session, txn, operator, status and event requests reach another datacenter", async () => {
   await withFederation(3, { seed: 3 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     for (const node of [first, client]) {
@@ -109,7 +109,7 @@ test("federation: the catalog, sessions, transactions, operator, status and even
   });
 });
 
-test("federation: snapshots are saved from another datacenter and restored there, by servers and clients", async () => {
+test("federation: servers and client agents save and restore another datacenter's snapshots", async () => {
   await withFederation(1, { seed: 4 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     for (const node of [first, client]) {
@@ -125,7 +125,7 @@ test("federation: snapshots are saved from another datacenter and restored there
   });
 });
 
-test("federation: an unknown datacenter is refused in Consul's words, by servers and clients", async () => {
+test("federation: servers and client agents refuse an unknown datacenter with Consul's message", async () => {
   await withFederation(1, { seed: 5 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     for (const node of [first, client])
@@ -144,7 +144,7 @@ test("federation: an unknown datacenter is refused in Consul's words, by servers
   });
 });
 
-test("federation: a blocking query sees a change in another datacenter, and survives the server that held it", async () => {
+test("federation: a blocking query sees a remote change, and survives the loss of its server", async () => {
   await withFederation(3, { seed: 6 }, async (cluster, first) => {
     await ask(cluster, first, "PUT", "/v1/kv/w?dc=dc2", "1");
     const before = await ask(cluster, first, "GET", "/v1/kv/w?dc=dc2");
@@ -172,7 +172,7 @@ test("federation: a blocking query sees a change in another datacenter, and surv
   });
 });
 
-test("federation: a lost link is told in seconds, then at once, by its name, and hurts no other; it heals by itself", async () => {
+test("federation: requests over a lost link fail fast, other links keep working, and it recovers", async () => {
   await withFederation(3, { seed: 7 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     await text(cluster, client, "/v1/catalog/nodes?dc=dc2");
@@ -219,7 +219,7 @@ test("federation: a lost link is told in seconds, then at once, by its name, and
   });
 });
 
-test("federation: a link that stays lost for long heals too, though the pools have given each other up", async () => {
+test("federation: a link recovers from a long outage, even after the pools have given up on each other", async () => {
   await withFederation(1, { seed: 8 }, async (cluster, first) => {
     cluster.cutLink("dc1", "dc2");
     cluster.cutLink("dc3", "dc2");
@@ -268,7 +268,7 @@ test("federation: a write whose answer is lost on the link is reported and not r
   });
 });
 
-test("federation: calls that come twice are carried out once in the other datacenter", async () => {
+test("federation: a duplicated call is applied once in the other datacenter", async () => {
   await withFederation(3, { seed: 10 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     cluster.doubling = 1;
@@ -280,7 +280,7 @@ test("federation: calls that come twice are carried out once in the other datace
   });
 });
 
-test("federation: datacenters are listed nearest first, and the nearest can be told by their coordinates", async () => {
+test("federation: datacenters are listed nearest first, in agreement with their coordinates", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2", "dc3"], 1, { seed: 11 });
   try {
     cluster.linkMs.set("dc1 dc2", [60, 62]);
@@ -312,7 +312,7 @@ test("federation: datacenters are listed nearest first, and the nearest can be t
   }
 });
 
-test("federation: a failed server is made to leave by its name with its datacenter; one that leaves is gone everywhere", async () => {
+test("federation: force-leave takes a name with its datacenter, and a leave is seen everywhere", async () => {
   await withFederation(1, { seed: 12 }, async (cluster, first) => {
     const [second] = cluster.serversOf("dc2");
     await (second as Node).crash();
@@ -331,7 +331,7 @@ test("federation: a failed server is made to leave by its name with its datacent
   });
 });
 
-test("federation: with translate_wan_addrs what is elsewhere is shown by its WAN addresses, and what is here is not", async () => {
+test("federation: translate_wan_addrs shows WAN addresses only for other datacenters", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { seed: 13, config: { translateWanAddrs: true } });
   try {
     const [here, there] = cluster.servers as [Node, Node];

@@ -56,7 +56,7 @@ const warnings = (node: Node): string =>
     .map(({ message, fields }) => `${message} ${String(fields?.["reason"])} ${String(fields?.["error"])}`)
     .join("\n");
 
-test("gateway: a datacenter behind one address is read, written and waited for, by servers and by clients", async () => {
+test("gateway: servers and client agents can read, write and block through a gateway", async () => {
   await withEdge({}, async (cluster, first, edge) => {
     const client = await cluster.join("client", "dc1");
     for (const node of [first, client]) {
@@ -90,7 +90,7 @@ test("gateway: a datacenter behind one address is read, written and waited for, 
   });
 });
 
-test("gateway: calls without its token, or with another, are refused on both sides, and nothing is done", async () => {
+test("gateway: calls with a missing or wrong token are refused on both sides, and change nothing", async () => {
   for (const token of ["", "another-token-altogether"])
     await withEdge({ token }, async (cluster, first, edge) => {
       await cluster.advance(3000);
@@ -104,7 +104,7 @@ test("gateway: calls without its token, or with another, are refused on both sid
     });
 });
 
-test("gateway: a datacenter of another name than the files say is not asked, and both names are told", async () => {
+test("gateway: a datacenter with an unexpected name is not used, and the error gives both names", async () => {
   await withEdge({ name: "egde" }, async (cluster, first, edge) => {
     await cluster.advance(3000);
     const read = await ask(cluster, first, "PUT", "/v1/kv/a?dc=egde", "x");
@@ -115,7 +115,7 @@ test("gateway: a datacenter of another name than the files say is not asked, and
   });
 });
 
-test("gateway: one that is away is told of at once, is tried again at longer and longer intervals, and comes back", async () => {
+test("gateway: requests to an unreachable gateway fail fast, and succeed once it is back", async () => {
   await withEdge({}, async (cluster, first, edge) => {
     await cluster.advance(5000);
     cluster.cutLink("dc1", "edge");
@@ -141,7 +141,7 @@ test("gateway: one that is away is told of at once, is tried again at longer and
   });
 });
 
-test("gateway: it answers no calls but those between datacenters", async () => {
+test("gateway: it answers only calls between datacenters", async () => {
   await withEdge({}, async (_cluster, _first, edge) => {
     const { gateway } = edge.running as NonNullable<Node["running"]>;
     for (const path of ["/raft/1/message", "/rpc/1/call", "/rpc/1/hello", "/gossip/1/lan"])
@@ -152,7 +152,7 @@ test("gateway: it answers no calls but those between datacenters", async () => {
   });
 });
 
-test("gateway: a datacenter that sleeps is asked for what is new every five minutes, and else only what is wanted", async () => {
+test("gateway: a sleeping datacenter is polled every five minutes, and otherwise called on demand", async () => {
   await withEdge({ sleeps: true }, async (cluster, first, edge) => {
     await cluster.advance(10_000);
     let asked = 0;
@@ -178,7 +178,7 @@ test("gateway: a datacenter that sleeps is asked for what is new every five minu
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY = "ICEiIyQlJicoKSorLC0uLw==";
 
-test("gateway: datacenters with encrypt, with another key there or with none, work together; the keyring is asked and changed through it", async () => {
+test("gateway: datacenters with different gossip keys or none work together, and so does the keyring", async () => {
   for (const keys of [
     [KEY, KEY],
     [KEY, OTHER_KEY],
@@ -215,7 +215,7 @@ test("gateway: datacenters with encrypt, with another key there or with none, wo
     });
 });
 
-test("gateway: its datacenter is among the coordinates, as far away as it was measured, and in the order by distance", async () => {
+test("gateway: its datacenter is listed in the coordinates and sorted by its measured distance", async () => {
   const far = { name: "edge", address: EDGE, token: TOKEN };
   const cluster = new Cluster({
     seed: 32,

@@ -41,7 +41,7 @@ async function withGateways(body: (cluster: Cluster, first: Node, client: Node) 
   }
 }
 
-test("reload: remote_datacenters come, go and change without a restart, and the others are not disturbed", async () => {
+test("reload: remote_datacenters can be added, changed and removed without disturbing the others", async () => {
   await withGateways(async (cluster, first, client) => {
     // Sort, because their order by distance is random here.
     const names = async (): Promise<unknown> =>
@@ -88,7 +88,7 @@ test("reload: remote_datacenters come, go and change without a restart, and the 
   });
 });
 
-test("reload: a key that needs a restart is named in the log, others are not", async () => {
+test("reload: the log names only the keys that need a restart", async () => {
   await withGateways(async (_cluster, first) => {
     const { settings } = (first.running as NonNullable<Node["running"]>).agent.config;
     const warnings = (): string[] => first.logs.flatMap(({ level, message }) => (level === "warn" ? [message] : []));
@@ -102,7 +102,7 @@ test("reload: a key that needs a restart is named in the log, others are not", a
   });
 });
 
-test("reload: the catalog keeps the node's name and address until a restart, and has its new metadata", async () => {
+test("reload: the node's metadata changes in the catalog, but its name and address need a restart", async () => {
   await withGateways(async (cluster, _first, client) => {
     const { nodeName, advertiseAddress } = (client.running as NonNullable<Node["running"]>).agent.config;
     reload(client, { nodeName: "other", advertiseAddress: "10.9.9.9", nodeMeta: { rack: "2" } });
@@ -117,7 +117,7 @@ test("reload: the catalog keeps the node's name and address until a restart, and
 
 const copy = (Prefix: string, ToPrefix = Prefix): KVRuleInput => ({ From: "dc1", Prefix, ToPrefix, Mode: "one-way" });
 
-test("reload: rules of kv_replication come, change and go without a restart; what is as it was goes on from where it is", async () => {
+test("reload: kv_replication rules can be added, changed and removed, and unchanged ones continue", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 62 });
   try {
     const [source] = cluster.serversOf("dc1") as [Node];

@@ -60,7 +60,7 @@ async function withAgent(
   }
 }
 
-test("key: first whatever there is, then each change, and nothing for what others change", () =>
+test("key: the handler gets the current value, then each change of that key only", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [null]);
     await agent.fetch("PUT", "/v1/kv/a?flags=7", "hello");
@@ -87,7 +87,7 @@ test("key: first whatever there is, then each change, and nothing for what other
     assert.deepEqual(programs.take(), [null]);
   }));
 
-test("keyprefix: the entries below it, null when there are none", () =>
+test("keyprefix: the handler gets the entries under the prefix, or null if there are none", () =>
   withAgent([{ type: "keyprefix", prefix: "p/" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [null]);
     await agent.fetch("PUT", "/v1/kv/p/1", "x");
@@ -102,7 +102,7 @@ test("keyprefix: the entries below it, null when there are none", () =>
     assert.deepEqual(programs.take(), []);
   }));
 
-test("services, nodes, service and checks: what the catalog says", () =>
+test("services, nodes, service and checks: the handler gets the catalog's data", () =>
   withAgent(
     [
       { type: "services" },
@@ -150,7 +150,7 @@ test("services, nodes, service and checks: what the catalog says", () =>
     },
   ));
 
-test("event: only what is new, and of the name asked for", () =>
+test("event: the handler gets only new events with the requested name", () =>
   withAgent([{ type: "event", name: "deploy" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [[]]);
     const fire = async (name: string, payload: string): Promise<void> => {
@@ -167,7 +167,7 @@ test("event: only what is new, and of the name asked for", () =>
     assert.deepEqual(payloads(), [["Mw=="], ["NA=="], ["NQ=="]]);
   }));
 
-test("event: a watch that begins later is first given all that the agent still has", () =>
+test("event: a watch that starts later first gets all events that the agent still has", () =>
   withAgent([], async (agent, programs) => {
     const fire = async (payload: string): Promise<void> => {
       await agent.fetch("PUT", "/v1/event/fire/deploy", payload);
@@ -181,7 +181,7 @@ test("event: a watch that begins later is first given all that the agent still h
     assert.deepEqual(payloads, [["MQ==", "Mg=="], ["Mw=="]]);
   }));
 
-test("event: what comes while the handler runs is given to it together afterwards", () =>
+test("event: events that arrive while the handler runs are delivered together afterwards", () =>
   withAgent([{ type: "event" }], async (agent, programs) => {
     programs.take();
     let release: () => void = () => {};
@@ -196,7 +196,7 @@ test("event: what comes while the handler runs is given to it together afterward
     assert.deepEqual(names(), [["b", "c"]]);
   }));
 
-test("agent_service: the agent's own service, when its definition changes", () =>
+test("agent_service: the handler runs when a local service's definition changes", () =>
   withAgent([{ type: "agent_service", service_id: "web" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [], "there is no such service yet");
     await agent.fetch("PUT", "/v1/agent/service/register", { Name: "web", Port: 1 });
@@ -221,13 +221,13 @@ test("a read that fails is tried again after 5 s, 20 s, 45 s, and at most 3 min"
     assert.equal(event?.level, "error");
   }));
 
-test("a datacenter that nobody knows is such a failure", () =>
+test("a watch of an unknown datacenter logs an error and runs no handler", () =>
   withAgent([{ type: "nodes", datacenter: "dc9" }], async (agent, programs) => {
     assert.deepEqual(programs.calls, []);
     assert.ok(agent.platform.logs.some(({ fields }) => fields?.["error"] === "No path to datacenter"));
   }));
 
-test("stale: a watch needs no leader then", async () => {
+test("stale: a stale watch needs no leader", async () => {
   const programs = new Programs();
   const { watches } = testConfig({
     settings: {
@@ -258,7 +258,7 @@ test("stale: a watch needs no leader then", async () => {
   }
 });
 
-test("stale: a server that never had a leader does not tell a watch that there is nothing", async () => {
+test("stale: a server that never had a leader does not give a watch an empty result", async () => {
   const programs = new Programs();
   const agent = await startTestAgent({
     flags: ["-server", "-bootstrap-expect=3", "-data-dir=/none"],
@@ -270,7 +270,7 @@ test("stale: a server that never had a leader does not tell a watch that there i
   await agent.stop();
 });
 
-test("a handler's output is kept at debug, and a failure is an error; the watch goes on", () =>
+test("a handler's output is logged at debug, its failure as an error, and the watch continues", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     const logged = (level: string): unknown[] =>
       agent.platform.logs
@@ -294,7 +294,7 @@ test("a handler's output is kept at debug, and a failure is an error; the watch 
     assert.equal(programs.take().length, 1);
   }));
 
-test("a line for the shell is run by it", () =>
+test("a handler that is a command line runs in the shell", () =>
   withAgent(
     [{ type: "nodes", args: undefined, handler: "cat > /dev/null; echo $CONSUL_INDEX" }],
     async (_agent, programs) => {
@@ -355,7 +355,7 @@ test("an HTTP handler is sent the value, with its index", async () => {
   }
 });
 
-test("where no program can be run, the handler says so", async () => {
+test("a script handler reports an error on a runtime that cannot run programs", async () => {
   const agent = await startTestAgent({ settings: { watches: [{ type: "nodes", args: ["a"] }] } });
   await agent.settle();
   assert.ok(
@@ -366,7 +366,7 @@ test("where no program can be run, the handler says so", async () => {
   await agent.stop();
 });
 
-test("a reload ends the watches there were and begins those of the new configuration", () =>
+test("a reload stops the old watches and starts the new ones", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     programs.take();
     agent.agent.reload(testConfig({ settings: { watches: [{ type: "key", key: "b", args: ["new"] }] } }));
@@ -385,7 +385,7 @@ test("a reload ends the watches there were and begins those of the new configura
     );
   }));
 
-test("an agent that has stopped watches nothing, and no query of its watches is left waiting", async () => {
+test("stopping the agent stops its watches and their blocking queries", async () => {
   const programs = new Programs();
   const agent = await watching(
     programs,

@@ -72,7 +72,7 @@ test("backups in S3", { skip: unavailable("s3") }, async (t) => {
   t.after(() => stop().then(dir.remove));
   const prefix = (name: string): string => url.replace("/consul?", `/${name}?`);
 
-  await t.test("a lost end and a long hole are errors, and the state before them can be taken", async (t) => {
+  await t.test("lost log pieces are errors, but the state before them can be restored", async (t) => {
     const to = prefix("holes");
     const server = await site(t).start("a", { to });
     const indexes: number[] = [];
@@ -97,7 +97,7 @@ test("backups in S3", { skip: unavailable("s3") }, async (t) => {
     assert.equal(await server.value("a?"), "2");
   });
 
-  await t.test("a rehearsal has the history of its original, and does not take its place", async (t) => {
+  await t.test("a rehearsal restore has the original's history, and does not replace it in the archive", async (t) => {
     const to = prefix("shared");
     const { start } = site(t);
     const production = await start("production", { to });
@@ -146,7 +146,7 @@ test("backups: after a jump of the clock either way, a time selects the same wri
   }
 });
 
-test("backups: a start with the clock 100 days ahead deletes none", async (t) => {
+test("backups: starting with the clock 100 days ahead deletes no backup", async (t) => {
   const { start, moveClock, folder } = site(t);
   const backup = { to: folder("archive"), verify: "on" };
   let server = await start("a", backup);
@@ -171,7 +171,7 @@ test("backups: a start with the clock 100 days ahead deletes none", async (t) =>
   assert.match(await command("verify", `-at=${index}`, backup.to), /^0/);
 });
 
-test("backups: servers with another key or another folder make them unhealthy", async (t) => {
+test("backups: they are unhealthy if servers differ in their key or folder", async (t) => {
   const { start, folder, path } = site(t);
   const keyFile = (name: string, key: string): string => (writeFileSync(join(path, name), key), join(path, name));
   const backup = { to: folder("archive"), key_file: keyFile("key-a", KEY_A) };

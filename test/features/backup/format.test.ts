@@ -80,7 +80,7 @@ test("archive: a log that replays to another state is damaged", async () => {
   assert.match(await damageIn(archive), /but the servers had 0123456789abcdef/);
 });
 
-test("archive: with a key, a right checksum does not get a moved or unencrypted object accepted", async () => {
+test("archive: with a key, a moved or unencrypted object is refused despite a valid checksum", async () => {
   const { storage, archive, newest } = await sample(KEY_A);
   const { header, items } = await archive.require(newest.slice(4));
   const moved = (await archive.pack("elsewhere", header, await items())).bytes.subarray(0, -32);
@@ -91,7 +91,7 @@ test("archive: with a key, a right checksum does not get a moved or unencrypted 
 });
 
 for (const isNoted of [true, false])
-  test(`archive: a time selects the last write that is not after it, ${isNoted ? "by the notes" : "also in 0.2.0's pieces"}`, async () => {
+  test(`archive: a time selects the right write, ${isNoted ? "by the notes" : "also in 0.2.0's pieces"}`, async () => {
     const archive = new MemoryObjects().archive();
     const store = new StateStore();
     const now = () => ({ logIndex: store.lastIndex, term: 1, index: store.lastIndex, hash: store.hash(), atMs: 100 });

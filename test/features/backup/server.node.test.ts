@@ -56,7 +56,7 @@ async function serve(
   };
 }
 
-test("backup: every moment comes back, by index and by time, also inside a piece and across snapshots", async (t) => {
+test("backup: any point can be restored by index or time, even inside a piece or across snapshots", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 500 });
   const moments = [];
@@ -160,7 +160,7 @@ test("backup: a snapshot whose manifest arrives damaged is replaced", async (t) 
   assert.equal(keysOf(await replay(storage.archive())), "a=1");
 });
 
-test("backup: what a restore replaces stays in the archive, even if it was not shipped yet", async (t) => {
+test("backup: the state that a restore replaces stays in the archive, even if it was not uploaded yet", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage);
   const first = await server.put("a", "1");
@@ -177,7 +177,7 @@ test("backup: what a restore replaces stays in the archive, even if it was not s
   assert.match(await server.cli("history -archive=s3://b kv b"), /ends with a restore/);
 });
 
-test("backup: a storage that hangs holds up no write, is reported, and leaves a visible gap", async (t) => {
+test("backup: a hanging storage blocks no write, is reported, and leaves a visible gap", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { waitingBytesMax: 2000 });
   let release = (): void => {};
@@ -206,7 +206,7 @@ test("backup: a storage that loses everything gets a new snapshot", async (t) =>
   assert.equal(keysOf(await replay(storage.archive())), "a=1 b=2");
 });
 
-test("backup: a failed proof is reported, and a snapshot that stands alone follows", async (t) => {
+test("backup: a failed verification is reported, and followed by a standalone snapshot", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 1000 });
   const intact = await server.put("a", "1");
@@ -227,7 +227,7 @@ test("backup: a failed proof is reported, and a snapshot that stands alone follo
   assert.partialDeepStrictEqual(await server.status(), { Healthy: true, Failures: 1 });
 });
 
-test("backup: only a proof lets old runs expire, and an interrupted deletion is finished", async (t) => {
+test("backup: old runs expire only after a verification, and an interrupted deletion is finished", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 500, keepMs: 2000, verifies: false });
   for (let n = 0; n < 20; n++) await server.put("a", `${n}`);
@@ -248,7 +248,7 @@ test("backup: only a proof lets old runs expire, and an interrupted deletion is 
   assert.match(await server.cli("verify -at=5s"), /^1: the archive begins later/);
 });
 
-test("backup: keys hide the data, and a reload rotates them without a gap", async (t) => {
+test("backup: keys encrypt the data, and a reload rotates them without a gap", async (t) => {
   const storage = Object.assign(new MemoryObjects(), { keys: KEY_A });
   const server = await serve(t, storage);
   const index = await server.put("a", "a secret value", 0);
@@ -267,7 +267,7 @@ test("backup: keys hide the data, and a reload rotates them without a gap", asyn
   for (const keys of ["", KEY_A]) await assert.rejects(replay(storage.archive(keys)), /pass a -key-file/);
 });
 
-test("backup: the agent of backup open answers from the backup, takes no write and lets nothing expire", async (t) => {
+test("backup: `backup open` serves reads from the backup, refuses writes and expires nothing", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage);
   await server.fetch("PUT", "/v1/session/create", { TTL: "10s" });
@@ -330,7 +330,7 @@ async function group(t: TestContext, storage: MemoryObjects, more: ClusterOption
   return { cluster, provers, put, leader: await cluster.untilLeader() };
 }
 
-test("backup: a follower runs the proof, and the next leader continues the log without a snapshot", async (t) => {
+test("backup: a follower runs the verification, and the next leader continues without a snapshot", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, provers, put, leader } = await group(t, storage);
   assert.ok(provers.length === 1 && provers[0] !== leader);
@@ -342,7 +342,7 @@ test("backup: a follower runs the proof, and the next leader continues the log w
   assert.equal(storage.names(/snapshot$/).length, 1);
 });
 
-test("backup: a leader does not continue the log across a restore that its predecessor never shipped", async (t) => {
+test("backup: a leader does not continue the log across a restore that its predecessor never uploaded", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, put, leader } = await group(t, storage);
   const saved = await cluster.beside(leader.fetch("GET", "/v1/snapshot"));
@@ -396,7 +396,7 @@ test("history -archive prints the journal's rows, and keeps forgotten values hid
   }
 });
 
-test("backup: without a listing, the head gives away a long hole, and the commands say what they cannot prove", async (t) => {
+test("backup: without a listing, the head reveals a long gap, and commands say what is unproven", async (t) => {
   const storage = Object.assign(new MemoryObjects(), { canList: false });
   const server = await serve(t, storage);
   for (let n = 0; n < 24; n++) await server.put("a", `${n}`);
@@ -407,7 +407,7 @@ test("backup: without a listing, the head gives away a long hole, and the comman
     assert.match(await server.cli(`${verb} s3://b`), /^1: [^]*is missing/, verb);
 });
 
-test("backup: the leader finds a hole in its log within the hour, and writes a snapshot", async (t) => {
+test("backup: the leader finds a gap in its archived log within an hour, and writes a snapshot", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 86_400_000 });
   for (let n = 0; n < 8; n++) await server.put("a", `${n}`);
@@ -417,7 +417,7 @@ test("backup: the leader finds a hole in its log within the hour, and writes a s
   assert.equal(keysOf(await replay(storage.archive())), "a=7");
 });
 
-test("backup: a lost run, an unfinished snapshot and unsent writes do not pass for the end", async (t) => {
+test("backup: a lost run, an unfinished snapshot or unsent writes are not mistaken for the end", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { verifies: false });
   const first = await server.put("a", "1");
@@ -439,7 +439,7 @@ test("backup: a lost run, an unfinished snapshot and unsent writes do not pass f
   assert.match(await server.cli("restore -yes"), /^1: .*is missing, although the servers have stored it/);
 });
 
-test("backup: a quiet datacenter and its rehearsal notice each other", async (t) => {
+test("backup: an idle datacenter and its rehearsal copy detect each other", async (t) => {
   const storage = new MemoryObjects();
   const original = await serve(t, storage);
   await original.put("a", "1");
@@ -460,7 +460,7 @@ test("backup: a quiet datacenter and its rehearsal notice each other", async (t)
   await assert.rejects(replay(storage.archive()), /several timelines/);
 });
 
-test("backup: a server with another key or without the block is reported", async (t) => {
+test("backup: a server with another key or without backup settings is reported", async (t) => {
   const storage = new MemoryObjects();
   const other = Object.assign(new MemoryObjects(), { keys: KEY_B });
   const { cluster, leader } = await group(t, storage, {

@@ -12,7 +12,7 @@ import { chainsTo, CONFIG, eventually, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf
 const pki = await loadPki();
 const consul = (Config: object = {}): object => ({ Provider: "consul", Config });
 
-test("the authority is created once, on first need", async (t) => {
+test("the CA is created once, on first use", async (t) => {
   const id = "11111111-2222-3333-4444-555555555555";
   const agent = await start(t, { settings: { connect: { ca_config: { cluster_id: id, leaf_cert_ttl: "2h" } } } });
   assert.equal(agent.agent.server.state.level, 1);
@@ -37,7 +37,7 @@ test("without connect.enabled every route is refused", async (t) => {
   }
 });
 
-test("a leaf has one SPIFFE ID, is cached, and is renewed before it ends", async (t) => {
+test("a leaf certificate has one SPIFFE ID, is cached, and is renewed before it expires", async (t) => {
   const agent = await start(t);
   const [leaf, same] = await Promise.all([leafOf(agent), leafOf(agent)]);
   const { TrustDomain, Roots } = await rootsOf(agent);
@@ -56,7 +56,7 @@ test("a leaf has one SPIFFE ID, is cached, and is renewed before it ends", async
   assert.notEqual(next.PrivateKeyPEM, leaf.PrivateKeyPEM);
 });
 
-test("a rotation wakes blocking queries, cross-signs, and prunes the old root after its leaves", async (t) => {
+test("a rotation wakes blocking queries, cross-signs, and prunes the old root once its leaves expire", async (t) => {
   const agent = await start(t);
   const leaf = await leafOf(agent);
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;
@@ -80,7 +80,7 @@ test("a rotation wakes blocking queries, cross-signs, and prunes the old root af
   assert.equal((await rootsOf(agent)).Roots[0]?.IntermediateCerts, null);
 });
 
-test("the leader replaces a root before it ends", async (t) => {
+test("the leader replaces a root before it expires", async (t) => {
   const agent = await start(t, { settings: { connect: { ca_config: { leaf_cert_ttl: "1h", root_cert_ttl: "10h" } } } });
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;
   await agent.settle();
@@ -111,7 +111,7 @@ test("an imported key appears in no reply, log or snapshot", async (t) => {
   assert.ok(!JSON.stringify(agent.platform.logs).includes(line(PrivateKey)));
 });
 
-test("the configuration is read back as it was written, and a file's has the defaults, as in Consul", async (t) => {
+test("the configuration is read back as written, and one from a file gets Consul's defaults", async (t) => {
   const agent = await start(t, { settings: { connect: { ca_config: { leaf_cert_ttl: "2h" } } } });
   const read = async (): Promise<object> => ({ ...(await agent.fetch("GET", CONFIG)).json().Config });
   await rootsOf(agent);
@@ -150,7 +150,7 @@ test("an invalid configuration is refused and changes nothing", async (t) => {
   assert.deepEqual(await rootsOf(agent), before);
 });
 
-test("CVE-2022-40716, CVE-2021-37219: a request gets one URI, its own, and no server's name", async (t) => {
+test("CVE-2022-40716, CVE-2021-37219: a certificate has only the requester's URI, and no server name", async (t) => {
   const { agent, fetch } = await start(t);
   const key = await pki.generateKey();
   const sign = async (kind: "service" | "node", names: Partial<Names>): Promise<unknown> =>

@@ -32,7 +32,7 @@ const SIGNS = "-addext keyUsage=keyCertSign";
 const BY_COMPANY = "-CA company.pem -CAkey company.key";
 const company = authority("company", SIGNS).root_cert;
 
-test("a root that the company has signed signs, with or without its issuer", async (t) => {
+test("a company-signed root issues certificates, with or without its issuer in the chain", async (t) => {
   const mesh = authority("mesh", `${BY_COMPANY} ${SIGNS} -addext extendedKeyUsage=serverAuth,clientAuth`);
   for (const root_cert of [mesh.root_cert, mesh.root_cert + company]) {
     const agent = await start(t, { platform, settings: { connect: { ca_config: { ...mesh, root_cert } } } });

@@ -78,7 +78,7 @@ test("auto_encrypt needs allow_tls and node:write", async (t) => {
   }
 });
 
-test("a client agent renews its certificate before it ends, and restarts with it while the servers are down", async (t) => {
+test("a client agent renews its certificate in time, and restarts with it while servers are down", async (t) => {
   const server = await startServer(t, {
     auto_encrypt: { allow_tls: true },
     connect: { ca_config: { leaf_cert_ttl: "1h" } },
@@ -141,7 +141,7 @@ test("auto_config takes node names with underscores and dots, and a dot is no wi
   }
 });
 
-test("CVE-2021-32574: an issued certificate is no server's, even without verify_server_hostname", () => {
+test("CVE-2021-32574: issued certificates cannot pose as servers, even without verify_server_hostname", () => {
   const config = testConfig({ settings: { ...FILES, verify_incoming: true, verify_outgoing: true } });
   for (const [path, isAgent] of [
     ["agent/client/dc/dc1/id/a", true],
@@ -154,7 +154,7 @@ test("CVE-2021-32574: an issued certificate is no server's, even without verify_
   }
 });
 
-test("incomplete settings stop the start", async (t) => {
+test("incomplete settings fail the start", async (t) => {
   for (const [settings, message] of [
     [{ auto_encrypt: { tls: true } }, /needs ca_file/],
     [{ auto_encrypt: { tls: true, ip_san: ["x"] } }, /not an IP address/],

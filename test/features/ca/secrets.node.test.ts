@@ -24,7 +24,7 @@ async function get(node: Node, path: string): Promise<TestReply> {
   return ok(reply);
 }
 
-test("a snapshot restored without the secret names two ways on, and both work", async (t) => {
+test("after a restore without the CA secret, the error suggests two fixes, and both work", async (t) => {
   const first = await start(t);
   const root = (await rootsOf(first)).Roots[0]?.RootCert as string;
   const { bytes } = await first.fetch("GET", "/v1/snapshot");
@@ -60,7 +60,7 @@ test("a configured secret is never saved, and can be replaced across restarts", 
   assert.deepEqual(await stores.blobs.list("connect-ca-"), []);
 });
 
-test("new servers get the secret, client agents do not, and signing survives the leader", async (t) => {
+test("new servers get the secret, client agents do not, and signing survives a change of leader", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
@@ -87,7 +87,7 @@ test("new servers get the secret, client agents do not, and signing survives the
   assert.equal((await cluster.run(client.fetch("GET", `${LEAF}web`))).text, leaf.text);
 });
 
-test("every server has the secret before the authority exists, so the first leader may die at once", async (t) => {
+test("every server has the secret before the CA exists, so the first leader may die at once", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
@@ -101,7 +101,7 @@ test("every server has the secret before the authority exists, so the first lead
   assert.ok(chainsTo((await get(await cluster.untilLeader(), `${LEAF}web`)).json().CertPEM, root));
 });
 
-test("a server that does not answer may have the secret, so nobody is told to force a new root", async (t) => {
+test("forcing a new root is not suggested while an unreachable server may have the secret", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const first = await cluster.untilLeader();
@@ -121,7 +121,7 @@ test("a server that does not answer may have the secret, so nobody is told to fo
   assert.ok(chainsTo((await get(second, `${LEAF}web`)).json().CertPEM, root));
 });
 
-test("each datacenter has its own authority", async (t) => {
+test("each datacenter has its own CA", async (t) => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { config: { primaryDatacenter: "dc1" } });
   t.after(() => cluster.stop());
   const [primary, secondary] = cluster.nodes as [Node, Node];

@@ -45,7 +45,7 @@ test("the journal has old and new values, follows changes and resumes", () =>
     assert.deepEqual([shown(await next(stream)), shown(await next(stream))], ["compacted", "state"]);
   }, OPEN));
 
-test("the stream is bounded, and a check's time outlasts its row there", () =>
+test("the journal is bounded, and a check's time of change outlives its row", () =>
   withServer(async (agent) => {
     const changes = clientOf(agent);
     await register(agent, "web");

@@ -16,7 +16,7 @@ for (const [blocked, statuses] of [
   ["/v1/history/catalog/", [200, 200, 200, 200, 200, 403]],
   ["/v1/history/undo", [200, 200, 200, 200, 200, 200]],
 ] as const)
-  test(`blocking ${blocked} closes the other ways to the same past`, () =>
+  test(`blocking ${blocked} also blocks the other routes to the same history`, () =>
     withServer(
       async (agent) => {
         for (const key of ["app/db", "b"]) await manage(agent, "PUT", `kv/${key}`, "old");
@@ -38,7 +38,7 @@ for (const [blocked, statuses] of [
       { settings: { http_config: { block_endpoints: [blocked] } } },
     ));
 
-test("one token cannot take every place in the queue", () =>
+test("one token cannot fill the whole queue", () =>
   withServer(async (agent) => {
     const journal = agent.agent.server.store.recorder;
     const prepare = journal.prepare.bind(journal);

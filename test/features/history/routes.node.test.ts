@@ -34,7 +34,7 @@ async function cli(agent: TestAgent, line: string, meanwhile?: () => Promise<unk
   return `${await runCli(io)} ${io.out}${io.err}`;
 }
 
-test("every route that takes ?at= answers as it did then, and every other route refuses it", () =>
+test("every route that accepts ?at= gives its past answer, and every other route refuses it", () =>
   withServer(async (agent) => {
     await register(agent, "web", "web");
     await put(agent, "web");
@@ -110,7 +110,7 @@ test("every route that takes ?at= answers as it did then, and every other route 
     assert.equal(await statusOf(agent, "kv/web?at=1s", ROOT), 404);
   }));
 
-test("the past is never guessed: excluded keys, a passing check's output, a query's token, an agent without a journal", () =>
+test("history is never guessed for excluded keys, check output, query tokens or a missing journal", () =>
   withServer(
     async (agent) => {
       await put(agent, "beat/1");
@@ -137,7 +137,7 @@ test("the past is never guessed: excluded keys, a passing check's output, a quer
     { settings: { journal: { exclude: ["beat/"] } } },
   ));
 
-test("a token with random rules sees exactly the past of what it may read now", () =>
+test("a token with random rules sees the history of exactly the data that it may read now", () =>
   withServer(async (agent) => {
     const names = ["a", "ab", "b"];
     const token = await newToken(agent, readKeys(""));
@@ -215,7 +215,7 @@ test("a service's history has the checks of its nodes only while it ran there", 
       ]);
   }));
 
-test("undo puts back a key, a large folder and an entry, unless they changed after it showed them", () =>
+test("undo restores a key, a large folder and an entry, unless they changed after the preview", () =>
   withServer(async (agent) => {
     await put(agent, "db?flags=7", '{\n"max": 128\n}');
     assert.match(await cli(agent, "undo kv db -yes"), /^1 The last change created db/);
@@ -311,7 +311,7 @@ test("block_endpoints also covers the history and the undo of its keys", () =>
     { settings: { http_config: { block_endpoints: ["/v1/kv/a/x", "/v1/history/undo/restore"] } } },
   ));
 
-test('with old_values = "write", no way to an old value is open to a token that may only read', () =>
+test('with old_values = "write", a read-only token cannot get an old value by any route', () =>
   withServer(
     async (agent) => {
       for (const key of ["same", "deleted", "replaced"])

@@ -39,7 +39,7 @@ test("auth method: invalid types and configurations are refused with the reason"
     assert.throws(() => parseMethodConfig({ Type, Config }), { code: "refused", message });
 });
 
-test("binding rule: is validated against its method", () => {
+test("binding rule: a rule is validated against its auth method", () => {
   validateBindingRule(rule("service", "a-${ value.user }", "value.none == 1"), JWT);
   validateBindingRule(rule("templated-policy", "builtin/dns"), JWT);
   const cases: [Binding, RegExp][] = [

@@ -59,7 +59,7 @@ const message = (run: () => unknown): string => {
 
 const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[] = [
   {
-    name: "a service default that says little",
+    name: "minimal service defaults",
     given: { Kind: "service-defaults", Name: "web", Protocol: "HTTP" },
     kept: {
       Kind: "service-defaults",
@@ -71,7 +71,7 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
     },
   },
   {
-    name: "snake case, numbers as texts, one object where a list is meant, lists of one from HCL",
+    name: "snake case, numbers as strings, an object in place of a list, and HCL's lists of one",
     given: {
       kind: "service-defaults",
       name: "web",
@@ -105,7 +105,7 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
     },
   },
   {
-    name: "proxy defaults: what is under Config is the user's own",
+    name: "proxy defaults keep Config as written",
     given: { Kind: "proxy-defaults", Name: "global", Config: { local_connect_timeout_ms: 1000, Nested: { a: [1] } } },
     kept: {
       Kind: "proxy-defaults",
@@ -118,7 +118,7 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
     },
   },
   {
-    name: "durations of routes are texts, of health checks nanoseconds",
+    name: "durations are strings in routes, and nanoseconds in health checks",
     given: {
       Kind: "service-router",
       Name: "web",
@@ -131,7 +131,7 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
     },
   },
   {
-    name: "empty lists and maps are left out, and indexes and the hash that were read are no fields",
+    name: "empty lists and maps, indexes and the hash are dropped",
     given: { Kind: "service-resolver", Name: "web", Subsets: {}, Meta: {}, CreateIndex: 5, ModifyIndex: 6, Hash: 7 },
     kept: { Kind: "service-resolver", Name: "web" },
   },
@@ -143,7 +143,7 @@ for (const { name, given, kept } of forms) {
   });
 }
 
-test("reading an entry: keys of the user are only keys", () => {
+test("reading an entry: user-chosen keys have no special meaning", () => {
   const given = JSON.parse(
     '{"Kind":"proxy-defaults","Name":"global","Config":{"__proto__":{"x":1}},"Meta":{"constructor":"a"}}',
   ) as unknown;
@@ -155,7 +155,7 @@ test("reading an entry: keys of the user are only keys", () => {
 
 const badForms: readonly [string, unknown, string][] = [
   ["no kind", {}, "Payload does not contain a kind/Kind key at the top level"],
-  ["a kind that is no text", { Kind: 5 }, "Kind value in payload is not a string"],
+  ["a kind that is not a string", { Kind: 5 }, "Kind value in payload is not a string"],
   ["no such kind", { Kind: "odd", Name: "x" }, "invalid config entry kind: odd"],
   ["a kind of Consul Enterprise", { Kind: "sameness-group", Name: "x" }, "invalid config entry kind: sameness-group"],
   [
@@ -164,7 +164,7 @@ const badForms: readonly [string, unknown, string][] = [
     '1 error occurred:\n\t* invalid config key "Nope"\n\n',
   ],
   [
-    "unknown fields within, and a namespace",
+    "unknown nested fields with a namespace",
     { Kind: "service-defaults", Name: "web", MeshGateway: { Nope: 1 }, Namespace: "x" },
     '2 errors occurred:\n\t* invalid config key "Namespace", namespaces are a consul enterprise feature\n\t* invalid config key "MeshGateway.Nope"\n\n',
   ],
@@ -174,7 +174,7 @@ const badForms: readonly [string, unknown, string][] = [
     "1 error(s) decoding:\n\n* 'MaxInboundConnections' expected type 'int', got unconvertible type 'map'",
   ],
   [
-    "a number that is none",
+    "a word in place of a number",
     { Kind: "service-defaults", Name: "web", MaxInboundConnections: "many" },
     "1 error(s) decoding:\n\n* 'MaxInboundConnections' expected type 'int', got unconvertible type 'string'",
   ],
@@ -190,7 +190,7 @@ for (const [name, given, wanted] of badForms) {
   });
 }
 
-test("every kind: has a form, and shows its kind and name", () => {
+test("every kind has a schema, and shows its kind and name", () => {
   for (const kind of CONFIG_ENTRY_KINDS) {
     const entry = readConfigEntry({ Kind: kind, Name: "n" });
     assert.deepEqual([entry.Kind, entry.Name], [kind, "n"]);
@@ -203,13 +203,17 @@ test("every kind: has a form, and shows its kind and name", () => {
 const rules: readonly [string, unknown, RegExp | true][] = [
   ["a name is needed", { Kind: "service-defaults" }, /^Name is required$/],
   [
-    "proxy defaults have one name",
+    "proxy defaults must be named global",
     { Kind: "proxy-defaults", Name: "other" },
     /^invalid name \("other"\), only "global" is supported$/,
   ],
-  ["proxy defaults may leave it out", { Kind: "proxy-defaults" }, true],
-  ["mesh has one name", { Kind: "mesh", Name: "other" }, /^invalid name \("other"\), only "mesh" is supported$/],
-  ["mesh may leave it out", { Kind: "mesh", TransparentProxy: { MeshDestinationsOnly: true } }, true],
+  ["proxy defaults may omit the name", { Kind: "proxy-defaults" }, true],
+  [
+    "the mesh entry must be named mesh",
+    { Kind: "mesh", Name: "other" },
+    /^invalid name \("other"\), only "mesh" is supported$/,
+  ],
+  ["the mesh entry may omit the name", { Kind: "mesh", TransparentProxy: { MeshDestinationsOnly: true } }, true],
   [
     "only the gateway controller writes bindings",
     { Kind: "bound-api-gateway", Name: "g" },
@@ -217,12 +221,12 @@ const rules: readonly [string, unknown, RegExp | true][] = [
   ],
   ["no wildcard for defaults", { Kind: "service-defaults", Name: "*" }, /not a wildcard/],
   [
-    "meta is short",
+    "a meta value has a maximum length",
     { Kind: "service-defaults", Name: "w", Meta: { a: "x".repeat(513) } },
     /Meta value for key "a" exceeds/,
   ],
   [
-    "meta is small",
+    "meta has at most 64 keys",
     {
       Kind: "service-defaults",
       Name: "w",
@@ -231,7 +235,7 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     /Meta exceeds maximum element count 64/,
   ],
   [
-    "balance",
+    "the connection balance must be a known one",
     { Kind: "service-defaults", Name: "w", BalanceInboundConnections: "even" },
     /balance_inbound_connections: even/,
   ],
@@ -241,7 +245,7 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     /Name is required/,
   ],
   [
-    "a default has none",
+    "upstream defaults have no name",
     { Kind: "service-defaults", Name: "w", UpstreamConfig: { Defaults: { Name: "x" } } },
     /Name must be empty/,
   ],
@@ -250,15 +254,19 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     { Kind: "service-defaults", Name: "w", Destination: {} },
     /at least one valid address[^]*Invalid Port number 0/,
   ],
-  ["a destination", { Kind: "service-defaults", Name: "w", Destination: { Addresses: ["a.b"], Port: 443 } }, true],
+  [
+    "a valid destination is accepted",
+    { Kind: "service-defaults", Name: "w", Destination: { Addresses: ["a.b"], Port: 443 } },
+    true,
+  ],
   ["access logs", { Kind: "proxy-defaults", AccessLogs: { Type: "file" } }, /path must be specified/],
   [
-    "splits make 100",
+    "split weights add up to 100",
     { Kind: "service-splitter", Name: "w", Splits: [{ Weight: 99 }] },
     /sum of all split weights must be 100, not 99/,
   ],
   [
-    "splits differ",
+    "splits have distinct targets",
     { Kind: "service-splitter", Name: "w", Splits: [{ Weight: 50 }, { Weight: 50, Service: "w" }] },
     /more than once/,
   ],
@@ -268,25 +276,25 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     /Redirect and Failover cannot both be set/,
   ],
   ["the default subset exists", { Kind: "service-resolver", Name: "w", DefaultSubset: "v1" }, /not a valid subset/],
-  ["a failover says where", { Kind: "service-resolver", Name: "w", Failover: { "*": {} } }, /one of Service/],
+  ["a failover needs a target", { Kind: "service-resolver", Name: "w", Failover: { "*": {} } }, /one of Service/],
   [
     "a path begins with a slash",
     { Kind: "service-router", Name: "w", Routes: [{ Match: { HTTP: { PathExact: "x" } } }] },
     /doesn't start with '\/'/,
   ],
   [
-    "one path",
+    "a route matches at most one kind of path",
     { Kind: "service-router", Name: "w", Routes: [{ Match: { HTTP: { PathExact: "/x", PathPrefix: "/x" } } }] },
     /at most one/,
   ],
   ["intentions have a source", { Kind: "service-intentions", Name: "w" }, /At least one source is required/],
   [
-    "with an action",
+    "an intention's source needs an action",
     { Kind: "service-intentions", Name: "w", Sources: [{ Name: "a" }] },
     /Action must be set to 'allow' or 'deny'/,
   ],
   [
-    "named once",
+    "an intention's source appears only once",
     {
       Kind: "service-intentions",
       Name: "w",
@@ -308,7 +316,7 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     /L7 protocols/,
   ],
   [
-    "ports differ",
+    "listeners have distinct ports",
     {
       Kind: "ingress-gateway",
       Name: "g",
@@ -327,29 +335,41 @@ const rules: readonly [string, unknown, RegExp | true][] = [
   ],
   ["exports have the default name", { Kind: "exported-services", Name: "x" }, /Name must be "default"/],
   [
-    "exports",
+    "valid exports are accepted",
     { Kind: "exported-services", Name: "default", Services: [{ Name: "a", Consumers: [{ PeerName: "p" }] }] },
     true,
   ],
   [
-    "listeners",
+    "listeners need a valid port and protocol",
     { Kind: "api-gateway", Name: "g", Listeners: [{ Name: "a", Port: 70000, Protocol: "udp" }] },
     /not in the range[^]*unsupported listener protocol/,
   ],
-  ["route parents", { Kind: "tcp-route", Name: "r", Parents: [{ Kind: "x", Name: "g" }] }, /unsupported parent kind/],
   [
-    "PEM",
+    "a route's parent must be of a supported kind",
+    { Kind: "tcp-route", Name: "r", Parents: [{ Kind: "x", Name: "g" }] },
+    /unsupported parent kind/,
+  ],
+  [
+    "an inline certificate and its key must be PEM",
     { Kind: "inline-certificate", Name: "c", Certificate: "x", PrivateKey: "y" },
     /private key PEM[^]*certificate PEM/,
   ],
-  ["files", { Kind: "file-system-certificate", Name: "c", Certificate: "/c", PrivateKey: "/k" }, true],
-  ["keys of a provider", { Kind: "jwt-provider", Name: "j" }, /JSONWebKeySet is required/],
   [
-    "one source of keys",
+    "a file-system certificate is accepted",
+    { Kind: "file-system-certificate", Name: "c", Certificate: "/c", PrivateKey: "/k" },
+    true,
+  ],
+  ["a JWT provider needs a key set", { Kind: "jwt-provider", Name: "j" }, /JSONWebKeySet is required/],
+  [
+    "a JWT provider has exactly one source of keys",
     { Kind: "jwt-provider", Name: "j", JSONWebKeySet: { Local: { JWKS: "x" }, Remote: { URI: "https://k" } } },
     /exactly one/,
   ],
-  ["a provider", { Kind: "jwt-provider", Name: "j", JSONWebKeySet: { Remote: { URI: "https://k/" } } }, true],
+  [
+    "a valid JWT provider is accepted",
+    { Kind: "jwt-provider", Name: "j", JSONWebKeySet: { Remote: { URI: "https://k/" } } },
+    true,
+  ],
 ];
 
 for (const [name, given, wanted] of rules) {
@@ -466,7 +486,7 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [remoteKeys({ JWKSCluster: { DiscoveryType: "odd" } }), /DiscoveryType must be one of STRICT_DNS/],
 ];
 
-test("values that no field may have, of every kind: are refused, and the answer says which field", () => {
+test("invalid values are refused for every kind, and the error names the field", () => {
   for (const [given, said] of badValues)
     assert.match(
       message(() => new Entries().set(given)),
@@ -475,7 +495,7 @@ test("values that no field may have, of every kind: are refused, and the answer 
     );
 });
 
-test("odd values that Consul stores are stored", () => {
+test("unusual values that Consul accepts are stored", () => {
   const odd = [
     upstream({ Protocol: "udp" }),
     override({ Protocol: "udp" }),
@@ -520,7 +540,7 @@ test("odd values that Consul stores are stored", () => {
   }
 });
 
-test("values of all those fields that are right: are taken", () => {
+test("valid values of the validated fields are accepted", () => {
   const rightValues: readonly object[] = [
     defaults({
       Protocol: "HTTP2",
@@ -560,7 +580,7 @@ test("values of all those fields that are right: are taken", () => {
     );
 });
 
-test("durations: neither a word nor a number past 64 bits is one, however the field shows it", () => {
+test("durations: words and numbers beyond 64 bits are refused in every duration field", () => {
   for (const value of ["5", "soon", {}, 1e300])
     for (const given of [
       resolver({ ConnectTimeout: value }),
@@ -577,7 +597,7 @@ test("durations: neither a word nor a number past 64 bits is one, however the fi
       );
 });
 
-test("what is handed on to proxies as it is: must be a map", () => {
+test("opaque proxy configuration must be a map", () => {
   for (const value of ["x", 5, true, [1], [{}, {}]])
     for (const given of [proxies({ Config: value }), defaults({ EnvoyExtensions: [{ Name: "a", Arguments: value }] })])
       assert.match(
@@ -587,7 +607,7 @@ test("what is handed on to proxies as it is: must be a map", () => {
       );
 });
 
-test("permissive mutual TLS: needs the mesh's leave", () => {
+test("permissive mutual TLS must be allowed by the mesh entry", () => {
   const entries = new Entries();
   const lax = [defaults({ MutualTLSMode: "permissive" }), proxies({ MutualTLSMode: "permissive" })];
   for (const given of lax)
@@ -599,7 +619,7 @@ test("permissive mutual TLS: needs the mesh's leave", () => {
   for (const given of lax) entries.set(given);
 });
 
-test("an entry that was stored and would be refused now: is listed, read, replaced and deleted", () => {
+test("a stored entry that is now invalid can still be listed, read, replaced and deleted", () => {
   // Bypass validation, as the released version and cross-datacenter replication do.
   const entry = { ...subset("A b"), Kind: "service-resolver", Name: "w", ConnectTimeout: "-5s" };
   const [entries, others] = [new Entries(), new Entries()];
@@ -615,7 +635,7 @@ test("an entry that was stored and would be refused now: is listed, read, replac
   assert.equal(others.set(subset("a-b"), 5), true);
 });
 
-test("what is filled in: precedence and order of intentions, kinds of references, weights, methods", () => {
+test("defaults are filled in for intention precedence and order, reference kinds, weights and methods", () => {
   const entries = new Entries();
   entries.set(defaults({ Name: "web", Protocol: "http" }));
   entries.set({
@@ -655,7 +675,7 @@ test("what is filled in: precedence and order of intentions, kinds of references
   assert.equal(route.Rules[0]?.Services[0]?.Weight, 0);
 });
 
-test("http-route, api-gateway: the fields that Consul has since 1.22, also when a client sends them empty", () => {
+test("http-route, api-gateway: the fields added in Consul 1.22 are accepted, even if they are empty", () => {
   const filters = { ExtProc: null, ExtAuthz: null };
   const route = readConfigEntry({
     Kind: "http-route",
@@ -671,7 +691,7 @@ test("http-route, api-gateway: the fields that Consul has since 1.22, also when 
   assert.deepEqual(gateway.Defaults.PassiveHealthCheck, { Consecutive5xx: 3, ConsecutiveGatewayFailure: 4 });
 });
 
-test("a decoded entry: is not changed by being written", () => {
+test("writing a decoded entry does not modify it", () => {
   const entry = readConfigEntry({
     Kind: "service-intentions",
     Name: "web",
@@ -687,7 +707,7 @@ test("a decoded entry: is not changed by being written", () => {
 
 // ------------------------------------------------------------------------------------------------ chains
 
-test("chains: routing needs a protocol with requests, whoever changes it", () => {
+test("chains: routing needs an HTTP-like protocol, whichever entry changes", () => {
   const entries = new Entries();
   const router = { Kind: "service-router", Name: "web", Routes: [{ Destination: { Service: "api" } }] };
   assert.match(
@@ -709,7 +729,7 @@ test("chains: routing needs a protocol with requests, whoever changes it", () =>
   entries.set({ Kind: "service-defaults", Name: "api", Protocol: "tcp" });
 });
 
-test("chains: subsets exist, and stay while they are named", () => {
+test("chains: a referenced subset must exist, and cannot be removed", () => {
   const entries = new Entries();
   entries.set({ Kind: "proxy-defaults", Name: "global", Config: { protocol: "grpc" } });
   const splitter = {
@@ -736,7 +756,7 @@ test("chains: subsets exist, and stay while they are named", () => {
   );
 });
 
-test("chains: do not lead in a circle", () => {
+test("chains: cycles are refused", () => {
   const entries = new Entries();
   entries.set({ Kind: "service-resolver", Name: "a", Redirect: { Service: "b" } });
   entries.set({ Kind: "service-resolver", Name: "b", Redirect: { Service: "c" } });
@@ -747,7 +767,7 @@ test("chains: do not lead in a circle", () => {
   entries.set({ Kind: "service-resolver", Name: "c", Redirect: { Service: "a", Datacenter: "dc2" } });
 });
 
-test("chains: splitters that meet again and again are walked once each, not by all the ways through them", () => {
+test("chains: each splitter is visited once, however many paths lead to it", () => {
   const entries = new Entries();
   entries.set({ Kind: "proxy-defaults", Name: "global", Config: { protocol: "http" } });
   for (let level = 0; level < 40; level++)
@@ -794,7 +814,7 @@ const byPath = (more: object = {}): object =>
   intentions({ Sources: [{ Name: "a", Permissions: [{ Action: "allow", HTTP: { PathExact: "/" }, ...more }] }] });
 const JWT = { Providers: [{ Name: "j" }] };
 
-test("an entry that needs another is refused without it, and keeps it from being deleted", () => {
+test("an entry's dependency must exist, and cannot be deleted", () => {
   const [own, common] = [defaults({ Protocol: "http" }), proxies({ Name: "global", Config: { protocol: "http" } })];
   const listenerFault = /^service "w" has protocol "tcp", which does not match defined listener protocol "http"$/;
   for (const [needing, needed, said] of [
@@ -813,7 +833,7 @@ test("an entry that needs another is refused without it, and keeps it from being
   }
 });
 
-test("a protocol cannot change under a listener, in any spelling", () => {
+test("a service's protocol cannot change while a listener uses it, however the name is spelled", () => {
   const entries = new Entries();
   entries.set(offering("http", "*"));
   entries.set(defaults({ Protocol: "http" }));
@@ -852,7 +872,7 @@ test("conflicts that are already stored block no write and no deletion", () => {
 
 // ------------------------------------------------------------------------------------------ write and read
 
-test("writing: with an index only if it is the entry's, and the same again is no change", () => {
+test("writing: cas needs the entry's index, and an identical write changes nothing", () => {
   const entries = new Entries();
   const web = { Kind: "service-defaults", Name: "web", Protocol: "http" };
   assert.equal(entries.set(web, 0), true);
@@ -869,7 +889,7 @@ test("writing: with an index only if it is the entry's, and the same again is no
   assert.equal(entries.remove("service-defaults", "web"), true);
 });
 
-test("the hash that is shown: is an exact number, and moves with what the entry says only", () => {
+test("the hash is an exact number, and changes only with the entry's content", () => {
   const hashOf = (entry: object): unknown => {
     const entries = new Entries();
     for (let i = 0; i < 3; i++) entries.set({ Kind: "service-defaults", Name: `filler${i}` });
@@ -883,7 +903,7 @@ test("the hash that is shown: is an exact number, and moves with what the entry 
   assert.notEqual(hash, other);
 });
 
-test("listing: one kind by name, all kinds, filtered for service defaults only", () => {
+test("listing: entries are listed by kind or all together, and only service defaults can be filtered", () => {
   const entries = new Entries();
   for (const name of ["b", "a"])
     entries.set({ Kind: "service-defaults", Name: name, Protocol: name === "a" ? "http" : "tcp" });

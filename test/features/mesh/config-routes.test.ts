@@ -14,7 +14,7 @@ const web = { Kind: "service-defaults", Name: "web", Protocol: "http" };
 const put = (body: unknown, query = ""): ReturnType<TestAgent["fetch"]> =>
   agent.fetch("PUT", `/v1/config${query}`, body as object);
 
-test("an entry: is written, read, listed and deleted as Consul does", async () => {
+test("an entry is written, read, listed and deleted as in Consul", async () => {
   assert.equal((await put(web)).text, "true");
   const one = await agent.fetch("GET", "/v1/config/service-defaults/web");
   const { Hash, CreateIndex, ModifyIndex, ...rest } = one.json() as Record<string, unknown>;
@@ -29,7 +29,7 @@ test("an entry: is written, read, listed and deleted as Consul does", async () =
   assert.equal((await agent.fetch("DELETE", "/v1/config/service-defaults/web")).text, "{}");
 });
 
-test("cas: lets a write or a delete through only at the entry's index", async () => {
+test("cas allows a write or a delete only at the entry's index", async () => {
   assert.equal((await put(web, "?cas=0")).text, "true");
   assert.equal((await put({ ...web, Protocol: "grpc" }, "?cas=0")).text, "false");
   const modifyIndex = async (): Promise<number> =>
@@ -66,7 +66,7 @@ const refusals: readonly [string, string, unknown, number, RegExp][] = [
 ];
 
 for (const [method, path, body, status, text] of refusals) {
-  test(`${method} ${path} ${JSON.stringify(body)}: is ${status}`, async () => {
+  test(`${method} ${path} ${JSON.stringify(body)} gets ${status}`, async () => {
     const reply = await agent.fetch(method, path, body as object);
     assert.equal(reply.status, status, reply.text);
     assert.match(reply.text, text);
@@ -74,7 +74,7 @@ for (const [method, path, body, status, text] of refusals) {
   });
 }
 
-test("a blocking read: of one entry, of one that is not there, and of a kind", async () => {
+test("blocking queries work on an entry, a missing entry and a kind", async () => {
   await put(web);
   const index = (await agent.fetch("GET", "/v1/config/service-defaults/web")).header("x-consul-index");
   const waiting = [
@@ -93,7 +93,7 @@ test("a blocking read: of one entry, of one that is not there, and of a kind", a
   assert.equal((await later).status, 200);
 });
 
-test("a filter on service defaults: narrows the list", async () => {
+test("a filter narrows the list of service defaults", async () => {
   await put(web);
   await put({ ...web, Name: "db", Protocol: "tcp" });
   const filter = encodeURIComponent('Protocol == "tcp"');
@@ -104,7 +104,7 @@ test("a filter on service defaults: narrows the list", async () => {
   );
 });
 
-test("config_entries.bootstrap: a leader writes what is not there yet, and leaves alone what is", async () => {
+test("config_entries.bootstrap: the leader writes missing entries, and leaves existing ones alone", async () => {
   const settings = {
     config_entries: { bootstrap: [{ kind: "service-defaults", name: "web", protocol: "grpc" }, { kind: "mesh" }] },
   };
@@ -127,7 +127,7 @@ test("config_entries.bootstrap: a gateway may come before the protocol that it n
   assert.equal((await agent.fetch("GET", "/v1/config/ingress-gateway/g")).status, 200);
 });
 
-test("config_entries.bootstrap: one that is wrong stops the agent from starting, by its number", async () => {
+test("config_entries.bootstrap: an invalid entry fails the start, and the error gives its position", async () => {
   await assert.rejects(
     startTestAgent({ settings: { config_entries: { bootstrap: [{ kind: "mesh" }, { kind: "odd" }] } } }),
     /config_entries\.bootstrap\[1\]: invalid config entry kind: odd/,
@@ -140,7 +140,7 @@ test("config_entries.bootstrap: one that is wrong stops the agent from starting,
   });
 });
 
-test("config_entries.bootstrap: agents that are no servers are told of a wrong kind, too", async () => {
+test("config_entries.bootstrap: client agents report an invalid kind too", async () => {
   await assert.rejects(
     startTestAgent({
       flags: ["-data-dir=d", "-retry-join=10.0.0.1"],

@@ -91,7 +91,7 @@ agentTest("CVE-2021-36213: an intention with HTTP permissions never allows a who
   }
 });
 
-agentTest("intentions: by ID, and bad requests", async ({ fetch }) => {
+agentTest("intentions: they can be managed by ID, and bad requests are refused", async ({ fetch }) => {
   const draft = { SourceName: "web", DestinationName: "db", Action: "allow", Meta: { a: "b" } };
   const byId = `${PATH}/${(await fetch("POST", PATH, draft)).json().ID}`;
   const stored = (await fetch("GET", byId)).json();
@@ -165,7 +165,7 @@ agentTest(
   { settings: { connect: { enabled: false } } },
 );
 
-agentTest("intentions: the commands", async (agent) => {
+agentTest("intentions: the CLI commands work", async (agent) => {
   for (const [line, expected] of [
     ["list", /^2 There are no/],
     ["create -meta a=b web db", /^0 Created: web => db \(allow\)/],

@@ -13,7 +13,7 @@ async function start(t: TestContext, options: TestAgentOptions): Promise<TestAge
   return agent.fetch;
 }
 
-test("page: is served below its content path, with a strict policy and within 50 KiB", async (t) => {
+test("page: it is served under its content path, with a strict CSP and within 50 KiB", async (t) => {
   const fetch = await start(t, { settings: { ui_config: { content_path: "/ops/page" } } });
   for (const path of ["/", "/ops/page"]) {
     const location = (await fetch("GET", path)).header("location") ?? "";
@@ -47,7 +47,7 @@ test("page: ui_config.dir serves its files, and reads nothing outside it or hidd
     assert.equal((await fetch("GET", `/ui/${name}`)).text, "site/index.html", name);
 });
 
-test("page: is told why it may not write", async (t) => {
+test("page: a refused write gets the reason", async (t) => {
   const cases = [
     [{}, /^$/],
     [{ ui_config: { read_only: true } }, /read_only/],
@@ -59,7 +59,7 @@ test("page: is told why it may not write", async (t) => {
   }
 });
 
-test("proconsul ui: the code works once, and only the pass reaches the agent", async () => {
+test("proconsul ui: the login code works once, and only requests with the pass reach the agent", async () => {
   const fetch = async (url: string, init: RequestInit) =>
     new Response(`${url} ${new Headers(init.headers).get("x-consul-token")}`);
   const proxy = pageProxy({ address: "http://agent", token: "secret", fetch }, "code", "pass");

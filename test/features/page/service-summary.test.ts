@@ -20,7 +20,7 @@ class Counted extends Array<string> {
   }
 }
 
-test("a service on many nodes: nobody looks through the nodes and tags so far for each new one", () => {
+test("summarizing a service on many nodes does not rescan the earlier nodes and tags", () => {
   const nodes = Array.from({ length: 100 }, (_none, at) => `n${at + 100}`);
   const summaries = new Summaries();
   const [Nodes, Tags] = [new Counted(), new Counted()];

@@ -81,7 +81,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       }
     });
 
-    test("the path goes below the base URL, and it and the query stay as they were written", async () => {
+    test("the path is appended to the base URL, and the path and query are not rewritten", async () => {
       for (const [path, arrives] of [
         ["/api/a/b?x=1&x=%2F+%20&y=../..", "/v2/a/b?x=1&x=%2F+%20&y=../.."],
         ["/api", "/v2/"],
@@ -94,7 +94,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         assert.equal((await echo(path)).url, arrives);
     });
 
-    test("no path leaves the base URL", async () => {
+    test("no path escapes the base URL", async () => {
       const climbs = [
         "../",
         "%2e%2e/",
@@ -111,7 +111,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(arrivals("secret"), 0);
     });
 
-    test("the service gets its own Host, the proxy's word on forwarding, and no hop-by-hop header", async () => {
+    test("the service gets its own Host, the proxy's forwarding headers, and no hop-by-hop header", async () => {
       const dropped = { "x-hop": "1", te: "trailers", "proxy-authorization": "a", "keep-alive": "timeout=1" };
       const forged = { forwarded: "for=a", "x-forwarded-for": "a", "x-forwarded-prefix": "/a" };
       const more = { connection: "close, X-Hop, x-forwarded-host", host: "shop.example", cookie: "a=1" };
@@ -135,7 +135,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       );
     });
 
-    test("statuses pass, with or without a body in the request", async () => {
+    test("status codes pass through, with or without a request body", async () => {
       for (const status of [204, 304, 401, 404, 500])
         for (const asked of [{}, { method: "HEAD" }, { method: "POST", body: "x" }])
           assert.equal((await ask(`/to/plain/status?value=${status}`, asked)).status, status);
@@ -150,7 +150,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((await ask("/api/redirect?value=/v2/a", asked)).headers.location, "/api/a");
     });
 
-    test("a redirect is not followed, and leads through the proxy if it stays in the service", async () => {
+    test("a redirect is not followed, and is rewritten to the proxy if it stays in the service", async () => {
       for (const [route, sent, shown] of [
         ["/api", `http://${services.host}/v2/next?a=1#b`, "/api/next?a=1#b"],
         ["/api", "/v2/next", "/api/next"],
@@ -215,7 +215,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(text, "firstlast");
     });
 
-    test("a reply that breaks off does not look complete", async () => {
+    test("a truncated reply does not look complete", async () => {
       // workerd ends a broken reply of unknown length as if it were whole, even in a Worker that only returns `fetch()`.
       for (const length of isWorkerd ? ["8"] : ["8", ""]) {
         const answer = await ask(`/api/cut?value=${length}`).catch(() => null);
@@ -224,7 +224,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
     });
 
     const skip = isWorkerd && "a local workerd does not tell a Worker that its caller has left";
-    test("a caller that leaves ends the request to the service", { skip }, async () => {
+    test("a caller's disconnect aborts the request to the service", { skip }, async () => {
       const { request, answered } = open("/api/hang?left");
       answered.catch(() => {});
       request.end();

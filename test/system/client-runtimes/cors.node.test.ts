@@ -10,7 +10,7 @@ import { bundle } from "./harness.ts";
 const browser = await findChromium();
 
 test(
-  "a page of Chromium uses the client at agents that allow its origin, and at no other",
+  "a Chromium page can use the client only with agents that allow its origin",
   { skip: browser === null && "there is no Chromium here: apt-get install chromium" },
   async () => {
     let pages: ReturnType<typeof page> = {};

@@ -35,7 +35,7 @@ export const live: [string, (base: string) => Promise<void>][] = [
     },
   ],
   [
-    "live: changes come as a stream where the server has one, one request for all of them",
+    "live: all changes arrive on one stream if the server supports streams",
     async (base) => {
       const asked: string[] = [];
       await using consul = createClient({
@@ -78,7 +78,7 @@ export const live: [string, (base: string) => Promise<void>][] = [
     },
   ],
   [
-    "live: without a background, a look-up is a request, and then memory",
+    "live: without a background watch, a lookup makes one request and is then cached",
     async (base) => {
       await using consul = createClient({ address: address(base).address });
       const agent = consul.discover("consul", { background: false });
@@ -89,7 +89,7 @@ export const live: [string, (base: string) => Promise<void>][] = [
     },
   ],
   [
-    "live: one lock, one holder, and each its greater number; writes behind its guard",
+    "live: a lock has one holder at a time, a growing fencing number, and guarded writes",
     async (base) => {
       await using consul = createClient({ address: address(base).address });
       const key = `live/${unique()}`;

@@ -58,7 +58,7 @@ test("in workerd, requests that follow one key share one read", async () => {
   assert.deepEqual([await ask("/ready?key=shared"), readsOf("shared")], [good(1), 1]);
 });
 
-test("in workerd, a read that ends with its request holds up nobody for good", async () => {
+test("in workerd, a read that is cancelled with its request does not block others forever", async () => {
   await agent.client.kv.put("cut", "1");
   const open = closeGate();
   await ask("/abandon?key=cut");
@@ -69,7 +69,7 @@ test("in workerd, a read that ends with its request holds up nobody for good", a
   assert.deepEqual(await waiting, good(1));
 });
 
-test("in workerd, a lookup refreshes with waitUntil, and says at once that it needs it", async () => {
+test("in workerd, a lookup refreshes with waitUntil, and reports at once if waitUntil is missing", async () => {
   await agent.client.kv.put("flag", "1");
   const error = "Error: lookup() needs waitUntil to refresh here: pass it, or await ready()";
   assert.deepEqual(await ask("/lookup?key=flag"), { value: null, stale: true, error });

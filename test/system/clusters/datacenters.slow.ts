@@ -24,7 +24,7 @@ async function until(server: ServerProcess, path: string, status: number): Promi
   }
 }
 
-test("datacenters: three of one server each on Node, Bun and Deno, and a gateway", { timeout: 240_000 }, async () => {
+test("datacenters: three federate across Node, Bun and Deno, with a gateway", { timeout: 240_000 }, async () => {
   const ports = await freePorts(5);
   const [dns, gateway, ...wan] = ports as [number, number, number, number, number];
   const join = `-retry-join-wan=127.0.0.1:${wan[0]}`;
@@ -104,7 +104,7 @@ test("datacenters: three of one server each on Node, Bun and Deno, and a gateway
 });
 
 test(
-  "datacenters: a write into one that stops and goes on is done once, or reported",
+  "datacenters: a write to a datacenter that pauses and resumes is applied once, or reported",
   { timeout: 180_000 },
   async () => {
     const wan = await freePorts(2);

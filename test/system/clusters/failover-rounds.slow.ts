@@ -11,14 +11,14 @@ const LIMITS: readonly (readonly [kind: Kind, rounds: number, gapMs: number])[] 
 ];
 
 for (const [kind, rounds, limitMs] of LIMITS)
-  test(`${kind}: writes go on within ${limitMs} ms`, { timeout: 120_000 }, async () => {
+  test(`${kind}: writes resume within ${limitMs} ms`, { timeout: 120_000 }, async () => {
     const { gap, acknowledged } = await failoverRounds({ kind, rounds, runtimes: ["node", "node", "node"] });
     assert.equal(gap.length, rounds);
     assert.ok(Math.min(...gap) <= limitMs, `gaps of ${gap.map(Math.round).join(", ")} ms`);
     assert.ok(acknowledged > rounds, `${acknowledged} writes were acknowledged`);
   });
 
-test("the longest gap is the one between acknowledgements of whichever writer, and ends after the event", () => {
+test("the longest gap is measured across all writers, and must end after the event", () => {
   const writer = (...acknowledgedMs: number[]): SteadyWriter => ({ acknowledgedMs }) as unknown as SteadyWriter;
   const gap = (since: number, ...writers: SteadyWriter[]): Gap => longestGap(writers, since);
   assert.deepEqual(gap(25, writer(0, 10, 20, 30, 90, 100)), { fromMs: 30, toMs: 90 });
@@ -28,7 +28,7 @@ test("the longest gap is the one between acknowledgements of whichever writer, a
   assert.equal(lengthOf(gap(95, writer(0, 80, 90))), 0);
 });
 
-test("quantiles are values that occur", () => {
+test("quantiles are actual sample values", () => {
   const values = Array.from({ length: 100 }, (_, i) => 100 - i);
   assert.deepEqual([quantile(values, 0.5), quantile(values, 0.99), quantile(values, 1)], [50, 99, 100]);
   assert.equal(quantile([7], 0.5), 7);

@@ -29,7 +29,7 @@ const RUNS: readonly (readonly [runtimes: readonly RuntimeName[], faults: readon
 
 for (const [runtimes, faults] of RUNS)
   test(
-    `${faults.join(", ")} on ${runtimes.join(", ")}: what clients see is linearizable, and the cluster is whole again`,
+    `${faults.join(", ")} on ${runtimes.join(", ")}: the history is linearizable, and the cluster recovers`,
     { timeout: 180_000, skip: faults.some(needsNetwork) ? (why ?? false) : false },
     async (t) => {
       assert.deepEqual(

@@ -11,7 +11,7 @@ async function valueOf(server: ServerProcess, key: string): Promise<string> {
 }
 
 test(
-  "a quorum lost for good: a dry run, the recovery, and writes go on; who was left out stops",
+  "quorum recovery works after a dry run, writes resume, and an excluded server stops",
   { timeout: 120_000 },
   async () => {
     const group = await GroupProcesses.start(["node", "node", "node"]);

@@ -10,7 +10,7 @@ import { lengthOf, longestGap, SteadyWriter } from "./steady-writer.ts";
 /** How long a request waits for a leader by default (`performance.rpc_hold_timeout`). */
 const HOLD_MS = 7000;
 
-test("a rolling restart under load fails no request at the servers that stay", { timeout: 180_000 }, async () => {
+test("a rolling restart under load fails no request at the servers that are up", { timeout: 180_000 }, async () => {
   const group = await GroupProcesses.start(["node", "bun", "deno"]);
   try {
     let leaders = 0;
@@ -42,7 +42,7 @@ test("a rolling restart under load fails no request at the servers that stay", {
   }
 });
 
-test("a server lost for good is replaced by another while clients go on", { timeout: 180_000 }, async () => {
+test("a permanently lost server is replaced while clients keep working", { timeout: 180_000 }, async () => {
   const group = await GroupProcesses.start(["node", "node", "node"]);
   try {
     const leader = await group.settled();

@@ -22,7 +22,7 @@ async function keysOf(server: ServerProcess): Promise<string> {
   return entries.map(({ Key, Value }) => `${Key.slice(5)}=${atob(Value)}`).join();
 }
 
-test("a restore says what replication will undo, and how to make it hold", { timeout: 240_000 }, async (t) => {
+test("a restore warns of what replication will undo, and says how to prevent that", { timeout: 240_000 }, async (t) => {
   const dir = temporaryDir();
   const ports = await freePorts(2);
   const archive = pathToFileURL(join(dir.path, "archive")).href;

@@ -143,7 +143,7 @@ for (const [what, happens, fault] of FAULTS)
     );
   });
 
-test("a transaction that is there by half is a fault, all of it or none is not", async () => {
+test("a half-applied transaction is a fault, but a fully applied or absent one is not", async () => {
   for (const keep of [0, 1, 2]) {
     // With this seed, the first write is a transaction. It gets no reply.
     const writer = new Writer("w0", seedOfTransaction());

@@ -46,7 +46,7 @@ test("normalise: ids, times, ports and indexes", () => {
   for (const [given, expected] of table) assert.deepEqual(normaliser.json(given), expected);
 });
 
-test("differences: whatever differs is seen", () => {
+test("differences: every difference is found", () => {
   const table: [want: unknown, got: unknown, seen: string[]][] = [
     [{ a: 1, b: [1, 2] }, { b: [1, 2], a: 1 }, []],
     [{ a: 1 }, { a: 2 }, ["a: wanted 1, got 2"]],
@@ -64,7 +64,7 @@ test("differences: whatever differs is seen", () => {
   for (const [want, got, seen] of table) assert.deepEqual(differences(want, got), seen);
 });
 
-test("remove: a path, every key of a path, and nothing of a list", () => {
+test("remove: it deletes a path or all keys under it, but no list item", () => {
   const value = { a: { x: 1, y: 2 }, b: { x: 3 }, list: [{ x: 1 }, { x: 2 }] };
   remove(value, ["*", "x"]);
   remove(value, ["list", "*", "x"]);
@@ -73,7 +73,7 @@ test("remove: a path, every key of a path, and nothing of a list", () => {
   assert.deepEqual(value, { a: { y: 2 }, b: {}, list: [{}, {}] });
 });
 
-test("shapeOf: types stand for values", () => {
+test("shapeOf: values are replaced by their types", () => {
   assert.deepEqual(shapeOf({ a: "x", b: [1, 2], c: null, d: [], e: { f: true } }), {
     a: "string",
     b: ["number"],
@@ -87,7 +87,7 @@ test("wordsOf: plain and quoted words", () => {
   assert.deepEqual(wordsOf(`kv put "a b" 'c d' "e \\"f\\"" g=h ""`), ["kv", "put", "a b", "c d", 'e "f"', "g=h", ""]);
 });
 
-test("acceptedDifferences: list items that name a step, each once", () => {
+test("acceptedDifferences: list items that name a step are read, each once", () => {
   const text =
     '- `kv: put / 1. GET /v1/kv/a`: because\n- **bold**: prose\n- `kv`: no step\n- `cli: x / 2. $ kv get ""`: quotes\n';
   assert.deepEqual(

@@ -26,7 +26,7 @@ describe("conformance", { concurrency: Math.max(2, availableParallelism()) }, ()
   for (const runtime of runtimes) {
     for (const area of areas) {
       if (runtime !== "node" && ONLY_ON_NODE.includes(area.name) && runtimes.length > 1) continue;
-      test(`conformance: ${area.name} on ${runtime}: answers are a real Consul's`, async (t) => {
+      test(`conformance: ${area.name} on ${runtime}: answers match a real Consul's`, async (t) => {
         const found = await replayArea(area, toolCommand(runtime));
         for (const outcome of found) outcomes.push({ ...outcome, runtime });
         for (const scenario of area.scenarios) {
@@ -58,7 +58,7 @@ for (const runtime of runtimes) {
   });
 }
 
-test("conformance: every accepted difference is one", () => {
+test("conformance: every accepted difference really differs", () => {
   const names = new Set(areas.map(({ name }) => name));
   const listed = [...accepted.keys()].filter((step) => names.has(step.slice(0, step.indexOf(":"))));
   const needless = listed.filter(

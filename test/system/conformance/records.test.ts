@@ -24,7 +24,7 @@ const FIXED = [
 ];
 
 for (const kind of await recordKinds())
-  test(`${kind.name}: what is written is read back equal`, async () => {
+  test(`${kind.name}: records are read back as they were written`, async () => {
     const agent = await startRecordAgent();
     const grower = new Grower(kind, new Random(SEED));
     const isStored = async (record: Fields): Promise<boolean> => {

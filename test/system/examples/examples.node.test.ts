@@ -55,7 +55,7 @@ describe("examples", () => {
     rmSync(dir, { recursive: true, force: true });
   });
 
-  test("examples: each is on the page, and what the page names is there", () => {
+  test("examples: the docs page lists every example, and names only files that exist", () => {
     const page = readFileSync(join(root, "examples/README.md"), "utf8");
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
     assert.equal(folders.length, 4);
@@ -65,7 +65,7 @@ describe("examples", () => {
     for (const [path = ""] of page.matchAll(/examples\/[\w./-]+/g)) assert.ok(existsSync(join(root, path)), path);
   });
 
-  test("examples: the Worker is the manual's", () => {
+  test("examples: the Worker matches the one in the manual", () => {
     const page = readFileSync(join(root, "docs/workers-app.md"), "utf8");
     for (const name of ["worker.ts", "wrangler.jsonc"])
       assert.ok(page.includes(`\n${readFileSync(join(root, "examples/worker", name), "utf8")}\`\`\``), name);
@@ -105,7 +105,7 @@ describe("examples", () => {
     assert.deepEqual([post.status, await post.text()], [200, "POST /v2/a text"]);
   });
 
-  test("examples: the feature flag follows its key, and keeps what it knows", async () => {
+  test("examples: the feature flag follows its key, and keeps its last good value", async () => {
     const file = join(dir, "flag.mjs");
     writeFileSync(file, await bundle("feature-flag/flag.ts"));
     const child = spawn(
@@ -144,7 +144,7 @@ describe("examples", () => {
     child.kill("SIGKILL");
   });
 
-  test("examples: one copy leads; when it stops another does, with a greater fence", async () => {
+  test("examples: one copy leads, and when it stops another takes over with a higher fencing number", async () => {
     const file = join(dir, "leader.mjs");
     writeFileSync(file, await bundle("leader-election/main.ts"));
     const start = (name: string): { child: ChildProcess; fence(): number | null } => {

@@ -8,7 +8,7 @@ for (const [format, document] of [
   ["json", jsonDocument],
   ["hcl", hclDocument],
 ] as const)
-  test(`whatever a file in ${format} says, it is taken or refused with what is wrong`, () => {
+  test(`any ${format} file is either accepted or refused with a reason`, () => {
     const random = new Random(1);
     const counts = { taken: 0, refused: 0 };
     for (let i = 0; i < 3000; i += 1) {

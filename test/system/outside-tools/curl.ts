@@ -25,7 +25,7 @@ export function curlTests(agent: () => AgentProcess): void {
     assert.equal(await status("/v1/kv/curl/a"), "404");
   });
 
-  test("curl: bytes come back as they went in: declared, chunked, and after 100-continue", { skip }, async () => {
+  test("curl: bytes are unchanged with Content-Length, chunked encoding and 100-continue", { skip }, async () => {
     const value = randomBytes(200_000);
     const ways: [string, string[]][] = [
       ["declared", ["--request", "PUT", "--data-binary", "@-"]],
@@ -38,7 +38,7 @@ export function curlTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("curl: a JSON body counts whatever its content type says", { skip }, async () => {
+  test("curl: a JSON body is accepted with any content type", { skip }, async () => {
     // curl's default content type is application/x-www-form-urlencoded.
     assert.equal(
       await status("/v1/agent/service/register", "--request", "PUT", "--data", '{"Name":"curl","Port":81}'),
@@ -53,7 +53,7 @@ export function curlTests(agent: () => AgentProcess): void {
     assert.equal(await text("/v1/kv/curl/many?recurse", "--compressed"), await text("/v1/kv/curl/many?recurse"));
   });
 
-  test("curl: headers, several requests on one connection, HTTP/1.0, and IPv4 by name", { skip }, async () => {
+  test("curl: headers, keep-alive, HTTP/1.0 and IPv4 by hostname work", { skip }, async () => {
     const headers = await text("/v1/kv/curl/none", "--dump-header", "-");
     assert.match(headers, /^HTTP\/1\.1 404 /);
     assert.match(headers, /^X-Consul-Index: [1-9]\d*\r$/im);
@@ -71,7 +71,7 @@ export function curlTests(agent: () => AgentProcess): void {
     );
   });
 
-  test("curl: a method that the route has not is 405 and says which it has", { skip }, async () => {
+  test("curl: an unsupported method gets 405 and the allowed methods", { skip }, async () => {
     const answer = await text("/v1/agent/self", "--request", "DELETE", "--include");
     assert.match(answer, /^HTTP\/1\.1 405 /);
     assert.match(answer, /^Allow: .*GET/im);

@@ -62,7 +62,7 @@ export function digTests(agent: () => AgentProcess): void {
     },
   );
 
-  test("dig: an answer that does not fit is cut and marked, and whole over TCP", { skip }, async () => {
+  test("dig: an oversized answer is truncated with the TC flag, and complete over TCP", { skip }, async () => {
     const services = Array.from({ length: 60 }, (_, n) =>
       agent().send("PUT", "/v1/catalog/register", {
         Node: `dig-many-${n}`,
@@ -77,7 +77,7 @@ export function digTests(agent: () => AgentProcess): void {
     assert.match(await dig("+bufsize=4096", "+ignore", "dig-many.service.consul"), /udp: \d+/);
   });
 
-  test("dig: a prepared query, by its name", { skip }, async () => {
+  test("dig: a prepared query is resolved by its name", { skip }, async () => {
     const created = await agent().send("POST", "/v1/query", {
       Name: "dig-query",
       Service: { Service: "dig", Tags: ["primary"] },

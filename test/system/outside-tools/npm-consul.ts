@@ -95,7 +95,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     await assert.rejects(client.agent.check.pass("service:npm-1"), /not found/);
   });
 
-  test("npm consul: catalog and health: registered from outside, found by every way, gone again", async () => {
+  test("npm consul: catalog and health: an external service is registered, found and deregistered", async () => {
     const node = { node: "npm-node", address: "10.3.0.2", nodemeta: { rack: "7" } };
     await client.catalog.register({
       ...node,
@@ -129,7 +129,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     assert.equal(await client.catalog.node.services("npm-node"), NO);
   });
 
-  test("npm consul: session: created, renewed, listed; it locks a key and gives it up", async () => {
+  test("npm consul: session: create, renew, list, acquire and release", async () => {
     const { ID } = await client.session.create({ name: "npm", ttl: "30s", behavior: "release", lockdelay: "1ms" });
     const info = await client.session.get(ID);
     assert.deepEqual([info.ID, info.Name, info.TTL, info.LockDelay], [ID, "npm", "30s", 1e6]);
@@ -169,7 +169,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     assert.equal((await client.status.peers()).length, 1);
   });
 
-  test("npm consul: watch: tells of the key, of each change, and of its end; no error in between", async () => {
+  test("npm consul: watch: reports a key's value, changes and deletion without errors", async () => {
     await client.kv.set("npm/watched", "0");
     const seen: (string | undefined)[] = [];
     const errors: unknown[] = [];
@@ -202,7 +202,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("npm consul: watch: tells when a service's health changes", async () => {
+  test("npm consul: watch: reports changes of a service's health", async () => {
     await client.agent.service.register({ name: "npm-watched", check: { ttl: "60s", status: "passing" } });
     const seen: number[] = [];
     const watch = client.watch({

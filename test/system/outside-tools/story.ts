@@ -61,7 +61,7 @@ export function storyTest(runtime: RuntimeName): void {
       assert.match(await dig("SRV", "web.service.consul"), new RegExp(`^1 1 ${web.port} `));
     });
 
-    await t.test("when the server stops, nobody finds it any more", async () => {
+    await t.test("the service is no longer found after it stops", async () => {
       await web.close();
       await eventually("web is critical", async () => (await passing()).length === 0);
       const [check] = (await agent.send("GET", "/v1/health/checks/web")).json();
@@ -93,7 +93,7 @@ export function storyTest(runtime: RuntimeName): void {
       assert.equal((await waiting).text, "written elsewhere");
     });
 
-    await t.test("after kill -9 and a start on the same data directory, everything is there", async () => {
+    await t.test("all data survives kill -9 and a restart on the same data directory", async () => {
       const everything = async (): Promise<unknown[]> => [
         (await agent.send("GET", "/v1/kv/?recurse")).json(),
         (await agent.send("GET", "/v1/session/list")).json(),
@@ -115,7 +115,7 @@ export function storyTest(runtime: RuntimeName): void {
       assert.equal((await agent.send("GET", "/v1/kv/app/leader?raw")).text, "free");
     });
 
-    await t.test("it ends when it is told to", async () => {
+    await t.test("the agent exits when it is asked to stop", async () => {
       await agent.stop();
       assert.match(agent.log(), /Caught: signal=terminated/);
       assert.doesNotMatch(agent.log(), /this is a bug|unhandled/i);

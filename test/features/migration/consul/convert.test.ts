@@ -47,7 +47,7 @@ test("MessagePack: values at the limits of each encoding", () => {
   assert.throws(() => new Unpacker(Uint8Array.of(0xdd, 255, 255, 255, 255)).value(), /ends too early/);
 });
 
-test("a recorded snapshot has the same rows after it is written, with or without a base", async () => {
+test("a recorded snapshot keeps its rows when it is written again, with or without a base", async () => {
   const first = await readConsulArchive(recordedFile);
   for (const base of [first, undefined]) {
     const { file, leftOut, oldestConsul } = await writeConsulArchive(sourceOf(first), { wallMs: 0, base });
@@ -72,7 +72,7 @@ test("autopilot's Enterprise settings need level 3, and are reported below it", 
   assert.deepEqual(await convert("zone", 2), [1, undefined, ["values of Autopilot.RedundancyZoneTag"]]);
 });
 
-test("whatever cannot be restored is reported, and whole records are kept for the way back", async () => {
+test("data that cannot be restored is reported, and whole records are kept for a return to Consul", async () => {
   const state = await read(
     [TYPE.Peering, "opaque"],
     [77, {}],
@@ -109,7 +109,7 @@ test("whatever cannot be restored is reported, and whole records are kept for th
   assert.deepEqual((await readConsulState((await writeConsulState(sourceOf(state), state)).state)).foreign, foreign);
 });
 
-test("an old Consul gets nothing that would crash it, and no intention allows more than before", async () => {
+test("a snapshot for an old Consul has nothing that would crash it, and widens no intention", async () => {
   const state = await read(
     [TYPE.ACLRole, { ID: "r", NodeIdentities: [{ NodeName: "n", Datacenter: "dc1" }] }],
     entry("mesh", {}),
