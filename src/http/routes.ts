@@ -1,4 +1,5 @@
 // The routes of the core, grouped by area.
+import { internalRoutes } from "../features/page/routes/consul-ui.ts";
 import { aclRightsRoutes } from "./acl-rights.ts";
 import { aclRoutes } from "./acl.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
@@ -11,7 +12,6 @@ import { eventRoutes } from "./event.ts";
 import type { Feature } from "./feature.ts";
 import { federationRoutes } from "./federation.ts";
 import { healthRoutes } from "./health.ts";
-import { internalRoutes } from "./internal.ts";
 import { kvRoutes } from "./kv.ts";
 import { metricsRoutes } from "./metrics.ts";
 import { openApiRoutes } from "./openapi.ts";

@@ -15,8 +15,8 @@ import { uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import { flag, record, text } from "../../util/shape-check.ts";
 import { type MethodDefinition, parseMethodConfig } from "../login/auth-method.ts";
-import type { Authenticator } from "../login/authenticator.ts";
 import { bind, type Binding, validateBindingRule } from "../login/binding.ts";
+import type { Authenticator } from "../login/verifiers/authenticator.ts";
 import { caIntroduce, caSign } from "./actions.ts";
 import type { Introduction, Welcome } from "./enrolment-call.ts";
 import type { ServerCa } from "./server-ca.ts";
@@ -93,7 +93,9 @@ export class EnrolmentServer {
     // The name is inserted into assertions, so it must not contain their syntax (CVE-2021-41803).
     checkHolder({ kind: "node", name: node });
     const method = methodOf(authorization.method);
-    this.#authenticator ??= import("../login/authenticator.ts").then((login) => new login.Authenticator(this.#agent));
+    this.#authenticator ??= import("../login/verifiers/authenticator.ts").then(
+      (login) => new login.Authenticator(this.#agent),
+    );
     const identity = await (await this.#authenticator).verify(method, jwt).catch((error: unknown) => {
       throw error instanceof OperationalError ? denied(`Failed JWT authorization: ${error.message}`) : error;
     });

@@ -1,10 +1,10 @@
 // Each server's authenticator. Its code and the JWT library are loaded at the first login or new method.
 import type { AclView } from "../../endpoint/acl/view.ts";
 import { lazy } from "../../util/lazy.ts";
-import type { Authenticator } from "./authenticator.ts";
-import type { LoginHost } from "./verifier.ts";
+import type { Authenticator } from "./verifiers/authenticator.ts";
+import type { LoginHost } from "./verifiers/verifier.ts";
 
-const load = lazy(() => import("./authenticator.ts"));
+const load = lazy(() => import("./verifiers/authenticator.ts"));
 const servers = new WeakMap<AclView, { host: LoginHost; authenticator?: Authenticator }>();
 
 /** Makes a new authenticator. */

@@ -1,7 +1,7 @@
 // The web page's files, and the routes that exist for it. The page itself is in the top folder `page`.
 import type { Feature } from "../../http/feature.ts";
-import { isPagePath, pageReply, pageRoutes } from "./routes.ts";
-import { pageWatches } from "./watches.ts";
+import { isPagePath, pageReply, pageRoutes } from "./routes/own.ts";
+import { pageWatches } from "./routes/watches.ts";
 
 /** The feature. */
 export const page: Feature = {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { inspect } from "node:util";
 import { exportJWK, exportSPKI, generateKeyPair, SignJWT } from "jose";
 import type { MethodDefinition } from "../../../src/features/login/auth-method.ts";
-import { Authenticator } from "../../../src/features/login/authenticator.ts";
+import { Authenticator } from "../../../src/features/login/verifiers/authenticator.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import type { HttpProbe } from "../../../src/platform.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Summaries } from "../../../src/features/page/service-summary.ts";
+import { Summaries } from "../../../src/features/page/endpoints/service-summary.ts";
 import type { InstanceHealth } from "../../../src/state/read.ts";
 import { finish } from "../../../src/util/work.ts";
 

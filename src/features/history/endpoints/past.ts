@@ -6,7 +6,7 @@ import { txnRead } from "../../../endpoint/txn.ts";
 import { noPast } from "../../../rpc/errors.ts";
 import type { KeyRange, TxnOperation } from "../../../state/command.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { uiKeyCounts, uiLocks } from "../../page/key-views.ts";
+import { uiKeyCounts, uiLocks } from "../../page/endpoints/keys.ts";
 import type { PastScope } from "../journal/past-store.ts";
 import { inRange } from "../journal/rows.ts";
 import { journalSince } from "./journal.ts";

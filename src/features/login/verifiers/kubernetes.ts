@@ -1,6 +1,6 @@
 // The `kubernetes` auth method: https://developer.hashicorp.com/consul/docs/secure/acl/auth-method/k8s
 // The cluster's API server reviews the token of a service account.
-import type { KubernetesConfig } from "./auth-method.ts";
+import type { KubernetesConfig } from "../auth-method.ts";
 import { requestJson, requireCaSupport } from "./remote-json.ts";
 import { type LoginHost, refused, valueAt, type Verifier } from "./verifier.ts";
 

@@ -1,17 +1,13 @@
 // /v1/internal: the undocumented API that Consul's web UI and tools use.
-import { toRead } from "../acl/rights.ts";
-import { authorize } from "../agent/actions/action.ts";
-import {
-  type GatewayServices,
-  type ServiceTopology,
-  type TopologyService,
-  uiGatewayIntentions,
-  uiGatewayServices,
-  uiServiceTopology,
-  withDefaultIntention,
-} from "../features/mesh/endpoints/topology.ts";
-import { meshSettingsOf } from "../features/mesh/routes/settings.ts";
-import { summaryShape } from "../features/page/service-summary.ts";
+import { toRead } from "../../../acl/rights.ts";
+import { authorize } from "../../../agent/actions/action.ts";
+import type { Context } from "../../../http/context.ts";
+import { type Encoding, jsonEncoding } from "../../../http/json-encoding.ts";
+import { jsonReply, type Reply } from "../../../http/reply.ts";
+import { PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { stringifyJson } from "../../../util/json.ts";
+import { meshSettingsOf } from "../../mesh/routes/settings.ts";
 import {
   type CatalogOverview,
   type ListedService,
@@ -21,13 +17,17 @@ import {
   uiNode,
   uiNodes,
   uiServices,
-} from "../features/page/views.ts";
-import { OperationalError } from "../types/error.ts";
-import { stringifyJson } from "../util/json.ts";
-import type { Context } from "./context.ts";
-import { type Encoding, jsonEncoding } from "./json-encoding.ts";
-import { jsonReply, type Reply } from "./reply.ts";
-import { PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
+} from "../endpoints/catalog.ts";
+import { summaryShape } from "../endpoints/service-summary.ts";
+import {
+  type GatewayServices,
+  type ServiceTopology,
+  type TopologyService,
+  uiGatewayIntentions,
+  uiGatewayServices,
+  uiServiceTopology,
+  withDefaultIntention,
+} from "../endpoints/topology.ts";
 
 export const internalRoutes: readonly RouteRow[] = [
   {

@@ -1,6 +1,6 @@
 // When sessions expire. Only the leader knows, because renewals never enter the log.
-import { type AgentAction, type Listing, visibleRows } from "../../agent/actions/action.ts";
-import { anyToken } from "../../endpoint/endpoint.ts";
+import { type AgentAction, type Listing, visibleRows } from "../../../agent/actions/action.ts";
+import { anyToken } from "../../../endpoint/endpoint.ts";
 
 type Expiries = Listing<{ ID: string; Node: string; LeftMs: number }>;
 

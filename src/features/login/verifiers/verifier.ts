@@ -1,8 +1,8 @@
 // What the kinds of auth methods have in common.
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
-import { OperationalError } from "../../types/error.ts";
-import type { LoginIdentity } from "./binding.ts";
+import type { Timers } from "../../../host/timers.ts";
+import type { Platform } from "../../../platform.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { LoginIdentity } from "../binding.ts";
 
 /** How auth methods reach the network and the clocks. */
 export interface LoginHost {

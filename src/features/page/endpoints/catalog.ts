@@ -1,21 +1,21 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
-import { permissionDenied } from "../../acl/refusal.ts";
-import { type Rights, toRead } from "../../acl/rights.ts";
-import { CATALOG_TOPICS, catalogRows, CatalogView } from "../../endpoint/catalog-view.ts";
-import { anyToken, everything, keyOf, type QueryEndpoint } from "../../endpoint/endpoint.ts";
-import { healthShape } from "../../endpoint/health.ts";
-import { nodeServiceShape } from "../../endpoint/shape.ts";
-import { keep, seesNode, seesService, visibleChecks, withFields } from "../../endpoint/visible.ts";
-import { type Shown, wideQuery } from "../../endpoint/wide.ts";
-import type { FieldSet } from "../../filter/field.ts";
-import { checkServiceNodeFields, nodeInfoFields } from "../../filter/fields.ts";
-import { compileFilter } from "../../filter/filter.ts";
-import type { CatalogSnapshot } from "../../state/catalog-snapshot.ts";
-import { type InstanceHealth, joined } from "../../state/read.ts";
-import { SERVICES_TOPIC } from "../../state/tables/services.ts";
-import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
-import { sorted, type Work } from "../../util/work.ts";
+import { permissionDenied } from "../../../acl/refusal.ts";
+import { type Rights, toRead } from "../../../acl/rights.ts";
+import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { healthShape } from "../../../endpoint/health.ts";
+import { nodeServiceShape } from "../../../endpoint/shape.ts";
+import { keep, seesNode, seesService, visibleChecks, withFields } from "../../../endpoint/visible.ts";
+import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
+import type { FieldSet } from "../../../filter/field.ts";
+import { checkServiceNodeFields, nodeInfoFields } from "../../../filter/fields.ts";
+import { compileFilter } from "../../../filter/filter.ts";
+import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
+import { type InstanceHealth, joined } from "../../../state/read.ts";
+import { SERVICES_TOPIC } from "../../../state/tables/services.ts";
+import type { HealthCheck, Node, NodeService } from "../../../types/records.ts";
+import { sorted, type Work } from "../../../util/work.ts";
+import { CATALOG_TOPICS, catalogRows, CatalogView } from "./catalog-view.ts";
 import { type ServiceSummary, Summaries } from "./service-summary.ts";
 
 /** A node with its services and checks. */

@@ -1,7 +1,7 @@
 // The public keys of a `jwt` method: given in PEM, fetched as a JWK Set (RFC 7517), or found by OpenID Connect
 // Discovery 1.0.
 import { createLocalJWKSet, errors, importSPKI, importX509, type JSONWebKeySet } from "jose";
-import { isHttpUrl, type Remote } from "./auth-method.ts";
+import { isHttpUrl, type Remote } from "../auth-method.ts";
 import { dropsTls, requestJson, requireCaSupport } from "./remote-json.ts";
 import { type LoginHost, refused, valueAt } from "./verifier.ts";
 

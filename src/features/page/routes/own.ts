@@ -1,17 +1,17 @@
 // Routes requests to the web page, and tells the page about its agent. The page's files are loaded on first use.
-import { hasNames, RESOURCES } from "../../acl/policy.ts";
-import { type Need, toWrite } from "../../acl/rights.ts";
-import { rightsCheck } from "../../agent/actions/rights.ts";
-import type { UiConfig } from "../../config/config-types.ts";
-import type { Context } from "../../http/context.ts";
-import { mayWriteFrom } from "../../http/guard.ts";
-import { acceptsGzip, gzipped, isLarge } from "../../http/gzip.ts";
-import { type Reply, textReply } from "../../http/reply.ts";
-import type { HttpRequest } from "../../http/request.ts";
-import { READ_PARAMS, type RouteRow } from "../../http/route-table.ts";
-import type { Platform } from "../../platform.ts";
-import { uiKeyCounts, uiLocks } from "./key-views.ts";
-import { sessionExpiry } from "./session-expiry.ts";
+import { hasNames, RESOURCES } from "../../../acl/policy.ts";
+import { type Need, toWrite } from "../../../acl/rights.ts";
+import { rightsCheck } from "../../../agent/actions/rights.ts";
+import type { UiConfig } from "../../../config/config-types.ts";
+import type { Context } from "../../../http/context.ts";
+import { mayWriteFrom } from "../../../http/guard.ts";
+import { acceptsGzip, gzipped, isLarge } from "../../../http/gzip.ts";
+import { type Reply, textReply } from "../../../http/reply.ts";
+import type { HttpRequest } from "../../../http/request.ts";
+import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import type { Platform } from "../../../platform.ts";
+import { uiKeyCounts, uiLocks } from "../endpoints/keys.ts";
+import { sessionExpiry } from "../endpoints/session-expiry.ts";
 
 /** Whether the web page is enabled, and this path is part of it or redirects to it. */
 export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
@@ -29,8 +29,8 @@ export async function pageReply(
     return textReply(405, `method ${method} not allowed`, ["Allow", "GET,HEAD"]);
   const reply =
     dir !== "" && path.startsWith(contentPath)
-      ? await (await import("./directory.ts")).directoryFile(platform, dir, path.slice(contentPath.length))
-      : await (await import("./files.ts")).pageFile(contentPath, path, request.header("if-none-match"));
+      ? await (await import("../directory.ts")).directoryFile(platform, dir, path.slice(contentPath.length))
+      : await (await import("../files.ts")).pageFile(contentPath, path, request.header("if-none-match"));
   return isLarge(reply) && acceptsGzip(request) ? gzipped(reply) : reply;
 }
 

@@ -1,12 +1,12 @@
 // /v1/watch/internal/ui: the streams that keep the page up to date.
-import { eachRow, followList, keyedBy } from "../../http/watch-sources.ts";
-import { type Watch, WATCH_PARAMS } from "../../http/watch.ts";
-import type { Lock } from "../../state/reads/kv.ts";
-import { stringifyJson } from "../../util/json.ts";
+import { eachRow, followList, keyedBy } from "../../../http/watch-sources.ts";
+import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
+import type { Lock } from "../../../state/reads/kv.ts";
+import { stringifyJson } from "../../../util/json.ts";
+import { type ListedService, type NodeInfo, nodeInfoShape, uiNodes, uiServices } from "../endpoints/catalog.ts";
+import { uiLocks } from "../endpoints/keys.ts";
+import { summaryShape } from "../endpoints/service-summary.ts";
 import { flatCatalog } from "./flat-catalog.ts";
-import { uiLocks } from "./key-views.ts";
-import { summaryShape } from "./service-summary.ts";
-import { type ListedService, type NodeInfo, nodeInfoShape, uiNodes, uiServices } from "./views.ts";
 
 const lockRows = keyedBy<Lock>(({ Key }) => Key);
 const serviceRows = eachRow<ListedService>((service) => [service.Name, stringifyJson(summaryShape(service), false)]);

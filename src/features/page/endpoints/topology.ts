@@ -1,7 +1,6 @@
 // Web UI endpoints for gateways, intentions and topology. Proconsul runs no mesh, so the answers come from the catalog
 // and the configuration entries.
 import { ALL_RIGHTS, type Rights, toRead } from "../../../acl/rights.ts";
-import { catalogRows, CatalogView } from "../../../endpoint/catalog-view.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { proxied } from "../../../endpoint/shape.ts";
 import { keep, seesService } from "../../../endpoint/visible.ts";
@@ -11,9 +10,10 @@ import { joined } from "../../../state/read.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { NodeService, UserMap } from "../../../types/records.ts";
 import type { Work } from "../../../util/work.ts";
-import { type ServiceSummary, Summaries } from "../../page/service-summary.ts";
-import { type GatewayLink, gatewayLinks } from "./gateways.ts";
-import { allIntentions, decidingIntention, seesIntention } from "./intention.ts";
+import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
+import { allIntentions, decidingIntention, seesIntention } from "../../mesh/endpoints/intention.ts";
+import { catalogRows, CatalogView } from "./catalog-view.ts";
+import { type ServiceSummary, Summaries } from "./service-summary.ts";
 
 /** A gateway's links, and the services that they lead to. */
 export interface GatewayServices {
