@@ -1,6 +1,6 @@
 // The type and meaning of each parameter. The routes say which ones they take.
 import { POLICY_TEMPLATES } from "../../src/acl/templates.ts";
-import { CONFIG_ENTRY_KINDS } from "../../src/features/mesh/config-entry/kinds.ts";
+import { CONFIG_ENTRY_KINDS } from "../../src/types/config-entry-kinds.ts";
 import { BOOLEAN, type Components, DURATION_TEXT, listOf, type Schema, STRING, UINT64, wordsOf } from "./schema.ts";
 
 type Parameter = readonly [schema: Schema, description: string, required?: "required"];

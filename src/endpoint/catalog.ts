@@ -1,6 +1,5 @@
 // The catalog: https://developer.hashicorp.com/consul/api-docs/catalog.
 import { type Need, type Rights, toRead } from "../acl/rights.ts";
-import { withCentralConfig } from "../features/mesh/endpoints/central-config.ts";
 import type { FieldSet } from "../filter/field.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
@@ -219,23 +218,37 @@ export function filteredInSteps<A extends ServiceArgs, T extends ServiceInstance
 export const connectNeeds = ({ service, connect }: ServiceArgs): Need[] =>
   connect ? [toRead("service", service)] : [];
 
-/** The instances of a service, in the order of `health.service`. */
-export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceInstance[]> = {
-  kind: "query",
-  name: "catalog.service",
-  needs: connectNeeds,
-  denied: () => [],
-  visible: visibleOfService,
-  run: readInstances,
-  wide: filteredInSteps(readInstances, serviceNodeFields, serviceNodeShape),
-  key: (args) => serviceKey("catalog.service", args),
-};
+/** Applies central defaults to the proxies and gateways in a read that `isMerged`. */
+export type Merge = <T extends Pick<ServiceInstance, "Service">>(
+  state: StateStore,
+  read: Read<readonly T[]>,
+) => Read<readonly T[]>;
 
-function readInstances(state: StateStore, args: ServiceArgs): Read<readonly ServiceInstance[]> {
-  const stored = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
-  const read = args.isMerged ? withCentralConfig(state, stored) : stored;
-  return { ...read, value: narrowed(state, read.value, args, serviceNodeFields, (row) => row.Node, serviceNodeShape) };
+/** The core knows no defaults. A feature that does builds these endpoints again, under the same names. */
+export const unmerged: Merge = (_state, read) => read;
+
+/** Builds `catalogServiceNodes`. */
+export function serviceNodesWith(merge: Merge): QueryEndpoint<ServiceArgs, readonly ServiceInstance[]> {
+  function run(state: StateStore, args: ServiceArgs): Read<readonly ServiceInstance[]> {
+    const stored = state.serviceNodes(args.service, { tags: args.tags, connect: args.connect });
+    const read = args.isMerged ? merge(state, stored) : stored;
+    const value = narrowed(state, read.value, args, serviceNodeFields, (row) => row.Node, serviceNodeShape);
+    return { ...read, value };
+  }
+  return {
+    kind: "query",
+    name: "catalog.service",
+    needs: connectNeeds,
+    denied: () => [],
+    visible: visibleOfService,
+    run,
+    wide: filteredInSteps(run, serviceNodeFields, serviceNodeShape),
+    key: (args) => serviceKey("catalog.service", args),
+  };
 }
+
+/** The instances of a service, in the order of `health.service`. */
+export const catalogServiceNodes: QueryEndpoint<ServiceArgs, readonly ServiceInstance[]> = serviceNodesWith(unmerged);
 
 /** One node, by name or ID, or null. */
 export const catalogNode: QueryEndpoint<string, Node | null> = {
@@ -284,17 +297,14 @@ export interface NodeServicesArgs {
   isMerged?: boolean;
 }
 
-function mergedNodeServices(state: StateStore, node: string): Read<NodeServices | null> {
+function mergedNodeServices(state: StateStore, node: string, merge: Merge): Read<NodeServices | null> {
   const read = state.nodeServices(node);
-  const merged = withCentralConfig(state, {
-    ...read,
-    value: (read.value?.Services ?? []).map((Service) => ({ Service })),
-  });
+  const merged = merge(state, { ...read, value: (read.value?.Services ?? []).map((Service) => ({ Service })) });
   return { ...merged, value: read.value && { ...read.value, Services: merged.value.map(({ Service }) => Service) } };
 }
 
-/** A node with its services, or null. */
-export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices | null> = {
+/** Builds `catalogNodeServices`. */
+export const nodeServicesWith = (merge: Merge): QueryEndpoint<NodeServicesArgs, NodeServices | null> => ({
   kind: "query",
   name: "catalog.node",
   needs: anyToken,
@@ -305,14 +315,17 @@ export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices |
     return withFields(found, { Services: visibleAmong(found.Services, whole, isVisible) });
   },
   run(state, { node, filter, isMerged }) {
-    const read = isMerged ? mergedNodeServices(state, node) : state.nodeServices(node);
+    const read = isMerged ? mergedNodeServices(state, node, merge) : state.nodeServices(node);
     if (read.value === null || filter === "") return read;
     const matches = compileFilter(filter, nodeServiceFields);
     const Services = read.value.Services.filter((service) => matches(nodeServiceShape(service)));
     return { ...read, value: { Node: read.value.Node, Services } };
   },
   key: ({ node, filter, byId, isMerged }) => keyOf("catalog.node", node, filter, Boolean(byId), Boolean(isMerged)),
-};
+});
+
+/** A node with its services, or null. */
+export const catalogNodeServices: QueryEndpoint<NodeServicesArgs, NodeServices | null> = nodeServicesWith(unmerged);
 
 const prefixed = (name: string, narrowing: string | null): string | null =>
   narrowing === null ? null : `${name}:${narrowing}`;

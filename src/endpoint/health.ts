@@ -1,12 +1,19 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
-import { withCentralConfig } from "../features/mesh/endpoints/central-config.ts";
 import { checkFields, checkServiceNodeFields } from "../filter/fields.ts";
 import type { InstanceHealth, Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
-import { connectNeeds, filteredInSteps, type ServiceArgs, serviceKey, visibleOfService } from "./catalog.ts";
+import {
+  connectNeeds,
+  filteredInSteps,
+  type Merge,
+  type ServiceArgs,
+  serviceKey,
+  unmerged,
+  visibleOfService,
+} from "./catalog.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
 import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
 import { nodeServiceShape } from "./shape.ts";
@@ -17,23 +24,27 @@ export interface HealthServiceArgs extends ServiceArgs {
   passing: boolean;
 }
 
-/** The instances of a service with their checks. */
-export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = {
-  kind: "query",
-  name: "health.service",
-  needs: connectNeeds,
-  visible: visibleOfService,
-  run: readHealth,
-  wide: filteredInSteps(readHealth, checkServiceNodeFields, (row) => healthShape(row)),
-  key: (args) => serviceKey("health.service", args, args.passing),
-};
-
-function readHealth(state: StateStore, args: HealthServiceArgs): Read<readonly InstanceHealth[]> {
-  const stored = state.healthService(args.service, { tags: args.tags, connect: args.connect });
-  const read = args.isMerged ? withCentralConfig(state, stored) : stored;
-  const rows = args.passing ? read.value.filter(isPassing) : read.value;
-  return { ...read, value: narrowed(state, rows, args, checkServiceNodeFields, (row) => row.Node, healthShape) };
+/** Builds `healthService`. */
+export function healthServiceWith(merge: Merge): QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> {
+  function run(state: StateStore, args: HealthServiceArgs): Read<readonly InstanceHealth[]> {
+    const stored = state.healthService(args.service, { tags: args.tags, connect: args.connect });
+    const read = args.isMerged ? merge(state, stored) : stored;
+    const rows = args.passing ? read.value.filter(isPassing) : read.value;
+    return { ...read, value: narrowed(state, rows, args, checkServiceNodeFields, (row) => row.Node, healthShape) };
+  }
+  return {
+    kind: "query",
+    name: "health.service",
+    needs: connectNeeds,
+    visible: visibleOfService,
+    run,
+    wide: filteredInSteps(run, checkServiceNodeFields, (row) => healthShape(row)),
+    key: (args) => serviceKey("health.service", args, args.passing),
+  };
 }
+
+/** The instances of a service with their checks. */
+export const healthService: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = healthServiceWith(unmerged);
 
 /** True if all checks of the instance pass. */
 export const isPassing = ({ Checks }: InstanceHealth): boolean => Checks.every(({ Status }) => Status === "passing");

@@ -1,21 +1,11 @@
 // Lists the queries and commands that can be forwarded, and converts their results to plain data.
-import * as centralConfig from "../features/mesh/endpoints/central-config.ts";
-import * as mesh from "../features/mesh/endpoints/chains-and-exports.ts";
-import * as configEntry from "../features/mesh/endpoints/config-entry.ts";
-import * as gateways from "../features/mesh/endpoints/gateways.ts";
-import * as intentionWrite from "../features/mesh/endpoints/intention-write.ts";
-import * as intention from "../features/mesh/endpoints/intention.ts";
-import * as peering from "../features/mesh/endpoints/peering.ts";
-import * as virtualIp from "../features/mesh/endpoints/virtual-ip.ts";
-import * as ui from "../features/page/endpoints/catalog.ts";
-import * as uiKeys from "../features/page/endpoints/keys.ts";
-import * as uiMesh from "../features/page/endpoints/topology.ts";
 import type { Usage } from "../state/read.ts";
 import * as aclPolicies from "./acl/policies.ts";
 import * as aclReplication from "./acl/replication.ts";
 import * as aclTokenReads from "./acl/token-reads.ts";
 import * as aclTokenWrites from "./acl/token-writes.ts";
 import * as catalog from "./catalog.ts";
+import * as configEntry from "./config-entries.ts";
 import * as coordinate from "./coordinate.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
 import * as federation from "./federation.ts";
@@ -46,27 +36,17 @@ const areas: readonly object[] = [
   aclTokenReads,
   aclTokenWrites,
   catalog,
-  centralConfig,
   configEntry,
   coordinate,
   federation,
-  gateways,
   health,
-  intention,
-  intentionWrite,
   kv,
   kvFeed,
-  mesh,
   operator,
-  peering,
   query,
   queryFailover,
   session,
   txn,
-  ui,
-  uiKeys,
-  uiMesh,
-  virtualIp,
 ];
 
 /** The queries and commands that these modules export. */

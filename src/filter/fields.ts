@@ -8,9 +8,12 @@ const serviceAddress: Field = object(fieldSet({ Address: string, Port: int }));
 const weights: Field = object(fieldSet({ Passing: int, Warning: int }));
 const connect: Field = object(fieldSet({ Native: bool }));
 
-const meshGateway: Field = object(fieldSet({ Mode: string }));
-const transparentProxy: Field = object(fieldSet({ OutboundListenerPort: int, DialedDirectly: bool }));
-const expose: Field = object(
+/** A proxy's `MeshGateway`. */
+export const meshGateway: Field = object(fieldSet({ Mode: string }));
+/** A proxy's `TransparentProxy`. */
+export const transparentProxy: Field = object(fieldSet({ OutboundListenerPort: int, DialedDirectly: bool }));
+/** A proxy's `Expose`. */
+export const expose: Field = object(
   fieldSet({
     Checks: bool,
     Paths: list(
@@ -20,7 +23,8 @@ const expose: Field = object(
     ),
   }),
 );
-const envoyExtensions: Field = list(
+/** A proxy's `EnvoyExtensions`. */
+export const envoyExtensions: Field = list(
   object(fieldSet({ Name: string, Required: bool, ConsulVersion: string, EnvoyVersion: string })),
 );
 
@@ -138,23 +142,10 @@ export const checkFields: FieldSet = fieldSet({
   PeerName: string,
 });
 
-/** `/v1/health/service`, `/v1/health/connect`, `/v1/health/ingress` and `/v1/internal/ui/services`. */
+/** An instance with its node and its checks, as in `/v1/health/service`. */
 export const checkServiceNodeFields: FieldSet = fieldSet({
   Node: object(nodeFields),
   Service: object(nodeServiceFields),
-  Checks: list(object(checkFields)),
-});
-
-/** `/v1/internal/ui/nodes`. */
-export const nodeInfoFields: FieldSet = fieldSet({
-  ID: string,
-  Node: string,
-  Partition: string,
-  PeerName: string,
-  Address: string,
-  TaggedAddresses: map(string),
-  Meta: map(string),
-  Services: list(object(nodeServiceFields)),
   Checks: list(object(checkFields)),
 });
 
@@ -171,92 +162,4 @@ export const memberFields: FieldSet = fieldSet({
   DelegateMin: uint(8),
   DelegateMax: uint(8),
   DelegateCur: uint(8),
-});
-
-const upstream: Field = object(
-  fieldSet({
-    Name: string,
-    Peer: string,
-    EnvoyListenerJSON: string,
-    EnvoyClusterJSON: string,
-    Protocol: string,
-    ConnectTimeoutMs: int,
-    Limits: object(fieldSet({ MaxConnections: int, MaxPendingRequests: int, MaxConcurrentRequests: int })),
-    PassiveHealthCheck: object(
-      fieldSet({
-        Interval: int,
-        MaxFailures: uint(32),
-        EnforcingConsecutive5xx: uint(32),
-        MaxEjectionPercent: uint(32),
-        BaseEjectionTime: int,
-      }),
-    ),
-    MeshGateway: meshGateway,
-    BalanceOutboundConnections: string,
-  }),
-);
-
-/** `/v1/config/service-defaults`, the only kind of entry that can be filtered. */
-export const serviceDefaultsFields: FieldSet = fieldSet({
-  Kind: string,
-  Name: string,
-  Protocol: string,
-  Mode: string,
-  TransparentProxy: transparentProxy,
-  MutualTLSMode: string,
-  MeshGateway: meshGateway,
-  Expose: expose,
-  ExternalSNI: string,
-  UpstreamConfig: object(fieldSet({ Overrides: list(upstream), Defaults: upstream })),
-  Destination: object(fieldSet({ Addresses: list(string), Port: int })),
-  MaxInboundConnections: int,
-  LocalConnectTimeoutMs: int,
-  LocalRequestTimeoutMs: int,
-  BalanceInboundConnections: string,
-  RateLimits: object(
-    fieldSet({
-      InstanceLevel: object(
-        fieldSet({
-          RequestsPerSecond: int,
-          RequestsMaxBurst: int,
-          Routes: list(
-            object(
-              fieldSet({
-                PathExact: string,
-                PathPrefix: string,
-                PathRegex: string,
-                RequestsPerSecond: int,
-                RequestsMaxBurst: int,
-              }),
-            ),
-          ),
-        }),
-      ),
-    }),
-  ),
-  EnvoyExtensions: envoyExtensions,
-  Meta: map(string),
-  Hash: uint(64),
-  MaxRequestHeadersKB: uint(32),
-});
-
-/** An intention in /v1/connect/intentions. */
-export const intentionFields: FieldSet = fieldSet({
-  ID: string,
-  Description: string,
-  SourceNS: string,
-  SourceName: string,
-  SourcePeer: string,
-  DestinationNS: string,
-  DestinationName: string,
-  SourceType: string,
-  Action: string,
-  Meta: map(string),
-  Precedence: int,
-});
-
-/** A row of /v1/exported-services. */
-export const exportedServiceFields: FieldSet = fieldSet({
-  Service: string,
-  Consumers: object(fieldSet({ Peers: list(string) })),
 });

@@ -2,12 +2,12 @@
 import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies.ts";
 import type { aclTokenCreate } from "../endpoint/acl/token-writes.ts";
 import type { CommandEndpoint } from "../endpoint/endpoint.ts";
-import type { aclLogin, aclMethodSet, aclRuleSet } from "../features/login/endpoints.ts";
 import type { AclTemplateVariables } from "../types/acl.ts";
-import { bool, DecodeError, type Decoder, duration, list, map, mapped, nullable, raw, string } from "../util/decode.ts";
+import { bool, DecodeError, type Decoder, duration, list, mapped, nullable, raw, string } from "../util/decode.ts";
 import { indexes, record, tenancy } from "./body.ts";
 
-type BodyOf<E> = E extends CommandEndpoint<infer A, unknown> ? Decoder<A> : never;
+/** The decoder of a command's arguments. */
+export type BodyOf<E> = E extends CommandEndpoint<infer A, unknown> ? Decoder<A> : never;
 
 const RFC_3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
 
@@ -24,7 +24,8 @@ const time: Decoder<number | null> = mapped(string, (given, path) => {
 /** The variables of a template. */
 export const variablesBody: Decoder<AclTemplateVariables> = record({ name: string });
 
-const stored = { ...indexes, ...tenancy, Hash: raw };
+/** The read-only fields of every record. */
+export const stored: Record<string, Decoder<unknown>> = { ...indexes, ...tenancy, Hash: raw };
 const Datacenters = list(string);
 const links = list(record({ ID: string, Name: string }));
 const grants = {
@@ -61,40 +62,6 @@ export const policyBody: BodyOf<typeof aclPolicySet> = record(
 
 /** A role. */
 export const roleBody: BodyOf<typeof aclRoleSet> = record({ ...named, ...grants }, stored);
-
-/** An auth method. */
-export const methodBody: BodyOf<typeof aclMethodSet> = record(
-  {
-    Name: string,
-    Type: string,
-    DisplayName: string,
-    Description: string,
-    MaxTokenTTL: duration,
-    TokenLocality: string,
-    Config: nullable(map(raw)),
-  },
-  stored,
-);
-
-/** A binding rule. */
-export const ruleBody: BodyOf<typeof aclRuleSet> = record(
-  {
-    ID: string,
-    Description: string,
-    AuthMethod: string,
-    Selector: string,
-    BindType: string,
-    BindName: string,
-    BindVars: nullable(variablesBody),
-  },
-  stored,
-);
-
-/** A login. */
-export const loginBody: BodyOf<typeof aclLogin> = record(
-  { AuthMethod: string, BearerToken: string, Meta: map(string) },
-  tenancy,
-);
 
 /** A bootstrap. */
 export const bootstrapBody: Decoder<{ BootstrapSecret: string }> = record({ BootstrapSecret: string });

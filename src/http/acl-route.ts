@@ -1,6 +1,7 @@
 // What the routes of /v1/acl share: the reply while ACLs are off, and Consul's headers and errors.
 import { NO_SUCH_TOKEN } from "../endpoint/acl/token-writes.ts";
 import { aclsDisabled } from "../endpoint/acl/view.ts";
+import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import { OperationalError } from "../types/error.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./context.ts";
@@ -74,4 +75,27 @@ export function agreedId(inPath: string, inBody: string, field: string): string 
   if (inBody !== "" && inBody !== inPath)
     throw new OperationalError("invalid-request", `${field} in URL and payload do not match`);
   return inPath;
+}
+
+interface RecordKind<R> {
+  noun: string;
+  key: "ID" | "name";
+  get: QueryEndpoint<{ id: string }, R | null>;
+  put(c: Context): Promise<R>;
+  remove: CommandEndpoint<{ id: string }, true>;
+  shape?(row: R): unknown;
+}
+
+/** The routes that create, read, replace and delete one kind of record. */
+export function recordRoutes<R>({ noun, key, get, put, remove, shape = (row) => row }: RecordKind<R>): RouteRow[] {
+  const base = noun.replace(" ", "-");
+  const path = `${base}/:${noun.split(" ").at(-1)}`;
+  const args = (c: Context): { id: string } => ({ id: c.requireTail(`Missing ${noun} ${key}`) });
+  const write = async (c: Context): Promise<Reply> => c.reply(shape(await put(c)));
+  return [
+    aclRoute(`PUT ${base}`, `Creates an ACL ${noun}`, write),
+    aclReadRoute(path, `Reads an ACL ${noun}`, (c) => c.read(get, args(c), aclRecord(c, noun, shape))),
+    aclRoute(`PUT ${path}`, `Replaces an ACL ${noun}`, write),
+    aclRoute(`DELETE ${path}`, `Deletes an ACL ${noun}`, async (c) => c.reply(await c.command(remove, args(c)))),
+  ];
 }

@@ -8,25 +8,20 @@ import {
   aclTokenUpdate,
   NO_SUCH_TOKEN,
 } from "../endpoint/acl/token-writes.ts";
-import { aclLogin, aclLogout } from "../features/login/endpoints.ts";
 import type { AclToken } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
 import { uuid } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
-import { bootstrapBody, loginBody, tokenBody } from "./acl-body.ts";
+import { bootstrapBody, tokenBody } from "./acl-body.ts";
 import { aclReadRoute, aclRecord, aclRoute, agreedId } from "./acl-route.ts";
 import type { Context } from "./context.ts";
 import { jsonEncoding } from "./json-encoding.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
-/** The routes for tokens, bootstrap, login and logout. */
+/** The routes for tokens and bootstrap. */
 export const aclTokenRoutes: readonly RouteRow[] = [
   aclRoute("PUT bootstrap", "Creates the first management token", bootstrap),
-  aclRoute("POST login", "Exchanges a bearer token for an ACL token", login),
-  aclRoute("POST logout", "Deletes the request's token, if a login created it", async (c) =>
-    c.reply(await c.command(aclLogout, {})),
-  ),
   aclReadRoute("tokens", "Lists tokens", listTokens, ["policy", "role", "authmethod", "servicename"]),
   aclRoute("PUT token", "Creates a token", put),
   aclReadRoute("token/self", "Reads the request's token", readSelf),
@@ -41,7 +36,8 @@ const CLONE = "/clone";
 
 const accessorOf = (c: Context): string => c.requireTail("Missing token AccessorID");
 
-const tokenShape = (token: AclToken): object => ({
+/** A token in the API's format. */
+export const tokenShape = (token: AclToken): object => ({
   ...token,
   ...(token.ExpirationTime !== undefined && { ExpirationTime: expiry(token.ExpirationTime) }),
   CreateTime: new Date(token.CreateTime).toISOString(),
@@ -54,10 +50,6 @@ async function bootstrap(c: Context): Promise<Reply> {
   // The secret is chosen here, so that only this agent can repeat the write and get the token.
   const token = await c.command(aclTokenBootstrap, { secret: secret || uuid(c.agent.platform.random(16)) });
   return c.reply({ ID: token.SecretID, ...tokenShape(token) });
-}
-
-async function login(c: Context): Promise<Reply> {
-  return c.reply(tokenShape(await c.command(aclLogin, await c.json(loginBody, "Failed to decode request body"))));
 }
 
 async function put(c: Context): Promise<Reply> {

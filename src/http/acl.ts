@@ -15,26 +15,13 @@ import {
 } from "../endpoint/acl/policies.ts";
 import { aclReplicationStatus } from "../endpoint/acl/replication.ts";
 import { syntheticPolicy } from "../endpoint/acl/token-reads.ts";
-import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
-import {
-  aclMethodDelete,
-  aclMethodGet,
-  aclMethodList,
-  aclMethodSet,
-  aclRuleDelete,
-  aclRuleGet,
-  aclRuleList,
-  aclRuleSet,
-} from "../features/login/endpoints.ts";
-import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole } from "../types/acl.ts";
+import type { QueryEndpoint } from "../endpoint/endpoint.ts";
+import type { AclPolicy, AclRole } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
-import { formatDuration, nsPerMs } from "../util/duration.ts";
-import { stringifyJson } from "../util/json.ts";
-import { ACL_ZERO_TIME, methodBody, policyBody, roleBody, ruleBody, variablesBody } from "./acl-body.ts";
-import { aclReadRoute, aclRecord, aclRoute, agreedId } from "./acl-route.ts";
+import { ACL_ZERO_TIME, policyBody, roleBody, variablesBody } from "./acl-body.ts";
+import { aclReadRoute, aclRecord, aclRoute, agreedId, recordRoutes } from "./acl-route.ts";
 import { aclTokenRoutes } from "./acl-tokens.ts";
 import type { Context } from "./context.ts";
-import { jsonEncoding } from "./json-encoding.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
@@ -51,45 +38,10 @@ export const aclRoutes: readonly RouteRow[] = [
   aclReadRoute("role/name/:role", "Reads a role by name", byName("role", aclRoleGet)),
   ...recordRoutes({ noun: "role", key: "ID", get: aclRoleGet, put: putRole, remove: aclRoleDelete }),
 
-  aclReadRoute("binding-rules", "Lists binding rules", listRules, ["authmethod"]),
-  ...recordRoutes({ noun: "binding rule", key: "ID", get: aclRuleGet, put: putRule, remove: aclRuleDelete }),
-
-  aclReadRoute("auth-methods", "Lists auth methods", (c) => c.read(aclMethodList, null, methodList(c.pretty))),
-  ...recordRoutes<AclAuthMethod>({
-    noun: "auth method",
-    key: "name",
-    get: aclMethodGet,
-    put: putMethod,
-    remove: aclMethodDelete,
-    shape: methodShape,
-  }),
-
   aclRoute("GET templated-policies", "Lists policy templates", listTemplates),
   aclRoute("GET templated-policy/name/:policy", "Reads a policy template", getTemplate),
   aclRoute("POST templated-policy/preview/:policy", "Renders a policy template", preview),
 ];
-
-interface RecordKind<R> {
-  noun: string;
-  key: "ID" | "name";
-  get: QueryEndpoint<{ id: string }, R | null>;
-  put(c: Context): Promise<R>;
-  remove: CommandEndpoint<{ id: string }, true>;
-  shape?(row: R): unknown;
-}
-
-function recordRoutes<R>({ noun, key, get, put, remove, shape = (row) => row }: RecordKind<R>): RouteRow[] {
-  const base = noun.replace(" ", "-");
-  const path = `${base}/:${noun.split(" ").at(-1)}`;
-  const args = (c: Context): { id: string } => ({ id: c.requireTail(`Missing ${noun} ${key}`) });
-  const write = async (c: Context): Promise<Reply> => c.reply(shape(await put(c)));
-  return [
-    aclRoute(`PUT ${base}`, `Creates an ACL ${noun}`, write),
-    aclReadRoute(path, `Reads an ACL ${noun}`, (c) => c.read(get, args(c), aclRecord(c, noun, shape))),
-    aclRoute(`PUT ${path}`, `Replaces an ACL ${noun}`, write),
-    aclRoute(`DELETE ${path}`, `Deletes an ACL ${noun}`, async (c) => c.reply(await c.command(remove, args(c)))),
-  ];
-}
 
 function byName<R>(noun: string, get: QueryEndpoint<IdOrName, R | null>): RouteRow["handle"] {
   return (c) => c.read(get, { name: c.requireTail(`Missing ${noun} Name`) }, aclRecord<R>(c, noun));
@@ -97,10 +49,6 @@ function byName<R>(noun: string, get: QueryEndpoint<IdOrName, R | null>): RouteR
 
 function listRoles(c: Context): Reply | Promise<Reply> {
   return c.readJson(aclRoleList, { policy: c.query.get("policy") ?? "" });
-}
-
-function listRules(c: Context): Reply | Promise<Reply> {
-  return c.readJson(aclRuleList, { method: c.query.get("authmethod") ?? "" });
 }
 
 async function putPolicy(c: Context): Promise<AclPolicy> {
@@ -114,25 +62,6 @@ async function putRole(c: Context): Promise<AclRole> {
   const draft = await c.json(roleBody, "Role decoding failed");
   return c.command(aclRoleSet, { ...draft, ID: agreedId(c.tail, draft.ID, "Role ID") });
 }
-
-async function putRule(c: Context): Promise<AclBindingRule> {
-  const draft = await c.json(ruleBody, "BindingRule decoding failed");
-  return c.command(aclRuleSet, { ...draft, ID: agreedId(c.tail, draft.ID, "BindingRule ID") });
-}
-
-async function putMethod(c: Context): Promise<AclAuthMethod> {
-  const draft = await c.json(methodBody, "AuthMethod decoding failed");
-  return c.command(aclMethodSet, { ...draft, Name: agreedId(c.tail || draft.Name, draft.Name, "AuthMethod Name") });
-}
-
-function methodShape(method: Omit<AclAuthMethod, "Config">): unknown {
-  const ttlMs = method.MaxTokenTTL;
-  return ttlMs === undefined ? method : { ...method, MaxTokenTTL: formatDuration(Math.round(ttlMs * nsPerMs)) };
-}
-
-const methodList = jsonEncoding<Omit<AclAuthMethod, "Config">[]>("methods", (methods, pretty) =>
-  stringifyJson(methods.map(methodShape), pretty),
-);
 
 const MISSING_TEMPLATE = "Missing templated policy Name";
 

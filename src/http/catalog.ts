@@ -9,7 +9,6 @@ import {
   tagsByService,
 } from "../endpoint/catalog.ts";
 import { nodeServiceShape, serviceNodeShape } from "../endpoint/shape.ts";
-import { catalogGatewayServices } from "../features/mesh/endpoints/gateways.ts";
 import type { NodeServices, ServiceInstance } from "../state/read.ts";
 import { stringifyJson } from "../util/json.ts";
 import { mapInSteps } from "../util/resumable.ts";
@@ -18,7 +17,7 @@ import { checkOf, deregisterBody, judgedServiceOf, registerBody } from "./catalo
 import type { Context } from "./context.ts";
 import { knownDatacenters } from "./datacenters.ts";
 import { asIs, jsonEncoding } from "./json-encoding.ts";
-import { narrowingOf, serviceArgs } from "./narrowing.ts";
+import { merging, narrowingOf, serviceArgs } from "./narrowing.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import { LIST_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, nodeServicesSeenFrom, nodesSeenFrom, withWanAddresses } from "./wan-addresses.ts";
@@ -91,29 +90,11 @@ export const catalogRoutes: readonly RouteRow[] = [
   },
   {
     method: "GET",
-    path: "/v1/catalog/gateway-services/*",
-    tail: "gateway",
-    params: READ_PARAMS,
-    summary: "Lists the services behind a gateway",
-    handle: (c) => c.read(catalogGatewayServices, c.requireTail("Missing gateway name"), asIs(c.pretty), CATALOG),
-  },
-  {
-    method: "GET",
     path: "/v1/catalog/node-services/*",
     tail: "node",
     params: ["merge-central-config", "filter", ...READ_PARAMS],
     summary: "Reads a node and the list of its services",
-    handle: (c) =>
-      c.read(
-        catalogNodeServices,
-        {
-          node: c.requireTail("Missing node name"),
-          filter: filterOf(c),
-          isMerged: c.query.has("merge-central-config"),
-        },
-        withWanAddresses(c, asList(c.pretty), nodeServicesSeenFrom),
-        CATALOG,
-      ),
+    handle: nodeServiceList,
   },
 ];
 
@@ -157,12 +138,16 @@ async function deregister(c: Context): Promise<Reply> {
 }
 
 function serviceNodes(c: Context, connect: boolean): Reply | Promise<Reply> {
-  return c.read(
-    catalogServiceNodes,
-    serviceArgs(c, connect),
-    withWanAddresses(c, instances(c.pretty), instancesSeenFrom),
-    CATALOG,
-  );
+  const args = serviceArgs(c, connect);
+  const encoding = withWanAddresses(c, instances(c.pretty), instancesSeenFrom);
+  return c.read(merging(c, catalogServiceNodes, args), args, encoding, CATALOG);
+}
+
+function nodeServiceList(c: Context): Reply | Promise<Reply> {
+  const node = c.requireTail("Missing node name");
+  const args = { node, filter: filterOf(c), isMerged: c.query.has("merge-central-config") };
+  const encoding = withWanAddresses(c, asList(c.pretty), nodeServicesSeenFrom);
+  return c.read(merging(c, catalogNodeServices, args), args, encoding, CATALOG);
 }
 
 const services = jsonEncoding<ReadonlyMap<string, readonly string[]>>("services", (value, pretty) =>

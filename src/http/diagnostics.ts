@@ -1,11 +1,13 @@
-// /debug/pprof, with the paths and parameters of https://pkg.go.dev/net/http/pprof, and the metrics proxy.
-import { agentProfiler, metricsProxy } from "../agent/actions/diagnostics.ts";
+// /debug/pprof, with the paths and parameters of https://pkg.go.dev/net/http/pprof, and the list of endpoints.
+import { toRead } from "../acl/rights.ts";
+import { authorize } from "../agent/actions/action.ts";
+import { agentProfiler } from "../agent/actions/diagnostics.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Context } from "./context.ts";
-import { reply, type Reply, TEXT, textReply } from "./reply.ts";
+import { reply, type Reply, textReply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
-/** The routes for profiles and for the metrics proxy. */
+/** The routes for diagnosis. */
 export const diagnosticRoutes: readonly RouteRow[] = [
   {
     method: "GET",
@@ -17,11 +19,10 @@ export const diagnosticRoutes: readonly RouteRow[] = [
   },
   {
     method: "GET",
-    path: "/v1/internal/ui/metrics-proxy/*",
-    tail: "path",
+    path: "/v1/internal/rpc/methods",
     params: [],
-    summary: "Proxies a query to the configured metrics server",
-    handle: proxy,
+    summary: "Lists the endpoints that agents can call on servers",
+    handle: (c) => forOperators(c, [...c.agent.endpoints.keys()].sort()),
   },
 ];
 
@@ -49,20 +50,15 @@ async function profile(c: Context): Promise<Reply> {
   );
 }
 
-async function proxy(c: Context): Promise<Reply> {
-  const query = new URLSearchParams(c.query.pairs.filter(([name]) => name !== "token")).toString();
-  const { status, headers, body } = await c.act(metricsProxy, { path: `/${c.tail}`, query, signal: untilGone(c) });
-  // The reply shares its origin with the web page, so it must not run scripts.
-  return reply(
-    status,
-    ["Content-Type", headers.get("content-type") ?? TEXT, "Content-Security-Policy", "sandbox"],
-    body,
-  );
-}
-
 /** A signal that aborts when the client disconnects. */
-function untilGone({ request }: Context): AbortSignal {
+export function untilGone({ request }: Context): AbortSignal {
   const controller = new AbortController();
   request.onGone(() => controller.abort());
   return controller.signal;
+}
+
+/** Replies with a value that needs `operator:read`. */
+export async function forOperators(c: Context, value: unknown): Promise<Reply> {
+  await c.act(authorize, [toRead("operator")]);
+  return c.reply(value);
 }

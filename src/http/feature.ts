@@ -12,7 +12,7 @@ import type { Watch } from "./watch.ts";
 export interface Feature<O = object> extends GuardedFeature {
   readonly routes?: readonly RouteRow[];
   readonly watches?: readonly Watch[];
-  /** The queries, commands and actions that other agents may call by name. */
+  /** The queries, commands and actions that other agents may call by name. Each replaces an earlier one of its name. */
   readonly endpoints?: readonly AnyEndpoint[];
   /**
    * Runs when the agent is built, and before it starts. It may load more code first, and may add a part to the server.

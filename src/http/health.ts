@@ -8,19 +8,19 @@ import {
   healthShape,
   healthState,
 } from "../endpoint/health.ts";
-import { healthIngress } from "../features/mesh/endpoints/gateways.ts";
 import type { InstanceHealth } from "../state/read.ts";
 import { OperationalError } from "../types/error.ts";
 import type { HealthCheck } from "../types/records.ts";
 import { stringifyJson, stringifyWithoutBytes } from "../util/json.ts";
 import type { Context } from "./context.ts";
 import { jsonEncoding } from "./json-encoding.ts";
-import { narrowingOf, serviceArgs } from "./narrowing.ts";
+import { merging, narrowingOf, serviceArgs } from "./narrowing.ts";
 import type { Reply } from "./reply.ts";
 import { LIST_PARAMS, type RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, withWanAddresses } from "./wan-addresses.ts";
 
-const SERVICE_PARAMS: readonly string[] = ["tag", "passing", "peer", "merge-central-config", ...LIST_PARAMS];
+/** The parameters of a service's health. */
+export const SERVICE_PARAMS: readonly string[] = ["tag", "passing", "peer", "merge-central-config", ...LIST_PARAMS];
 
 export const healthRoutes: readonly RouteRow[] = [
   {
@@ -45,7 +45,7 @@ export const healthRoutes: readonly RouteRow[] = [
     tail: "service",
     params: SERVICE_PARAMS,
     summary: "Lists the instances of a service with their checks",
-    handle: (c) => instances(c, false),
+    handle: (c) => healthReply(c, false),
   },
   {
     method: "GET",
@@ -53,15 +53,7 @@ export const healthRoutes: readonly RouteRow[] = [
     tail: "service",
     params: SERVICE_PARAMS,
     summary: "Lists the mesh-capable instances of a service, with their checks",
-    handle: (c) => instances(c, true),
-  },
-  {
-    method: "GET",
-    path: "/v1/health/ingress/*",
-    tail: "service",
-    params: SERVICE_PARAMS,
-    summary: "Lists the instances of the ingress gateways that offer a service, with their checks",
-    handle: (c) => instances(c, false, healthIngress),
+    handle: (c) => healthReply(c, true),
   },
   {
     method: "GET",
@@ -95,8 +87,14 @@ function refuseSamenessGroup({ query }: Context): void {
   throw new OperationalError("refused", "sameness groups are a Consul Enterprise feature");
 }
 
-function instances(c: Context, connect: boolean, of = healthService): Reply | Promise<Reply> {
-  return c.read(of, healthArgs(c, connect), withWanAddresses(c, rows(c.pretty), instancesSeenFrom), HEALTH);
+/** Replies with instances and their checks. */
+export function healthReply(
+  c: Context,
+  connect: boolean,
+  of: typeof healthService = healthService,
+): Reply | Promise<Reply> {
+  const args = healthArgs(c, connect);
+  return c.read(merging(c, of, args), args, withWanAddresses(c, rows(c.pretty), instancesSeenFrom), HEALTH);
 }
 
 /** `?passing` takes either no value or a boolean in Go's syntax. */

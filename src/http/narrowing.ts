@@ -39,3 +39,7 @@ export function serviceArgs(c: Context, connect: boolean): ServiceArgs {
     isMerged: query.text !== "" && query.has("merge-central-config"),
   };
 }
+
+/** The endpoint that takes these arguments. Only a feature's replacement for it can apply central defaults. */
+export const merging = <E extends { name: string }>(c: Context, endpoint: E, args: { isMerged?: boolean }): E =>
+  args.isMerged ? (c.agent.endpoints.get(endpoint.name) as unknown as E) : endpoint;

@@ -1,5 +1,4 @@
 // The routes of the core, grouped by area.
-import { internalRoutes } from "../features/page/routes/consul-ui.ts";
 import { aclRightsRoutes } from "./acl-rights.ts";
 import { aclRoutes } from "./acl.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
@@ -43,7 +42,6 @@ export const routesWith = (features: readonly Feature<never>[]): RouteRow[] => [
   ...operatorRoutes,
   ...federationRoutes,
   ...snapshotRoutes,
-  ...internalRoutes,
   ...diagnosticRoutes,
   ...aclRoutes,
   ...aclRightsRoutes,

@@ -16,7 +16,7 @@ import { deleteRow, type FeedStep, type Followed, type Place, putRow } from "./c
 import type { Context } from "./context.ts";
 import { healthArgs } from "./health.ts";
 import { checkKey, entryJson } from "./kv.ts";
-import { narrowingOf } from "./narrowing.ts";
+import { merging, narrowingOf } from "./narrowing.ts";
 import { instancesSeenFrom, nodesSeenFrom } from "./wan-addresses.ts";
 import { Difference, type Digests, type Row, rowOf, UNSEEN } from "./watch-diff.ts";
 import { continues, ensureHistoryId, Querier } from "./watch-querier.ts";
@@ -179,16 +179,18 @@ export function followList<A, R>(
 }
 
 /** The instances of a service. */
-export const instancesOf = (c: Context): Followed =>
-  followList(
+export function instancesOf(c: Context): Followed {
+  const args = healthArgs(c, false);
+  return followList(
     c,
-    healthService,
-    healthArgs(c, false),
+    merging(c, healthService, args),
+    args,
     eachRow((stored: InstanceHealth) => {
       const instance = c.agent.config.translateWanAddrs ? instancesSeenFrom([stored], c.agent.datacenter)[0]! : stored;
       return [`${instance.Node.Node}/${instance.Service.ID}`, stringifyJson(healthShape(instance), false)];
     }),
   );
+}
 
 /** The nodes. */
 export const nodesOf = (c: Context): Followed =>

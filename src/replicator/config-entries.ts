@@ -1,6 +1,6 @@
 // Replicates configuration entries, so that a secondary has exactly the primary's. Entries are compared by content,
 // because indexes are local to a datacenter. https://developer.hashicorp.com/consul/docs/fundamentals/config-entry
-import { configEntryList, type ConfigEntriesArgs } from "../features/mesh/endpoints/config-entry.ts";
+import { type ConfigEntriesArgs, configEntryList } from "../endpoint/config-entries.ts";
 import type { ConfigDelete, ConfigEntryInput, ConfigSet } from "../state/command.ts";
 import { sameRecord } from "../state/equal.ts";
 import { configKey } from "../state/key.ts";

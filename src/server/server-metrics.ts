@@ -1,8 +1,8 @@
 // A server's metrics for requests, the log and the store, under Consul's names. They are created once, so the write
 // path only adds numbers. https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
-import { CONFIG_ENTRY_KINDS } from "../features/mesh/config-entry/kinds.ts";
 import type { Role } from "../raft/types.ts";
 import type { Command } from "../state/command.ts";
+import { CONFIG_ENTRY_KINDS } from "../types/config-entry-kinds.ts";
 import { type Counter, type Labels, type Meter, pollShare, type Sample } from "../util/instrument.ts";
 
 /** The metric for each measured command endpoint. */

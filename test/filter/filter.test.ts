@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { serviceDefaultsFields } from "../../src/features/mesh/endpoints/filter-fields.ts";
+import { nodeInfoFields } from "../../src/features/page/endpoints/catalog.ts";
 import { bool, fieldSet, int, list, map, object, string, uint } from "../../src/filter/field.ts";
 import {
   checkFields,
   checkServiceNodeFields,
   memberFields,
   nodeFields,
-  nodeInfoFields,
   nodeServiceFields,
-  serviceDefaultsFields,
   serviceNodeFields,
 } from "../../src/filter/fields.ts";
 import { compileFilter } from "../../src/filter/filter.ts";

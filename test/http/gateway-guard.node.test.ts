@@ -1,9 +1,9 @@
 // The gateway refuses what the HTTP port refuses.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
 import { features } from "../../src/features/all.ts";
 import { gatewayGuard, routeOf } from "../../src/http/gateway-guard.ts";
-import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { Cluster } from "../server/cluster.ts";
 import { type TestBody, testConfig } from "../support/agent.ts";

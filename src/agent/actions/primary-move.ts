@@ -5,9 +5,9 @@
 // If the old primary is unreachable, the move must be forced. The new primary then has a higher epoch. When the old
 // primary learns of that epoch, it steps down and loses the writes that it accepted in the meantime.
 import type { Asker } from "../../acl/rights.ts";
+import { configEntryList } from "../../endpoint/config-entries.ts";
 import type { FederationStatus } from "../../endpoint/federation-view.ts";
 import { federationStatus, missingTokens, primarySeize, primaryStepDown } from "../../endpoint/federation.ts";
-import { configEntryList } from "../../features/mesh/endpoints/config-entry.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { differingEntries } from "../../replicator/config-entries.ts";

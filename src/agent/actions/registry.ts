@@ -1,6 +1,5 @@
 // The core's endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
 import { storeEndpoints } from "../../endpoint/registry.ts";
-import { sessionExpiry } from "../../features/page/endpoints/session-expiry.ts";
 import type { AnyEndpoint } from "../../rpc/request.ts";
 import { tokenResolve } from "../acl/token-calls.ts";
 import { keyringInAllPools, keyringInLanPool } from "../keys/keyring-calls.ts";
@@ -23,7 +22,6 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   queryFailover,
   rightsCheck,
   rightsExplain,
-  sessionExpiry,
   snapshotMayRestore,
   snapshotRestore,
   snapshotSave,

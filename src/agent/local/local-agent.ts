@@ -18,7 +18,7 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
 import { aliasQuery, aliasRights, catalogClient } from "./local-catalog.ts";
-import { LocalState } from "./local-state.ts";
+import { type LocalService, LocalState } from "./local-state.ts";
 import { type Subject, undoable } from "./local-undo.ts";
 import { LocalPersistence } from "./persistence.ts";
 import {
@@ -48,9 +48,18 @@ export interface LocalAgentOptions {
   failed(error: unknown): void;
 }
 
+/** A service as it is shown. The additions are never stored. */
+export interface AmendedService {
+  readonly service: LocalService["service"];
+  /** Calls `changed` when the additions should be read again. Returns a function that cancels this. */
+  watch(changed: () => void): () => void;
+}
+
 /** Manages the services and checks of one agent. */
 export class LocalAgent {
   readonly state: LocalState;
+  /** A feature may set this, to add to a service that is read by its ID. It returns null to add nothing. */
+  amend: ((record: LocalService) => Promise<AmendedService> | null) | null = null;
   readonly #options: LocalAgentOptions;
   readonly #persistence: LocalPersistence | null;
   #config: AgentConfig;

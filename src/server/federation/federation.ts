@@ -4,9 +4,9 @@
 // Moving the primary is safe because the epoch only increases in each datacenter's log, the old primary commits its
 // step-down first, and the new primary copies all of its entries before taking over.
 import type { AclConfig } from "../../config/config-types.ts";
+import { configEntryList } from "../../endpoint/config-entries.ts";
 import type { FederationStatus, FederationView, LinkStatus } from "../../endpoint/federation-view.ts";
 import { federationGet, federationIdentify, type ForPrimary, type Forwarded } from "../../endpoint/federation.ts";
-import { configEntryList } from "../../features/mesh/endpoints/config-entry.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer } from "../../host/timers.ts";
 import { ConfigEntriesKind, entriesBatch, type EntriesBatch } from "../../replicator/config-entries.ts";

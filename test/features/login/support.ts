@@ -1,7 +1,7 @@
 // An authenticator with a manual clock and a mock in place of the network, and signers of JWTs.
+import { exportJWK, exportSPKI, generateKeyPair, SignJWT } from "jose";
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import { exportJWK, exportSPKI, generateKeyPair, SignJWT } from "jose";
 import type { MethodDefinition } from "../../../src/features/login/auth-method.ts";
 import { Authenticator } from "../../../src/features/login/verifiers/authenticator.ts";
 import { Timers } from "../../../src/host/timers.ts";

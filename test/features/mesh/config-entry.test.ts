@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PrepareContext } from "../../../src/endpoint/endpoint.ts";
-import { CONFIG_ENTRY_KINDS } from "../../../src/features/mesh/config-entry/kinds.ts";
 import {
   configEntryDelete,
   configEntryList,
@@ -12,6 +11,7 @@ import {
 import { entriesBatch } from "../../../src/replicator/config-entries.ts";
 import type { ConfigEntryInput } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
+import { CONFIG_ENTRY_KINDS } from "../../../src/types/config-entry-kinds.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { ConfigEntry, Uint64 } from "../../../src/types/records.ts";
 

@@ -1,5 +1,6 @@
 // The journal's rows as the API shows them. A row is shown to whoever may read its record now.
 import { type Resource, type Rights, toList, toRead } from "../../../acl/rights.ts";
+import { entryNeeds } from "../../../endpoint/config-entries.ts";
 import { seesCheck, seesKey, seesNode, seesService, withFields } from "../../../endpoint/visible.ts";
 import type { Author } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
@@ -7,7 +8,6 @@ import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/jour
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../../../types/records.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
-import { entryNeeds } from "../../mesh/config-entry/needs.ts";
 import { isForgotten, without } from "../journal/kept-records.ts";
 import type { JournalEntry, JournalHead } from "../journal/rows.ts";
 

@@ -1,29 +1,11 @@
 // The permissions that configuration entries need, by kind: https://developer.hashicorp.com/consul/api-docs/config
-import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
+import { type Need, toRead } from "../../../acl/rights.ts";
+import { entryNeeds } from "../../../endpoint/config-entries.ts";
 import type { ConfigEntryInput } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { UserMap } from "../../../types/records.ts";
 import type { ChainReference } from "./chain.ts";
 import { items } from "./rule.ts";
-
-const SERVICE_KINDS: ReadonlySet<string> = new Set([
-  "service-defaults",
-  "service-resolver",
-  "service-router",
-  "service-splitter",
-]);
-
-/** The permissions needed to read or write one entry. */
-export function entryNeeds(kind: string, name: string, access: "read" | "write"): Need[] {
-  if (SERVICE_KINDS.has(kind)) return [{ resource: "service", name, access }];
-  if (kind === "service-intentions") return [{ resource: "intention", name, access }];
-  if (kind === "control-plane-request-limit") return [{ resource: "operator", name: "", access }];
-  if (access === "write") return [toWrite("mesh")];
-  if (kind === "proxy-defaults" || kind === "mesh") return [];
-  // Every proxy needs the providers in order to verify tokens.
-  if (kind === "jwt-provider") return [{ ...toRead("mesh"), or: { ...toWrite("service"), scope: "any" } }];
-  return [kind.endsWith("-gateway") ? toRead("service", name) : toRead("mesh")];
-}
 
 /** Like `entryNeeds`, but also covers the name as stored. The store ignores case, while ACL rules do not. */
 export function storedEntryNeeds(state: StateStore, kind: string, name: string, access: "read" | "write"): Need[] {

@@ -1,11 +1,12 @@
 // Defaults and validation for each kind of entry, with Consul's error messages where they are known:
 // https://developer.hashicorp.com/consul/docs/reference/config-entry. Checks across entries are in relations.ts.
+import type { ConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { checkFields, listed } from "./field-types.ts";
 import * as gateways from "./gateway-rules.ts";
 import * as intentions from "./intention-rules.ts";
-import { configEntryFields, type ConfigEntryKind } from "./kinds.ts";
+import { configEntryFields } from "./kinds.ts";
 import type { EntryCheck, EntryFields } from "./rule.ts";
 import * as services from "./service-rules.ts";
 

@@ -1,5 +1,12 @@
 // Reads the central defaults of proxies, for `?merge-central-config` and `enable_central_service_config`.
+import {
+  type catalogNodeServices,
+  type catalogServiceNodes,
+  nodeServicesWith,
+  serviceNodesWith,
+} from "../../../endpoint/catalog.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { type healthService, healthServiceWith } from "../../../endpoint/health.ts";
 import { joined, type Read, type ServiceInstance } from "../../../state/read.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { storedEntryNeeds } from "../config-entry/needs.ts";
@@ -32,7 +39,7 @@ export const proxyDefaultsGet: QueryEndpoint<ProxyNames, ProxyDefaults> = {
 };
 
 /** Applies the defaults to the proxies and gateways in a read, which then also depends on the config entries. */
-export function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
+function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
   state: StateStore,
   read: Read<readonly T[]>,
 ): Read<readonly T[]> {
@@ -44,3 +51,12 @@ export function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
   });
   return joined(rows, read, state.configEntries("proxy-defaults"), state.configEntries("service-defaults"));
 }
+
+/** Takes the place of the core's `health.service`. */
+export const mergedHealth: typeof healthService = healthServiceWith(withCentralConfig);
+
+/** Takes the place of the core's `catalog.service`. */
+export const mergedServiceNodes: typeof catalogServiceNodes = serviceNodesWith(withCentralConfig);
+
+/** Takes the place of the core's `catalog.node`. */
+export const mergedNodeServices: typeof catalogNodeServices = nodeServicesWith(withCentralConfig);

@@ -2,12 +2,12 @@
 // and https://developer.hashicorp.com/consul/api-docs/exported-services.
 import { toRead } from "../../../acl/rights.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import { exportedServiceFields } from "../../../filter/fields.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import { joined, type Read } from "../../../state/read.ts";
 import { type ChainRequest, compileChain } from "../config-entry/chain-compiler.ts";
 import { storedEntryNeeds } from "../config-entry/needs.ts";
 import { items, WILDCARD } from "../config-entry/rule.ts";
+import { exportedServiceFields } from "./filter-fields.ts";
 import { typicalServices } from "./gateways.ts";
 
 /** The compiled discovery chain of a service. */

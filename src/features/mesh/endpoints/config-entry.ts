@@ -1,6 +1,6 @@
 // Configuration entries: https://developer.hashicorp.com/consul/api-docs/config.
+import { configEntryList } from "../../../endpoint/config-entries.ts";
 import {
-  anyToken,
   type CommandEndpoint,
   everything,
   keyOf,
@@ -8,27 +8,22 @@ import {
   type QueryEndpoint,
 } from "../../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../../endpoint/federation.ts";
-import { visibleAmong } from "../../../endpoint/visible.ts";
-import { serviceDefaultsFields } from "../../../filter/fields.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import type { CommandResult, ConfigEntryInput } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { CONFIG_ENTRY_KINDS, type ConfigEntryKind, isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { ConfigEntry, Uint64 } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { fieldReader, listed, unknownKey } from "../config-entry/field-types.ts";
-import {
-  CONFIG_ENTRY_KINDS,
-  configEntryFields,
-  type ConfigEntryKind,
-  isConfigEntryKind,
-} from "../config-entry/kinds.ts";
-import { entryNeeds, entryWriteNeeds, storedEntryNeeds } from "../config-entry/needs.ts";
+import { configEntryFields } from "../config-entry/kinds.ts";
+import { entryWriteNeeds, storedEntryNeeds } from "../config-entry/needs.ts";
 import { checkChange } from "../config-entry/relations.ts";
 import type { EntryFields } from "../config-entry/rule.ts";
 import { checkEntry, completeEntry } from "../config-entry/rules.ts";
+import { serviceDefaultsFields } from "./filter-fields.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
@@ -157,23 +152,9 @@ export const configEntryGet: QueryEndpoint<ConfigEntryName, ConfigEntry | null> 
   key: ({ kind, name }) => keyOf("config-entry.get", kind, name),
 };
 
-/** Selects entries. */
-export interface ConfigEntriesArgs {
-  /** "" for all kinds. */
-  kind: string;
-  /** A filter expression, "" for none. */
-  filter: string;
-}
-
-/** The entries of a kind, sorted by name. */
-export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEntry[]> = {
-  kind: "query",
-  name: "config-entry.list",
-  needs: anyToken,
-  visible: (entries, rights, { kind, filter }, state) =>
-    visibleAmong(entries, filter === "" ? null : state.configEntries(kind).value, ({ Kind, Name }) =>
-      entryNeeds(Kind, Name, "read").every((need) => rights.meets(need)),
-    ),
+/** Takes the place of the core's list, to check the kind and to apply a filter. */
+export const filteredEntryList: typeof configEntryList = {
+  ...configEntryList,
   run(state, { kind, filter }) {
     const read = state.configEntries(kind === "" ? null : requireKind(kind));
     if (filter === "") return read;
@@ -181,7 +162,6 @@ export const configEntryList: QueryEndpoint<ConfigEntriesArgs, readonly ConfigEn
     const matches = compileFilter(filter, serviceDefaultsFields);
     return { ...read, value: read.value.filter((entry) => matches(configEntryShape(entry))) };
   },
-  key: ({ kind, filter }) => keyOf("config-entry.list", kind, filter),
 };
 
 const hashes = new WeakMap<ConfigEntry, Uint64>();

@@ -2,12 +2,13 @@
 // https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway.
 import { toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import { healthService, type HealthServiceArgs } from "../../../endpoint/health.ts";
+import type { HealthServiceArgs } from "../../../endpoint/health.ts";
 import { byDistance } from "../../../endpoint/narrowing.ts";
 import { keep, seesInstance, seesService, visibleAmong } from "../../../endpoint/visible.ts";
 import { fold } from "../../../state/key.ts";
 import { type InstanceHealth, joined, type Read } from "../../../state/read.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { mergedHealth } from "./central-config.ts";
 
 /** A service that a gateway's configuration entry lists, by name or through `*`. */
 export interface GatewayLink {
@@ -132,7 +133,7 @@ export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
         .filter(({ kind, service }) => kind === "ingress-gateway" && fold(service) === fold(args.service))
         .map(({ gateway }) => gateway),
     );
-    const reads = [...gateways].map((service) => healthService.run(state, { ...args, service, near: "" }));
+    const reads = [...gateways].map((service) => mergedHealth.run(state, { ...args, service, near: "" }));
     const instances = reads.flatMap(({ value }) => value);
     return joined(
       args.near === "" ? instances : byDistance(state, instances, args.near, (each) => each.Node.Node),

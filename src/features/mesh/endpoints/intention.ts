@@ -3,7 +3,6 @@
 import { type Need, type Rights, toRead, toWrite } from "../../../acl/rights.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { visibleAmong } from "../../../endpoint/visible.ts";
-import { intentionFields } from "../../../filter/fields.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import { fold } from "../../../state/key.ts";
 import { joined, type Read } from "../../../state/read.ts";
@@ -14,6 +13,7 @@ import type { ConfigEntry } from "../../../types/records.ts";
 import type { IntentionSource } from "../config-entry/intention-rules.ts";
 import { storedEntryNeeds } from "../config-entry/needs.ts";
 import { items, WILDCARD } from "../config-entry/rule.ts";
+import { intentionFields } from "./filter-fields.ts";
 
 /** The kind of the entries that hold intentions. */
 export const INTENTIONS = "service-intentions";

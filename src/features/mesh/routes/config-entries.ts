@@ -11,7 +11,7 @@ import { quote } from "../../../util/quote.ts";
 import {
   configEntryDelete,
   configEntryGet,
-  configEntryList,
+  filteredEntryList,
   configEntrySet,
   configEntryShape,
   readConfigEntry,
@@ -67,7 +67,7 @@ function get(c: Context): Reply | Promise<Reply> {
   // Validate before reading, because this error must not carry the headers of a read.
   if (kind !== "" || name !== null) requireKind(kind);
   if (name !== null) return c.read(configEntryGet, { kind, name }, one(kind, name, c.pretty));
-  return c.read(configEntryList, { kind, filter: c.query.get("filter") ?? "" }, all(c.pretty));
+  return c.read(filteredEntryList, { kind, filter: c.query.get("filter") ?? "" }, all(c.pretty));
 }
 
 async function remove(c: Context): Promise<Reply> {

@@ -1,12 +1,13 @@
 // Converts configuration entries. Consul packs an entry's kind and its request into one byte string. Inside that
 // request, it packs a `proxy-defaults` entry once more.
+import type { ConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { decode, DecodeError, map, object, raw, string } from "../../../util/decode.ts";
 import { parseDuration } from "../../../util/duration.ts";
 import { fieldReader } from "../../mesh/config-entry/field-types.ts";
-import { configEntryFields, type ConfigEntryKind } from "../../mesh/config-entry/kinds.ts";
+import { configEntryFields } from "../../mesh/config-entry/kinds.ts";
 import { binary, type Conversions, converted, indexes, time, timeBytes } from "./fields.ts";
 import { Packer, Unpacker } from "./msgpack.ts";
 

@@ -7,8 +7,8 @@ import { healthShape } from "../../../endpoint/health.ts";
 import { nodeServiceShape } from "../../../endpoint/shape.ts";
 import { keep, seesNode, seesService, visibleChecks, withFields } from "../../../endpoint/visible.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
-import type { FieldSet } from "../../../filter/field.ts";
-import { checkServiceNodeFields, nodeInfoFields } from "../../../filter/fields.ts";
+import { fieldSet, type FieldSet, list, map, object, string } from "../../../filter/field.ts";
+import { checkFields, checkServiceNodeFields, nodeServiceFields } from "../../../filter/fields.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
 import { type InstanceHealth, joined } from "../../../state/read.ts";
@@ -232,3 +232,16 @@ function worst(checks: readonly HealthCheck[]): HealthCheck["Status"] {
   }
   return status;
 }
+
+/** The selectors of `/v1/internal/ui/nodes`. */
+export const nodeInfoFields: FieldSet = fieldSet({
+  ID: string,
+  Node: string,
+  Partition: string,
+  PeerName: string,
+  Address: string,
+  TaggedAddresses: map(string),
+  Meta: map(string),
+  Services: list(object(nodeServiceFields)),
+  Checks: list(object(checkFields)),
+});

@@ -1,10 +1,8 @@
-// /v1/internal: the undocumented API that Consul's web UI and tools use.
-import { toRead } from "../../../acl/rights.ts";
-import { authorize } from "../../../agent/actions/action.ts";
+// /v1/internal/ui: the undocumented API that Consul's web UI and tools use.
 import type { Context } from "../../../http/context.ts";
 import { type Encoding, jsonEncoding } from "../../../http/json-encoding.ts";
 import { jsonReply, type Reply } from "../../../http/reply.ts";
-import { PRESENT_PARAMS, READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { meshSettingsOf } from "../../mesh/routes/settings.ts";
@@ -29,7 +27,8 @@ import {
   withDefaultIntention,
 } from "../endpoints/topology.ts";
 
-export const internalRoutes: readonly RouteRow[] = [
+/** The routes that follow Consul's. */
+export const consulUiRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/internal/ui/nodes",
@@ -93,48 +92,7 @@ export const internalRoutes: readonly RouteRow[] = [
     summary: "Lists a service's upstreams and downstreams",
     handle: serviceTopology,
   },
-  {
-    method: "GET",
-    path: "/v1/internal/rpc/methods",
-    params: [],
-    summary: "Lists the endpoints that agents can call on servers",
-    handle: (c) => forOperators(c, [...c.agent.endpoints.keys()].sort()),
-  },
-  {
-    method: "GET",
-    path: "/v1/internal/federation-states",
-    params: PRESENT_PARAMS,
-    summary: "Lists mesh gateway federation states (always empty: the mesh is not supported)",
-    handle: (c) => forOperators(c, []),
-  },
-  {
-    method: "GET",
-    path: "/v1/internal/federation-states/mesh-gateways",
-    params: PRESENT_PARAMS,
-    summary: "Lists the mesh gateways of each datacenter (always empty: the mesh is not supported)",
-    handle: (c) => forOperators(c, {}),
-  },
-  {
-    method: "GET",
-    path: "/v1/internal/federation-state/*",
-    tail: "datacenter",
-    params: PRESENT_PARAMS,
-    summary: "Reads a datacenter's federation state (always 404: the mesh is not supported)",
-    handle: async (c) => {
-      await c.act(authorize, [toRead("operator")]);
-      const datacenter = c.requireTail("Missing datacenter name");
-      throw new OperationalError(
-        "not-found",
-        `Federation state not found for datacenter ${JSON.stringify(datacenter)}`,
-      );
-    },
-  },
 ];
-
-async function forOperators(c: Context, value: unknown): Promise<Reply> {
-  await c.act(authorize, [toRead("operator")]);
-  return c.reply(value);
-}
 
 /** There are no peers, so a request for a peer's data gets `nothing`. */
 const unlessPeer = <R>(c: Context, encoding: Encoding<R>, nothing: R): Encoding<R> =>

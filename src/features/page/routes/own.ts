@@ -1,41 +1,15 @@
-// Routes requests to the web page, and tells the page about its agent. The page's files are loaded on first use.
+// The routes below /v1/internal/ui that only this page uses. Consul lacks them.
 import { hasNames, RESOURCES } from "../../../acl/policy.ts";
 import { type Need, toWrite } from "../../../acl/rights.ts";
 import { rightsCheck } from "../../../agent/actions/rights.ts";
-import type { UiConfig } from "../../../config/config-types.ts";
 import type { Context } from "../../../http/context.ts";
 import { mayWriteFrom } from "../../../http/guard.ts";
-import { acceptsGzip, gzipped, isLarge } from "../../../http/gzip.ts";
-import { type Reply, textReply } from "../../../http/reply.ts";
-import type { HttpRequest } from "../../../http/request.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
-import type { Platform } from "../../../platform.ts";
 import { uiKeyCounts, uiLocks } from "../endpoints/keys.ts";
 import { sessionExpiry } from "../endpoints/session-expiry.ts";
 
-/** Whether the web page is enabled, and this path is part of it or redirects to it. */
-export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
-  (enabled || dir !== "") && !path.startsWith("/v1/") && (path === "/" || `${path}/`.startsWith(contentPath));
-
-/** Answers a request for which `isPagePath` holds. */
-export async function pageReply(
-  { dir, contentPath }: UiConfig,
-  platform: Platform,
-  request: HttpRequest,
-  path: string,
-): Promise<Reply> {
-  const { method } = request;
-  if (method !== "GET" && method !== "HEAD")
-    return textReply(405, `method ${method} not allowed`, ["Allow", "GET,HEAD"]);
-  const reply =
-    dir !== "" && path.startsWith(contentPath)
-      ? await (await import("../directory.ts")).directoryFile(platform, dir, path.slice(contentPath.length))
-      : await (await import("../files.ts")).pageFile(contentPath, path, request.header("if-none-match"));
-  return isLarge(reply) && acceptsGzip(request) ? gzipped(reply) : reply;
-}
-
-/** The routes that exist for the page. */
-export const pageRoutes: readonly RouteRow[] = [
+/** The page's own routes. */
+export const ownRoutes: readonly RouteRow[] = [
   // The page's first request needs no token, because the page must learn about its agent before it asks for one.
   {
     method: "GET",

@@ -1,6 +1,6 @@
 // Every kind of record that a client writes and reads back, with the routes for both.
 import { loadPki } from "../../../../src/features/ca/pki/index.ts";
-import { CONFIG_ENTRY_KINDS } from "../../../../src/features/mesh/config-entry/kinds.ts";
+import { CONFIG_ENTRY_KINDS } from "../../../../src/types/config-entry-kinds.ts";
 import { ENTRY_HINTS, entryExamples } from "./entry-examples.ts";
 import type { Fields, Seeds } from "./random-records.ts";
 import { bodyOf, entrySchema, type Schema } from "./schema.ts";

@@ -1,0 +1,91 @@
+// The selectors that `?filter=` takes for the records of the mesh.
+import { type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "../../../filter/field.ts";
+import { envoyExtensions, expose, meshGateway, transparentProxy } from "../../../filter/fields.ts";
+
+const upstream: Field = object(
+  fieldSet({
+    Name: string,
+    Peer: string,
+    EnvoyListenerJSON: string,
+    EnvoyClusterJSON: string,
+    Protocol: string,
+    ConnectTimeoutMs: int,
+    Limits: object(fieldSet({ MaxConnections: int, MaxPendingRequests: int, MaxConcurrentRequests: int })),
+    PassiveHealthCheck: object(
+      fieldSet({
+        Interval: int,
+        MaxFailures: uint(32),
+        EnforcingConsecutive5xx: uint(32),
+        MaxEjectionPercent: uint(32),
+        BaseEjectionTime: int,
+      }),
+    ),
+    MeshGateway: meshGateway,
+    BalanceOutboundConnections: string,
+  }),
+);
+
+/** `/v1/config/service-defaults`, the only kind of entry that can be filtered. */
+export const serviceDefaultsFields: FieldSet = fieldSet({
+  Kind: string,
+  Name: string,
+  Protocol: string,
+  Mode: string,
+  TransparentProxy: transparentProxy,
+  MutualTLSMode: string,
+  MeshGateway: meshGateway,
+  Expose: expose,
+  ExternalSNI: string,
+  UpstreamConfig: object(fieldSet({ Overrides: list(upstream), Defaults: upstream })),
+  Destination: object(fieldSet({ Addresses: list(string), Port: int })),
+  MaxInboundConnections: int,
+  LocalConnectTimeoutMs: int,
+  LocalRequestTimeoutMs: int,
+  BalanceInboundConnections: string,
+  RateLimits: object(
+    fieldSet({
+      InstanceLevel: object(
+        fieldSet({
+          RequestsPerSecond: int,
+          RequestsMaxBurst: int,
+          Routes: list(
+            object(
+              fieldSet({
+                PathExact: string,
+                PathPrefix: string,
+                PathRegex: string,
+                RequestsPerSecond: int,
+                RequestsMaxBurst: int,
+              }),
+            ),
+          ),
+        }),
+      ),
+    }),
+  ),
+  EnvoyExtensions: envoyExtensions,
+  Meta: map(string),
+  Hash: uint(64),
+  MaxRequestHeadersKB: uint(32),
+});
+
+/** An intention in /v1/connect/intentions. */
+export const intentionFields: FieldSet = fieldSet({
+  ID: string,
+  Description: string,
+  SourceNS: string,
+  SourceName: string,
+  SourcePeer: string,
+  DestinationNS: string,
+  DestinationName: string,
+  SourceType: string,
+  Action: string,
+  Meta: map(string),
+  Precedence: int,
+});
+
+/** A row of /v1/exported-services. */
+export const exportedServiceFields: FieldSet = fieldSet({
+  Service: string,
+  Consumers: object(fieldSet({ Peers: list(string) })),
+});
