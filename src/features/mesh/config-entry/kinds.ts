@@ -1,4 +1,4 @@
-// The kinds of configuration entries and their fields:
+// The fields of each kind of configuration entry:
 // https://developer.hashicorp.com/consul/docs/reference/config-entry, a page for each kind.
 import type { ConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { type Fields, list, opaque, shown } from "./field-types.ts";
