@@ -42,6 +42,7 @@ export class QueryScan {
   }
 
   read(packet: Uint8Array): QueryVerdict {
+    this.type = 0;
     if (packet.length < HEADER_BYTES) return "drop";
     this.id = u16(packet, 0);
     this.flags = u16(packet, 2);

@@ -85,6 +85,11 @@ export class DnsService {
     this.#context = this.#contextOf(options.config);
   }
 
+  /** The type of the last packet's question, or 0 if it was refused before its question was read. */
+  get lastType(): number {
+    return this.#scan.type;
+  }
+
   /** Applies a new configuration, for example on reload. */
   configure(config: DnsConfig): void {
     this.#context = this.#contextOf(config);

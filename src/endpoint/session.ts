@@ -3,14 +3,13 @@ import { type Need, type Rights, toWrite } from "../acl/rights.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session } from "../types/records.ts";
-import { parseDuration } from "../util/duration.ts";
+import { nsPerMs, parseDuration } from "../util/duration.ts";
 import { nodeSpellings } from "./catalog-needs.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { isPassing } from "./health.ts";
 import { keep } from "./visible.ts";
 
 const TTL_MAX_NS = 24 * 3600e9;
-const NANOSECONDS_PER_MS = 1e6;
 
 /** The session fields that a client may set. The receiving agent fills in the node and its serfHealth check. */
 export type SessionDraft = Omit<Session, "ID" | "CreateIndex" | "ModifyIndex" | "Behavior"> & { Behavior: string };
@@ -32,7 +31,7 @@ export const sessionCreate: CommandEndpoint<SessionDraft, string> = {
     if (node === "") throw new OperationalError("refused", "Must provide Node");
     if (Behavior !== "" && Behavior !== "release" && Behavior !== "delete")
       throw new OperationalError("refused", `Invalid Behavior setting '${Behavior}'`);
-    checkTtl(TTL, context.sessionTtlMinMs * NANOSECONDS_PER_MS);
+    checkTtl(TTL, context.sessionTtlMinMs * nsPerMs);
     const session = {
       ...draft,
       Node: node,

@@ -1,5 +1,6 @@
 // Validates that a correct member could have sent a message or update. Network input may hold any values of the right
 // type, so this runs before anything else uses it.
+import { isObject } from "../util/is-object.ts";
 import { isIncarnation } from "./incarnation.ts";
 import { LAMPORT_TIME_MAX } from "./lamport.ts";
 import { NAME_LENGTH_MAX } from "./options.ts";
@@ -23,10 +24,6 @@ const UPDATES_MAX = 4096;
 
 function isCount(value: unknown): value is number {
   return Number.isSafeInteger(value) && (value as number) >= 0;
-}
-
-function isObject(value: unknown): value is object {
-  return typeof value === "object" && value !== null;
 }
 
 function isName(value: unknown): value is string {

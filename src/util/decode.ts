@@ -9,6 +9,7 @@
 import { decodeBase64 } from "./base64.ts";
 import { allocate } from "./byte-pool.ts";
 import { formatDuration, parseDuration } from "./duration.ts";
+import { isObject } from "./is-object.ts";
 import { quote } from "./quote.ts";
 import { gather, mapInSteps } from "./resumable.ts";
 import { userMap } from "./user-map.ts";
@@ -232,10 +233,6 @@ function foldCase(key: string): string {
 
 function foldSnake(key: string): string {
   return key.toLowerCase().replaceAll("_", "");
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 function join(path: string, key: string): string {

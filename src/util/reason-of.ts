@@ -1,4 +1,4 @@
-// Finds the root cause of an error.
+// Turns an error into text: its own message, or that of its root cause.
 
 /** Guards against a cycle of causes. Real chains are short. */
 const DEPTH_MAX = 8;
@@ -20,3 +20,6 @@ export function reasonOf(error: unknown): string {
   const { code } = inner as { code?: unknown };
   return inner.message !== "" ? inner.message : typeof code === "string" ? code : inner.name;
 }
+
+/** Returns the error's own message, whatever its cause. */
+export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

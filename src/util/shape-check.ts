@@ -3,6 +3,7 @@
 //
 //   const point: Form<Point> = record<Point>({ x: integer, y: integer, label: optional(text) });
 //   point({ x: 1, y: "2" })      // "y"
+import { isObject } from "./is-object.ts";
 
 /**
  * A validator. It returns the dotted path of the first invalid field, "" if the value itself is invalid, or null if the
@@ -94,8 +95,4 @@ export function oneOf<T extends Record<K, string>, K extends string>(
 
 function within(name: string, flaw: string): string {
   return flaw === "" ? name : `${name}.${flaw}`;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
 }

@@ -1,6 +1,6 @@
 // Decides which reads a replica may answer (replica.ts): those that allow a stale answer and whose index reveals every
 // change.
-import { parseDuration } from "../../../src/util/duration.ts";
+import { nsPerMs, parseDuration } from "../../../src/util/duration.ts";
 import { WAIT_MAX_MS } from "../settings.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
@@ -8,7 +8,6 @@ const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
 const OTHERS: readonly string[] = ["at", "consistent", "cached", "datacenter"];
 /** Longer queries go straight to the datacenter. */
 const TARGET_CHARS_MAX = 2000;
-const NANOSECONDS_PER_MS = 1e6;
 
 /** A stale read, with its blocking and staleness options separated from the target. */
 export interface StaleQuestion {
@@ -45,7 +44,7 @@ export function staleQuestionOf({ pathname, search }: URL, datacenter: string): 
 /** Parses a duration parameter to milliseconds. Returns 0 if it is unset, and null if it is invalid. */
 export function durationMs(written: string | null): number | null {
   try {
-    return written === null || written === "" ? 0 : parseDuration(written) / NANOSECONDS_PER_MS;
+    return written === null || written === "" ? 0 : parseDuration(written) / nsPerMs;
   } catch {
     return null;
   }

@@ -3,6 +3,7 @@
 import fs from "node:fs";
 import { dirname } from "node:path";
 import { OperationalError } from "../../../src/types/error.ts";
+import { messageOf } from "../../../src/util/reason-of.ts";
 import { refillSpare, withSpare } from "../spare-descriptors.ts";
 
 /** An open file with positional I/O only. Any method may fail with a `code` such as `EIO` or `ENOSPC`. */
@@ -181,14 +182,9 @@ export function isDiskFull(error: unknown): boolean {
   return code === "ENOSPC" || code === "EDQUOT";
 }
 
-/** The message of a failed file operation. */
-export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
-
 /** Wraps an error as `disk-full` or `storage-failed`, prefixed with `what`. An `OperationalError` is unchanged. */
 export function storageError(what: string, error: unknown): OperationalError {
   if (error instanceof OperationalError) return error;
   const code = isDiskFull(error) ? "disk-full" : "storage-failed";
-  return new OperationalError(code, `${what}: ${errorText(error)}`, { cause: error });
+  return new OperationalError(code, `${what}: ${messageOf(error)}`, { cause: error });
 }

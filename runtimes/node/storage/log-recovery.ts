@@ -5,7 +5,8 @@ import type { Entry } from "../../../src/raft/types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import { errorText, type FileSystem, type OpenFile, readAll, writeAll } from "./file-system.ts";
+import { messageOf } from "../../../src/util/reason-of.ts";
+import { type FileSystem, type OpenFile, readAll, writeAll } from "./file-system.ts";
 import { LogDamaged } from "./log-damaged.ts";
 import {
   encodeRecord,
@@ -158,7 +159,7 @@ async function readOne(
       await file.close();
     }
   } catch (error) {
-    throw new OperationalError("storage-failed", `Cannot read the Raft log: ${path}: ${errorText(error)}`, {
+    throw new OperationalError("storage-failed", `Cannot read the Raft log: ${path}: ${messageOf(error)}`, {
       cause: error,
     });
   }

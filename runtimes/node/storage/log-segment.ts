@@ -1,7 +1,8 @@
 // A segment: one file of the log. It begins with a header record, holds zeros where nothing was written yet, and ends
 // with a seal when the next one has taken over. Names are `0000000001.log` and so on, without gaps.
 import { OperationalError } from "../../../src/types/error.ts";
-import { errorText, type FileSystem, writeAll } from "./file-system.ts";
+import { messageOf } from "../../../src/util/reason-of.ts";
+import { type FileSystem, writeAll } from "./file-system.ts";
 import { LogDamaged } from "./log-damaged.ts";
 import {
   decodeHeader,
@@ -171,7 +172,7 @@ export async function createSegment(
   }
   // The segment may now survive a crash, so the store must not continue without it, even on a full disk.
   await fs.syncDirectory(dir).catch((error: unknown) => {
-    throw new Error(`cannot sync ${dir}: ${errorText(error)}`, { cause: error });
+    throw new Error(`cannot sync ${dir}: ${messageOf(error)}`, { cause: error });
   });
   return { path, key: recordKey(header.salt, header.sequence), end: bytes.length, chain: crc, allocated };
 }

@@ -7,10 +7,10 @@
 import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
+import { messageOf } from "../../../src/util/reason-of.ts";
 import { isOutOfDescriptors } from "../spare-descriptors.ts";
 import {
   errorCode,
-  errorText,
   type FileSystem,
   isDiskFull,
   nodeFileSystem,
@@ -328,7 +328,7 @@ class FileLogStore implements LogStore {
   }
 
   #fail(what: string, cause: unknown): void {
-    const message = `${what}: ${errorText(cause)}. What is on disk is unknown now, so this server has to stop.`;
+    const message = `${what}: ${messageOf(cause)}. What is on disk is unknown now, so this server has to stop.`;
     this.#failure ??= new OperationalError("storage-failed", message, { cause });
     this.#rejectAll(this.#failure);
   }

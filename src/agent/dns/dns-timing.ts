@@ -3,8 +3,6 @@ import { TYPE } from "../../dns/record.ts";
 import type { DnsService } from "../../dns/service.ts";
 import type { Meter, Sample } from "../../util/instrument.ts";
 
-const HEADER_BYTES = 12;
-
 /** Measures the latency of a DNS service. */
 export class DnsTiming {
   readonly #domain: Sample;
@@ -35,7 +33,7 @@ export class DnsTiming {
     const { forwarded } = dns.counters;
     const reply = dns.handle(packet, transport, from);
     if (dns.counters.forwarded !== forwarded) return reply;
-    const type = questionType(packet);
+    const type = dns.lastType;
     if (reply instanceof Promise)
       return reply.then((late) => {
         this.#record(type, startedMs);
@@ -50,11 +48,4 @@ export class DnsTiming {
     (type === TYPE.PTR ? this.#pointer : this.#domain).add(tookMs);
     (this.#byType.get(type) ?? this.#otherTypes).add(tookMs);
   }
-}
-
-/** The type of the first question, or 0 if there is none. */
-function questionType(packet: Uint8Array): number {
-  let at = HEADER_BYTES;
-  for (let length = packet[at]; length !== undefined && length > 0; length = packet[at]) at += length + 1;
-  return ((packet[at + 1] ?? 0) << 8) | (packet[at + 2] ?? 0);
 }

@@ -5,6 +5,7 @@
 import type { CatalogDeregister, CatalogRegister } from "../../state/command.ts";
 import type { HealthCheck, Node, NodeService, ServiceAddress } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
+import { isObject } from "../../util/is-object.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
 
@@ -175,7 +176,7 @@ function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: bo
 function isSameValue(a: unknown, b: unknown): boolean {
   if (a === b || (isZero(a) && isZero(b))) return true;
   if (Array.isArray(a) || Array.isArray(b)) return isSameList(a, b, isSameValue);
-  if (!isMap(a) || !isMap(b)) return false;
+  if (!isObject(a) || !isObject(b)) return false;
   for (const key of new Set([...Object.keys(a), ...Object.keys(b)])) {
     const isSame = key === "Config" ? isSameMap : isSameValue;
     if (!isSame(a[key], b[key])) return false;
@@ -191,7 +192,7 @@ function isSameMap(a: unknown, b: unknown): boolean {
 function isSameExactly(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (Array.isArray(a) || Array.isArray(b)) return isSameList(a, b, isSameExactly);
-  if (!isMap(a) || !isMap(b) || Object.keys(a).length !== Object.keys(b).length) return false;
+  if (!isObject(a) || !isObject(b) || Object.keys(a).length !== Object.keys(b).length) return false;
   return Object.keys(a).every((key) => Object.hasOwn(b, key) && isSameExactly(a[key], b[key]));
 }
 
@@ -200,14 +201,10 @@ function isSameList(a: unknown, b: unknown, isSame: (a: unknown, b: unknown) => 
   return a.every((item, at) => isSame(item, b[at]));
 }
 
-function isMap(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
 function isZero(value: unknown): boolean {
   if (value === undefined || value === null || value === "" || value === 0 || value === false) return true;
   if (Array.isArray(value)) return value.length === 0;
-  if (!isMap(value)) return false;
+  if (!isObject(value)) return false;
   return Object.entries(value).every(([key, field]) => (key === "Config" ? isSameMap(field, null) : isZero(field)));
 }
 

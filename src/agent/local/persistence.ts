@@ -9,6 +9,7 @@ import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import type { Decoder } from "../../util/decode.ts";
+import { messageOf } from "../../util/reason-of.ts";
 import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
 import type { Logger } from "../telemetry/logs.ts";
 import {
@@ -275,6 +276,5 @@ export function blobName(prefix: string, id: string): string {
 
 function failureOf(name: string, error: unknown): OperationalError {
   const code = error instanceof OperationalError && error.code === "disk-full" ? "disk-full" : "storage-failed";
-  const why = error instanceof Error ? error.message : String(error);
-  return new OperationalError(code, `failed to persist ${name}: ${why}`, { cause: error });
+  return new OperationalError(code, `failed to persist ${name}: ${messageOf(error)}`, { cause: error });
 }

@@ -13,6 +13,7 @@ import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
+import { messageOf } from "../../util/reason-of.ts";
 
 /** Sends requests to other datacenters. */
 export type Remote = Pick<Route, "query" | "command" | "topology">;
@@ -118,7 +119,7 @@ export class DatacenterLink<B> implements Link {
         this.#machine.dispatch({
           type: "failed",
           call,
-          reason: error instanceof Error ? error.message : String(error),
+          reason: messageOf(error),
         }),
     );
   }

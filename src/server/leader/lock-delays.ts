@@ -3,8 +3,8 @@
 // replicated.
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { ReleasedLock } from "../../state/change.ts";
+import { nsPerMs } from "../../util/duration.ts";
 
-const NANOSECONDS_PER_MS = 1e6;
 /** Expired delays are swept when the table has doubled since the last sweep and has at least this size. */
 const SWEEP_MIN = 1024;
 
@@ -30,7 +30,7 @@ export class LockDelays {
   /** Starts the delays for locks whose session ended. */
   note(released: readonly ReleasedLock[], now: number): void {
     const delays = this.#times ?? this.#untilMs;
-    for (const { key, lockDelayNs } of released) delays.set(key, now + lockDelayNs / NANOSECONDS_PER_MS);
+    for (const { key, lockDelayNs } of released) delays.set(key, now + lockDelayNs / nsPerMs);
     if (delays.size < this.#sweepAt) return;
     for (const [key, until] of delays.entries()) if (until <= now) this.#forget(key);
     this.#sweepAt = Math.max(SWEEP_MIN, delays.size * 2);

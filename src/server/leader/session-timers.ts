@@ -7,9 +7,8 @@ import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Session } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";
-import { parseDuration } from "../../util/duration.ts";
+import { nsPerMs, parseDuration } from "../../util/duration.ts";
 
-const NANOSECONDS_PER_MS = 1e6;
 const TTL_FACTOR = 2;
 /**
  * A renewal is persisted only if it moves the deadline by more than this fraction of the TTL. So a session loses at
@@ -108,5 +107,5 @@ export class SessionTimers {
 
 /** The session's TTL in milliseconds, 0 for none. The store holds only TTLs that parse. */
 function sessionTtlMs(session: Session): number {
-  return session.TTL === "" ? 0 : parseDuration(session.TTL) / NANOSECONDS_PER_MS;
+  return session.TTL === "" ? 0 : parseDuration(session.TTL) / nsPerMs;
 }

@@ -4,9 +4,10 @@ import { decode, encode } from "../../../codec/value.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { messageOf } from "../../../util/reason-of.ts";
 import type { Archive } from "../archive/archive.ts";
 import { runName, type RunRecord } from "../archive/format.ts";
-import { type BackupHost, type LeadingHost, messageOf, otherServers } from "./host.ts";
+import { type BackupHost, type LeadingHost, otherServers } from "./host.ts";
 import { NO_PROOFS, type Prover } from "./prover.ts";
 
 const PATH = "/rpc/1/backup-settings";

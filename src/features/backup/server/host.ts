@@ -23,6 +23,3 @@ export function otherServers({ server: { raft } }: BackupHost): Peer[] {
   const others = raft.configuration.servers.filter(({ id, witness }) => id !== raft.id && witness !== true);
   return others.map(({ id, address }) => ({ id, address }));
 }
-
-/** The message of an error. Storage errors have readable ones, without secrets. */
-export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));

@@ -3,7 +3,8 @@ import { decode, encode } from "../../../codec/value.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { type BackupHost, messageOf, otherServers } from "./host.ts";
+import { messageOf } from "../../../util/reason-of.ts";
+import { type BackupHost, otherServers } from "./host.ts";
 
 const PATH = "/rpc/1/backup-proof";
 /** A call waits this long for the proof. The leader then asks again. */

@@ -10,6 +10,7 @@ import { PART_BYTES } from "../../../server/snapshots/restore-through-log.ts";
 import { indexAfterJump } from "../../../state/fence.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { messageOf } from "../../../util/reason-of.ts";
 import {
   ArchiveDamaged,
   asDamage,
@@ -31,7 +32,7 @@ import {
   type ShipperJob,
 } from "../archive/shipper.ts";
 import { chainOf, checkChain, endOf, newestOf, survey } from "../archive/survey.ts";
-import { type LeadingHost, messageOf } from "./host.ts";
+import { type LeadingHost } from "./host.ts";
 
 /** What a server that sleeps when idle keeps, so that a wake-up needs no new run and no request. */
 interface Saved {

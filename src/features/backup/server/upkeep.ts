@@ -2,12 +2,13 @@
 // damaged one, deletes what has expired and looks for other datacenters that write there.
 import type { Timer } from "../../../host/timers.ts";
 import { backoffMs } from "../../../util/backoff.ts";
+import { messageOf } from "../../../util/reason-of.ts";
 import { holeInNewest } from "../archive/path.ts";
 import { unproven } from "../archive/proof.ts";
 import { expire } from "../archive/retention.ts";
 import { type Run, runsOf, type Survey, survey } from "../archive/survey.ts";
 import { meetOthers } from "../archive/timelines.ts";
-import { type LeadingHost, messageOf } from "./host.ts";
+import { type LeadingHost } from "./host.ts";
 import type { Prover } from "./prover.ts";
 
 const HOUR_MS = 3_600_000;

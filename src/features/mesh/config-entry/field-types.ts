@@ -6,6 +6,7 @@
 import { parseBool } from "../../../config/flags.ts";
 import type { UserMap } from "../../../types/records.ts";
 import { formatDuration, parseDuration } from "../../../util/duration.ts";
+import { isObject } from "../../../util/is-object.ts";
 import { quote } from "../../../util/quote.ts";
 import { gather, mapInSteps } from "../../../util/resumable.ts";
 import { userMap } from "../../../util/user-map.ts";
@@ -263,10 +264,6 @@ function namesOf(fields: Fields): ReadonlyMap<string, string> {
   for (const [name, field] of Object.entries(fields))
     for (const each of [name, ...field.aliases]) names.set(fold(each), name);
   return names;
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
 /** Returns a decoder for a whole entry. It adds unrecognised keys to `unknown`. */

@@ -1,5 +1,6 @@
 // Decoders and encoders for the Go types in Consul's records.
 import { DecodeError, type Decoder, int } from "../../../util/decode.ts";
+import { isObject } from "../../../util/is-object.ts";
 import { toUserMap } from "../../../util/user-map.ts";
 
 /** Leaves room for the writes that follow a restore. */
@@ -58,13 +59,9 @@ export function timeBytes(ms: number): Uint8Array {
   return new Uint8Array(view.buffer);
 }
 
-/** True for a value with named fields. */
-export const isMap = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array);
-
 /** True for a zero value, an empty list, or a map that holds only such values. */
 export const isEmpty = (value: unknown): boolean =>
-  isMap(value) ? Object.values(value).every(isEmpty) : !value || (value as unknown[]).length === 0;
+  isObject(value) ? Object.values(value).every(isEmpty) : !value || (value as unknown[]).length === 0;
 
 /** Functions that convert some fields of a value, as a tree of objects. A list has the tree of its items. */
 export type Conversions = { readonly [field: string]: Conversions | ((value: never) => unknown) };
@@ -72,7 +69,7 @@ export type Conversions = { readonly [field: string]: Conversions | ((value: nev
 /** Returns a copy of `value` with the conversions applied. Null and absent fields stay as they are. */
 export function converted(value: unknown, conversions: Conversions): unknown {
   if (Array.isArray(value)) return value.map((item) => converted(item, conversions));
-  if (!isMap(value)) return value;
+  if (!isObject(value)) return value;
   const copy = toUserMap(Object.entries(value));
   for (const [name, convert] of Object.entries(conversions)) {
     const field = copy[name];
@@ -91,7 +88,7 @@ export function lostFields(given: unknown, row: unknown, path = ""): string[] {
   if (given === row || DERIVED.test(path) || isEmpty(given)) return [];
   if (row === undefined) return given === "default" && TENANCY.test(path) ? [] : [path];
   if (Array.isArray(given) && Array.isArray(row)) return given.flatMap((item, at) => lostFields(item, row[at], path));
-  if (!isMap(given) || !isMap(row)) return [];
+  if (!isObject(given) || !isObject(row)) return [];
   return Object.keys(given).flatMap((name) =>
     lostFields(given[name], row[name] ?? row[name.toLowerCase()], path ? `${path}.${name}` : name),
   );

@@ -7,11 +7,12 @@ import { isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import type { Indexed } from "../../../types/records.ts";
 import { isUtf8 } from "../../../util/bytes.ts";
 import { decode, DecodeError, type Decoder, list, object, string } from "../../../util/decode.ts";
+import { isObject } from "../../../util/is-object.ts";
 import type { Pause } from "../../../util/work.ts";
 import { LEVELS } from "../../../version.ts";
 import { authMethodRow, bindingRuleRow, policyRow, roleRow, tokenRow } from "./acl-rows.ts";
 import { entryRow, unpackEntry } from "./config-entries.ts";
-import { isEmpty, isMap, lostFields, raftIndex } from "./fields.ts";
+import { isEmpty, lostFields, raftIndex } from "./fields.ts";
 import { IntentionEntries } from "./intentions.ts";
 import { type LeftOut, Losses } from "./left-out.ts";
 import { Unpacker } from "./msgpack.ts";
@@ -86,7 +87,7 @@ const namesOf = (fields: Fields): string[] =>
 
 /** Describes a record of a foreign type if a client wrote it. */
 function clientWrite({ type, value }: ConsulRecord): [what: string, index: unknown] | null {
-  if (!isMap(value)) return null;
+  if (!isObject(value)) return null;
   if (type === TYPE.ConnectCAConfig) return ["CA configuration", value["ModifyIndex"]];
   if (type === TYPE.ServiceVirtualIP && !isEmpty(value["ManualIPs"]))
     return ["manual virtual IPs", value["ModifyIndex"]];
@@ -96,7 +97,7 @@ function clientWrite({ type, value }: ConsulRecord): [what: string, index: unkno
 const tableIndex = object({ Key: string, Value: raftIndex });
 
 function fieldsOf(value: unknown): Fields {
-  if (!isMap(value)) throw new DecodeError("it is not a map");
+  if (!isObject(value)) throw new DecodeError("it is not a map");
   return value;
 }
 

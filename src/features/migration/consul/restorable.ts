@@ -2,8 +2,8 @@
 import { sameData } from "../../../state/equal.ts";
 import { isTemplate } from "../../../state/tables/queries.ts";
 import type { PreparedQuery } from "../../../types/records.ts";
+import { isObject } from "../../../util/is-object.ts";
 import { toUserMap } from "../../../util/user-map.ts";
-import { isMap } from "./fields.ts";
 import type { Losses } from "./left-out.ts";
 import { renders } from "./review.ts";
 import type { RowSet } from "./row-set.ts";
@@ -50,7 +50,7 @@ export function makeRestorable(rows: RowSet, minor: number, base: RowSet | undef
 
 function withoutNulls(value: unknown): unknown {
   if (Array.isArray(value)) return value.filter((item) => item !== null).map(withoutNulls);
-  if (!isMap(value)) return value;
+  if (!isObject(value)) return value;
   const fields = Object.entries(value).filter(([, field]) => field !== null);
   return toUserMap(fields.map(([name, field]) => [name, withoutNulls(field)]));
 }

@@ -2,8 +2,9 @@
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { sanitise } from "../../../config/sanitise.ts";
 import { sameData } from "../../../state/equal.ts";
+import { isObject } from "../../../util/is-object.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { isEmpty, isMap } from "./fields.ts";
+import { isEmpty } from "./fields.ts";
 import type { RowSet } from "./row-set.ts";
 
 /** A setting that has different values on the two sides. */
@@ -90,8 +91,8 @@ const LIMIT_MODES = ["disabled", "permissive", "enforcing"];
 
 /** The values by setting, each in one spelling. A setting that this version lacks is undefined. */
 export function settingsIn(debugConfig: unknown): Map<string, unknown> {
-  const top = isMap(debugConfig) ? debugConfig : {};
-  const all = { ...top, ...(isMap(top["ACLResolverSettings"]) && top["ACLResolverSettings"]) };
+  const top = isObject(debugConfig) ? debugConfig : {};
+  const all = { ...top, ...(isObject(top["ACLResolverSettings"]) && top["ACLResolverSettings"]) };
   const values = new Map(Object.entries(FIELDS).map(([name, field]) => [name, all[field]]));
   const spell = (name: string, as: (value: unknown) => unknown): void => {
     if (values.get(name) !== undefined) values.set(name, as(values.get(name)));
