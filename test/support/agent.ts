@@ -16,12 +16,17 @@ import type { Blobs, LogEvent, LogStore, MetricEvent, Peers, Platform, ReportEve
 import { concat, text, utf8 } from "../../src/util/bytes.ts";
 import { parseJson } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
+import { poolConstructors } from "../../src/agent/pool/pool-constructors.ts";
+import type { Feature } from "../../src/http/feature.ts";
+import { startAgent } from "../../src/http/running-agent.ts";
 import { loadAllLazy } from "../../src/util/lazy.ts";
 
 // The module loader takes real time, which a virtual clock does not wait for.
 await loadAllLazy();
 
 export interface TestAgentOptions {
+  /** In place of all that the product has. */
+  features?: readonly Feature[];
   /** The keys of a configuration file, such as `{ http_config: { block_endpoints: ["/v1/agent"] } }`. */
   settings?: Record<string, unknown>;
   /** The arguments after `agent`. The default is `-dev`. */
@@ -204,14 +209,16 @@ export function testConfig({ settings = {}, flags = ["-dev"], config = {} }: Tes
 export async function startTestAgent(options: TestAgentOptions = {}): Promise<TestAgent> {
   const platform = new TestPlatform(options);
   let stopped: number | null = null;
-  const running = await createAgent({
+  const given = {
     config: testConfig(options),
     platform,
-    stopped: (exitCode) => {
+    stopped: (exitCode: number) => {
       stopped = exitCode;
       if (options.mayStop !== true) throw new Error(`the agent stopped by itself with ${exitCode}`);
     },
-  });
+  };
+  const { features } = options;
+  const running = await (features ? startAgent(given, { pools: poolConstructors, features }) : createAgent(given));
   platform.wake = () => running.wake();
   running.wake();
   await settle();
