@@ -1,4 +1,4 @@
-// W6: errors are plain text with the phrases that clients look for.
+// Errors are plain text with the phrases that clients look for.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent, type TestReply } from "../../support/agent.ts";

@@ -1,4 +1,4 @@
-// W5, W15, W16: the headers that say who answered and with what consistency.
+// The headers that say who answered and with what consistency.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";

@@ -1,4 +1,4 @@
-// W2, W3, W4: the index of an answer, and how long a blocking query is held.
+// The index of an answer, and how long a blocking query is held.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { Random } from "../../../src/util/random.ts";

@@ -1,4 +1,4 @@
-// W7, W8, W11: what clients send, in the forms in which they send it.
+// What clients send, in the forms in which they send it.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";

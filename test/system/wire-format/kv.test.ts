@@ -1,4 +1,4 @@
-// W13: conditional writes, and every verb of a transaction.
+// Conditional writes, and every verb of a transaction.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent, type TestReply } from "../../support/agent.ts";

@@ -1,4 +1,4 @@
-// W9, W10, W14: the record fields that clients assume are always present.
+// The record fields that clients assume are always present.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";

@@ -1,4 +1,4 @@
-// W12: sessions and locks as Patroni and the Go client use them.
+// Sessions and locks as Patroni and the Go client use them.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";

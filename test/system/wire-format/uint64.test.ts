@@ -1,4 +1,4 @@
-// W1: 64-bit numbers are exact, whatever JavaScript's own numbers can hold.
+// 64-bit numbers are exact, whatever JavaScript's own numbers can hold.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
