@@ -3,11 +3,10 @@
 //   node --expose-gc bench/state/main.ts [keys, default 1000000]      (bun and deno run it too)
 
 import process from "node:process";
-import type { Unindexed } from "../../src/state/command.ts";
 import { createOrderedMap } from "../../src/state/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
 import { Watches } from "../../src/state/watch.ts";
-import type { HealthCheck, Node, NodeService, Session } from "../../src/types/records.ts";
+import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
 
 const keyCount = Number(process.argv[2] ?? 1_000_000);

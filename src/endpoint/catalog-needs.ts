@@ -1,12 +1,12 @@
 // The permissions that changes to the catalog need. They depend on what is stored: replacing a service also needs
 // write access to the service that had its ID.
 import { type Need, type Rights, toWrite } from "../acl/rights.ts";
-import type { CatalogDeregister, CatalogRegister, Unindexed } from "../state/command.ts";
+import type { CatalogDeregister, CatalogRegister } from "../state/catalog.ts";
 import { sameData } from "../state/equal.ts";
 import { fold } from "../state/key.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
-import type { HealthCheck, Node, NodeService } from "../types/records.ts";
+import type { HealthCheck, Node, NodeService, Unindexed } from "../types/records.ts";
 import { proxied } from "./shape.ts";
 
 type NamedService = Pick<NodeService, "ID" | "Service" | "Kind" | "Proxy">;

@@ -3,7 +3,7 @@ import { type Need, type Rights, toRead } from "../acl/rights.ts";
 import type { FieldSet } from "../filter/field.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
 import { compileFilter } from "../filter/filter.ts";
-import type { CatalogDeregister, CatalogRegister } from "../state/command.ts";
+import type { CatalogDeregister, CatalogRegister } from "../state/catalog.ts";
 import type { NodeServices, Read, ServiceInstance } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";

@@ -1,7 +1,8 @@
 // The key-value store: https://developer.hashicorp.com/consul/api-docs/kv.
 import { type Rights, toList, toRead, toWrite } from "../acl/rights.ts";
-import type { Command, CommandResult, LockSeen } from "../state/command.ts";
+import type { Command, CommandResult } from "../state/command.ts";
 import { fold, prefixEnd } from "../state/key.ts";
+import type { LockSeen } from "../state/kv.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
 import type { Read } from "../state/read.ts";
 import type { StateStore } from "../state/store.ts";

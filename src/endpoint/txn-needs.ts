@@ -1,8 +1,8 @@
 // The permissions of transactions. Results that the asker may not read are left out. If any other operation is refused,
 // nothing is done and each refused operation gets an error.
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
+import type { TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-needs.ts";
 import type { Guarded } from "./endpoint.ts";

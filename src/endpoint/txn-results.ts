@@ -1,8 +1,8 @@
 // Reads the trees of a transaction in steps, and limits their size. Only visible keys count, because a limit on the
 // others would reveal how many there are.
 import type { Rights } from "../acl/rights.ts";
-import type { TxnOutcome, TxnResult } from "../state/command.ts";
 import { valuesOf } from "../state/ordered-map.ts";
+import type { TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Work } from "../util/work.ts";
 import { seesResult } from "./txn-needs.ts";

@@ -1,5 +1,5 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
-import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../state/command.ts";
+import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Work } from "../util/work.ts";
 import { checkNode, checkService } from "./catalog.ts";

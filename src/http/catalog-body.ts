@@ -2,9 +2,18 @@
 import { checkFields } from "../config/definitions/check-definition.ts";
 import { proxy, type ProxyDefinition, proxyRecord, typedUpstreams } from "../config/definitions/proxy-definition.ts";
 import { catalogServiceFault } from "../config/definitions/service-definition.ts";
-import type { Unindexed } from "../state/command.ts";
+import { checkDefinition } from "../endpoint/check-definition.ts";
 import { OperationalError } from "../types/error.ts";
-import type { CheckStatus, HealthCheck, Node, NodeService, Uint64, UserMap, Weights } from "../types/records.ts";
+import type {
+  CheckStatus,
+  HealthCheck,
+  Node,
+  NodeService,
+  Uint64,
+  Unindexed,
+  UserMap,
+  Weights,
+} from "../types/records.ts";
 import {
   bool,
   type Decoder,
@@ -21,7 +30,6 @@ import {
 } from "../util/decode.ts";
 import { toUserMap, userMap } from "../util/user-map.ts";
 import { indexes, noPeer, record, tenancy } from "./body.ts";
-import { checkDefinition } from "../endpoint/check-definition.ts";
 
 /** A node in a request. CAS operations compare against `ModifyIndex`. */
 export interface NodeBody {

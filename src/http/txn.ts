@@ -3,7 +3,7 @@ import { storedServiceFault } from "../config/definitions/service-definition.ts"
 import { kvKeyProblem } from "../endpoint/kv.ts";
 import { checkOverlap, checkTxnLength } from "../endpoint/txn-needs.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead, txnResultShape } from "../endpoint/txn.ts";
-import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome } from "../state/command.ts";
+import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import { bytes, type Decoded, list, nullable, string, uint64 } from "../util/decode.ts";
 import { stringifyJson } from "../util/json.ts";

@@ -1,9 +1,9 @@
 // Replicates policies, roles and global tokens from the primary, by comparing ranges: see state/acl/ranges.ts.
 // https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication
 import { aclDigestList, aclPageGet } from "../endpoint/acl/replication.ts";
-import type { AclChanges } from "../state/acl/command.ts";
 import {
   ACL_PAGE_ROWS,
+  type AclChanges,
   aclDigest,
   type AclPage,
   type AclRange,

@@ -1,10 +1,10 @@
 // Replicates configuration entries, so that a secondary has exactly the primary's. Entries are compared by content,
 // because indexes are local to a datacenter. https://developer.hashicorp.com/consul/docs/fundamentals/config-entry
 import { type ConfigEntriesArgs, configEntryList } from "../endpoint/config-entries.ts";
-import type { ConfigDelete, ConfigEntryInput, ConfigSet } from "../state/command.ts";
+import type { ConfigDelete, ConfigSet } from "../state/config-entry.ts";
 import { sameRecord } from "../state/equal.ts";
 import { configKey } from "../state/key.ts";
-import type { ConfigEntry } from "../types/records.ts";
+import type { ConfigEntry, ConfigEntryInput } from "../types/records.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Kind, Plan } from "./kind.ts";
 import type { Question, QuestionAnswer } from "./questions.ts";

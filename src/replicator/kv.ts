@@ -4,10 +4,10 @@
 // A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps. Locks are
 // never replicated.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
-import type { KVReplicate, KVVersion } from "../state/command.ts";
 import { sameBytes, sameData } from "../state/equal.ts";
 import { linkKey } from "../state/federation.ts";
 import type { Feed } from "../state/kv-feed.ts";
+import type { KVReplicate, KVVersion } from "../state/kv-replicate.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
 import type { Kind, Plan, Problem } from "./kind.ts";

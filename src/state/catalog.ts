@@ -1,9 +1,9 @@
 // Registers and deregisters nodes, services and checks, for both catalog commands and transactions
 // (https://developer.hashicorp.com/consul/api-docs/catalog). A registration that matches the stored rows is a no-op.
 
-import type { HealthCheck, Node, NodeService, Uint64 } from "../types/records.ts";
+import type { HealthCheck, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
 import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
-import type { CatalogDeregister, CatalogRegister, Refusal, Unindexed } from "./command.ts";
+import type { Refusal } from "./command-descriptor.ts";
 import { coordinatesRemove } from "./coordinate.ts";
 import { sameData } from "./equal.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
@@ -309,4 +309,25 @@ export function deregister(tx: Transaction, command: CatalogDeregister): void {
   if (command.serviceId !== "") serviceDelete(tx, command.node, command.serviceId);
   else if (command.checkId !== "") checkDelete(tx, command.node, command.checkId);
   else nodeDelete(tx, command.node);
+}
+
+/**
+ * Registers a node, at most one service on it, and checks, all or nothing. `checks[i].ServiceName` and `ServiceTags`
+ * of a service's check are taken from the service. With `skipNodeUpdate` a node that exists is left as it is.
+ * A `Node` of "" in the service or in a check means the node named in `node`.
+ */
+export interface CatalogRegister {
+  type: "catalog.register";
+  node: Unindexed<Node>;
+  service: Unindexed<NodeService> | null;
+  checks: Unindexed<HealthCheck>[];
+  skipNodeUpdate: boolean;
+}
+
+/** Removes a service and its checks (`serviceId`), a check (`checkId`), or else the node and everything on it. */
+export interface CatalogDeregister {
+  type: "catalog.deregister";
+  node: string;
+  serviceId: string;
+  checkId: string;
 }

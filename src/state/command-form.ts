@@ -4,6 +4,7 @@
 // agents do not send it.
 
 import { OperationalError } from "../types/error.ts";
+import type { ConfigEntryInput } from "../types/records.ts";
 import {
   bytes,
   type Fields,
@@ -21,18 +22,11 @@ import {
   uint64,
 } from "../util/shape-check.ts";
 import { ACL_COMMAND_FIELDS } from "./acl/command-form.ts";
-import type {
-  Action,
-  Command,
-  ConfigDelete,
-  ConfigEntryInput,
-  ConfigSet,
-  KVReplicate,
-  KVVersion,
-  LockSeen,
-  TxnOperation,
-} from "./command.ts";
+import type { Action, Command } from "./command.ts";
+import type { ConfigDelete, ConfigSet } from "./config-entry.ts";
 import { copiedRowForm } from "./fence.ts";
+import type { KVReplicate, KVVersion } from "./kv-replicate.ts";
+import type { LockSeen } from "./kv.ts";
 import { autopilotForm } from "./tables/autopilot.ts";
 import { caForm } from "./tables/ca.ts";
 import { checkForm } from "./tables/checks.ts";
@@ -44,6 +38,7 @@ import { queryForm } from "./tables/queries.ts";
 import { serviceForm } from "./tables/services.ts";
 import { sessionForm } from "./tables/sessions.ts";
 import { cidrForm } from "./tables/virtual-ip-range.ts";
+import type { TxnOperation } from "./txn.ts";
 
 const seen = optional(record<LockSeen>({ lockIndex: uint64, holder: optional(text) }));
 const put = { key: text, value: bytes, flags: uint64 };

@@ -2,37 +2,26 @@
 // The leader puts IDs and times into the command, so apply needs no clock or randomness.
 // Verbs follow https://developer.hashicorp.com/consul/api-docs (kv, txn, catalog, session, query, config, coordinate).
 
-import type { CaRecord } from "../types/ca.ts";
-import type { ErrorCode } from "../types/error.ts";
 import type { Migration } from "../types/migration.ts";
 import type {
   AutopilotConfig,
-  HealthCheck,
-  Indexed,
-  KVEntry,
   KVRuleInput,
-  Node,
   NodeCoordinate,
-  NodeService,
   PreparedQuery,
   Primary,
-  ReplicationLink,
   Session,
   Uint64,
-  UserMap,
+  Unindexed,
 } from "../types/records.ts";
 import type { AclAction, AclReceipt } from "./acl/command.ts";
-import type { OrderedMapSnapshot } from "./ordered-map.ts";
-
-/** A row without its indexes, which only the store sets. */
-export type Unindexed<T extends Indexed> = Omit<T, keyof Indexed>;
-
-/** A config entry without its indexes (`Omit` would lose the kind's own fields). */
-export interface ConfigEntryInput {
-  Kind: string;
-  Name: string;
-  [field: string]: unknown;
-}
+import type { CaSet } from "./ca.ts";
+import type { CatalogDeregister, CatalogRegister } from "./catalog.ts";
+import type { Refusal } from "./command-descriptor.ts";
+import type { ConfigDelete, ConfigSet } from "./config-entry.ts";
+import type { KVReplicate, KVReplicated } from "./kv-replicate.ts";
+import type { LockSeen } from "./kv.ts";
+import type { TxnOperation, TxnOutcome } from "./txn.ts";
+import type { ManualVirtualIps, VirtualIpAssign } from "./virtual-ip.ts";
 
 export interface KVSet {
   type: "kv.set";
@@ -55,16 +44,6 @@ export interface KVLock {
   flags: Uint64;
   session: string;
   seen?: LockSeen;
-}
-/**
- * The state of a lock when the leader checked its in-memory lock delays. An entry applied between that check and this
- * command can start a new delay.
- */
-export interface LockSeen {
-  /** How many times the lock had been acquired. */
-  lockIndex: Uint64;
-  /** The other session that held the lock. Set only if ending that session would start a lock delay. */
-  holder?: string;
 }
 export interface KVUnlock {
   type: "kv.unlock";
@@ -91,26 +70,6 @@ export interface KVDeleteTree {
   limit?: number;
 }
 
-/**
- * Registers a node, at most one service on it, and checks, all or nothing. `checks[i].ServiceName` and `ServiceTags`
- * of a service's check are taken from the service. With `skipNodeUpdate` a node that exists is left as it is.
- * A `Node` of "" in the service or in a check means the node named in `node`.
- */
-export interface CatalogRegister {
-  type: "catalog.register";
-  node: Unindexed<Node>;
-  service: Unindexed<NodeService> | null;
-  checks: Unindexed<HealthCheck>[];
-  skipNodeUpdate: boolean;
-}
-/** Removes a service and its checks (`serviceId`), a check (`checkId`), or else the node and everything on it. */
-export interface CatalogDeregister {
-  type: "catalog.deregister";
-  node: string;
-  serviceId: string;
-  checkId: string;
-}
-
 export interface SessionCreate {
   type: "session.create";
   session: Unindexed<Session>;
@@ -128,19 +87,6 @@ export interface QuerySet {
 export interface QueryDelete {
   type: "query.delete";
   id: string;
-}
-
-/** A `cas` of null writes unconditionally. A `cas` of 0 writes only if there is no entry. */
-export interface ConfigSet {
-  type: "config.set";
-  entry: ConfigEntryInput;
-  cas: Uint64 | null;
-}
-export interface ConfigDelete {
-  type: "config.delete";
-  kind: string;
-  name: string;
-  cas: Uint64 | null;
 }
 
 /** Updates of unknown nodes are dropped: coordinates are hints. */
@@ -188,36 +134,6 @@ export interface Replicate {
   epoch: number;
   commands: (ConfigSet | ConfigDelete)[];
   primary: Primary | null;
-}
-
-/** One version of a key, as sent between datacenters. A `Value` of null means that the key was deleted. */
-export interface KVVersion {
-  Key: string;
-  Value: Uint8Array | null;
-  Flags: Uint64;
-  /** `Ms`, `Origin` and `Seen` come from the key's stamp. They are 0, "" and null for an unstamped key. */
-  Ms: number;
-  Origin: string;
-  Seen: UserMap<number> | null;
-}
-
-/** Applies replicated versions of keys and records the link's progress. */
-export interface KVReplicate {
-  type: "kv.replicate";
-  link: string;
-  /** The expected ModifyIndex of the link's row, or 0 for no row. On a mismatch the command does nothing. */
-  on: number;
-  position: Pick<ReplicationLink, "Identity" | "Phase" | "Index" | "After" | "Via">;
-  versions: KVVersion[];
-}
-
-/** The result of `kv.replicate`. */
-export interface KVReplicated {
-  Written: number;
-  Deleted: number;
-  Conflicts: number;
-  /** Some of the keys that both sides had written. */
-  ConflictKeys: string[];
 }
 
 /** Removes the stamps of keys that were deleted before `beforeMs`. */
@@ -316,64 +232,6 @@ interface CommandMetadata {
  */
 export type WriteName = readonly [sender: string, number: number, behind: number];
 
-export type TxnKVVerb =
-  | "set"
-  | "cas"
-  | "lock"
-  | "unlock"
-  | "get"
-  | "get-or-empty"
-  | "get-tree"
-  | "check-index"
-  | "check-session"
-  | "check-not-exists"
-  | "delete"
-  | "delete-tree"
-  | "delete-cas";
-
-/** The verbs of nodes, services and checks. */
-export type TxnCatalogVerb = "set" | "cas" | "get" | "delete" | "delete-cas";
-
-/** An unknown verb may reach the log. The store reports it with Consul's error text. */
-export type TxnOperation =
-  | {
-      kind: "kv";
-      verb: TxnKVVerb;
-      /** The prefix, for `get-tree` and `delete-tree`. */
-      key: string;
-      value: Uint8Array;
-      flags: Uint64;
-      index: Uint64;
-      session: string;
-      seen?: LockSeen;
-    }
-  /** `index` is what `cas` and `delete-cas` compare with the ModifyIndex. `get` finds by ID if there is one. */
-  | { kind: "node"; verb: TxnCatalogVerb; node: Unindexed<Node>; index: Uint64 }
-  | { kind: "service"; verb: TxnCatalogVerb; service: Unindexed<NodeService>; index: Uint64 }
-  | { kind: "check"; verb: TxnCatalogVerb; check: Unindexed<HealthCheck>; index: Uint64 };
-
-/** A KV result. `Value` is null unless the verb reads it. */
-export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
-
-/** `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. */
-export type TxnResult =
-  | { KV: TxnKV }
-  | { Node: Node }
-  | { Service: NodeService }
-  | { Check: HealthCheck }
-  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string };
-
-export interface TxnError {
-  OpIndex: number;
-  What: string;
-}
-
-/** Exactly one field is non-null. With errors nothing was changed, but the command does not count as refused. */
-export interface TxnOutcome {
-  Results: TxnResult[] | null;
-  Errors: TxnError[] | null;
-}
-
 /** The result of each command that is not refused. */
 export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
   "kv.set": true;
@@ -421,40 +279,12 @@ export interface CommandValues extends Record<AclAction["type"], AclReceipt> {
 
 export type CommandValue = CommandValues[Command["type"]];
 
-/** Why a command was refused. The message is deterministic: Consul's text without "raft apply failed: ". */
-export interface Refusal {
-  code: ErrorCode;
-  message: string;
-}
-
 export type CommandResult<V = CommandValue> = { ok: true; value: V } | { ok: false; error: Refusal };
 
 /** Starts assigning virtual IPs from a range. */
 interface VirtualIpStart {
   type: "virtual-ip.start";
   cidr: string;
-}
-
-/** Replaces the manual virtual IPs of a service. */
-export interface VirtualIpAssign {
-  type: "virtual-ip.assign";
-  service: string;
-  addresses: string[];
-}
-
-/** The outcome of `VirtualIpAssign`. */
-export interface ManualVirtualIps {
-  /** False if the service is not in the mesh. Nothing has changed then. */
-  isFound: boolean;
-  /** The services that lost an address. */
-  takenFrom: string[];
-}
-
-/** Replaces the certificate authority if its ModifyIndex is `cas`, which is 0 if there is none. */
-export interface CaSet {
-  type: "ca.set";
-  authority: Unindexed<CaRecord>;
-  cas: number;
 }
 
 /** Gives the datacenter its identity in backup archives, unless it has one. */

@@ -1,8 +1,8 @@
 // Writes config entries (https://developer.hashicorp.com/consul/api-docs/config) and the autopilot configuration. The
 // endpoint validates an entry's content before it is proposed.
 
-import type { AutopilotConfig, ConfigEntry, Uint64 } from "../types/records.ts";
-import type { ConfigEntryInput, Refusal, Unindexed } from "./command.ts";
+import type { AutopilotConfig, ConfigEntry, ConfigEntryInput, Uint64, Unindexed } from "../types/records.ts";
+import type { Refusal } from "./command-descriptor.ts";
 import { sameRecord } from "./equal.ts";
 import { configKey, isKeyPart } from "./key.ts";
 import { casMatches } from "./kv.ts";
@@ -50,4 +50,18 @@ export function autopilotSet(tx: Transaction, input: Unindexed<AutopilotConfig>,
   };
   tx.write({ table: "autopilot", key: "", before, after });
   return true;
+}
+
+/** A `cas` of null writes unconditionally. A `cas` of 0 writes only if there is no entry. */
+export interface ConfigSet {
+  type: "config.set";
+  entry: ConfigEntryInput;
+  cas: Uint64 | null;
+}
+
+export interface ConfigDelete {
+  type: "config.delete";
+  kind: string;
+  name: string;
+  cas: Uint64 | null;
 }

@@ -4,7 +4,8 @@
 // Invariant: the primary's (epoch, name) never decreases, so if two datacenters both claim the role, one steps down.
 
 import type { Federation, KVRule, KVRuleInput, Primary } from "../types/records.ts";
-import type { CommandResult, FederationSet, Refusal, Replicate } from "./command.ts";
+import type { Refusal } from "./command-descriptor.ts";
+import type { CommandResult, FederationSet, Replicate } from "./command.ts";
 import { configDelete, configSet } from "./config-entry.ts";
 import { sameData, sameRecord } from "./equal.ts";
 import type { Transaction } from "./transaction.ts";

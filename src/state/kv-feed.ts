@@ -2,9 +2,9 @@
 // writes and deletions since an index in index order. It reads the entries' indexes and the tombstones, so it needs no
 // log. An answer reports when tombstones that the reader has not seen were reaped.
 
-import type { KVVersion } from "./command.ts";
 import { linkKey } from "./federation.ts";
 import { prefixEnd } from "./key.ts";
+import type { KVVersion } from "./kv-replicate.ts";
 import { isStamped, versionOf } from "./kv-version-stamp.ts";
 import type { Tables } from "./tables.ts";
 

@@ -1,12 +1,11 @@
 // Applies versions of keys from another datacenter. A one-way rule copies them, and a two-way rule resolves them by
 // their stamps. Locks are not replicated: a key that a local session holds stays locked.
 
-import type { Federation, KVRule, ReplicationLink } from "../types/records.ts";
-import type { KVReplicate, KVReplicated, KVVersion } from "./command.ts";
+import type { Federation, KVRule, ReplicationLink, Uint64, UserMap } from "../types/records.ts";
 import { sameBytes } from "./equal.ts";
 import { linkKey } from "./federation.ts";
-import { kvDelete, kvSet } from "./kv.ts";
 import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./kv-version-stamp.ts";
+import { kvDelete, kvSet } from "./kv.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The maximum number of conflicting keys listed in a result. */
@@ -130,4 +129,34 @@ export function kvForget(tx: Transaction, beforeMs: number): number {
       after: { ...before, ForgottenIndex: greatest, ModifyIndex: tx.index },
     });
   return gone.length;
+}
+
+/** One version of a key, as sent between datacenters. A `Value` of null means that the key was deleted. */
+export interface KVVersion {
+  Key: string;
+  Value: Uint8Array | null;
+  Flags: Uint64;
+  /** `Ms`, `Origin` and `Seen` come from the key's stamp. They are 0, "" and null for an unstamped key. */
+  Ms: number;
+  Origin: string;
+  Seen: UserMap<number> | null;
+}
+
+/** Applies replicated versions of keys and records the link's progress. */
+export interface KVReplicate {
+  type: "kv.replicate";
+  link: string;
+  /** The expected ModifyIndex of the link's row, or 0 for no row. On a mismatch the command does nothing. */
+  on: number;
+  position: Pick<ReplicationLink, "Identity" | "Phase" | "Index" | "After" | "Via">;
+  versions: KVVersion[];
+}
+
+/** The result of `kv.replicate`. */
+export interface KVReplicated {
+  Written: number;
+  Deleted: number;
+  Conflicts: number;
+  /** Some of the keys that both sides had written. */
+  ConflictKeys: string[];
 }

@@ -2,7 +2,7 @@
 // matches the stored entry is a no-op and keeps its ModifyIndex.
 
 import type { KVEntry, Uint64 } from "../types/records.ts";
-import type { LockSeen, Refusal } from "./command.ts";
+import type { Refusal } from "./command-descriptor.ts";
 import { sameBytes } from "./equal.ts";
 import { fold, prefixEnd } from "./key.ts";
 import type { Transaction } from "./transaction.ts";
@@ -160,4 +160,15 @@ export function kvDeleteTree(tx: Transaction, prefix: string, limit: number = In
 function increment(value: Uint64): Uint64 {
   if (typeof value === "bigint") return value + 1n;
   return value < Number.MAX_SAFE_INTEGER ? value + 1 : BigInt(value) + 1n;
+}
+
+/**
+ * The state of a lock when the leader checked its in-memory lock delays. An entry applied between that check and this
+ * command can start a new delay.
+ */
+export interface LockSeen {
+  /** How many times the lock had been acquired. */
+  lockIndex: Uint64;
+  /** The other session that held the lock. Set only if ending that session would start a lock delay. */
+  holder?: string;
 }

@@ -1,8 +1,8 @@
 // Creates, replaces and deletes prepared queries (https://developer.hashicorp.com/consul/api-docs/query). The endpoint
 // executes them and renders templates.
 
-import type { PreparedQuery } from "../types/records.ts";
-import type { Refusal, Unindexed } from "./command.ts";
+import type { PreparedQuery, Unindexed } from "../types/records.ts";
+import type { Refusal } from "./command-descriptor.ts";
 import { sameRecord } from "./equal.ts";
 import { fold, isKeyPart } from "./key.ts";
 import { isTemplate } from "./tables/queries.ts";

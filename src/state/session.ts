@@ -2,9 +2,9 @@
 // invalidation releases or deletes the session's keys, removes its queries and updates checks of type "session". The
 // leader enforces lock delay, using `releasedLocks` in change.ts.
 
-import type { HealthCheck, Session } from "../types/records.ts";
+import type { HealthCheck, Session, Unindexed } from "../types/records.ts";
 import { writeCheck } from "./check.ts";
-import type { Refusal, Unindexed } from "./command.ts";
+import type { Refusal } from "./command-descriptor.ts";
 import { sameRecord } from "./equal.ts";
 import { fold, isKeyPart } from "./key.ts";
 import { kvDelete, kvRelease } from "./kv.ts";

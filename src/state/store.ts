@@ -16,7 +16,7 @@ import { readableLevel } from "../version.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
 import { type Change, topicsOfAll } from "./change.ts";
-import type { Command, CommandResult, CommandValues, TxnOperation, TxnOutcome, WriteName } from "./command.ts";
+import type { Command, CommandResult, CommandValues, WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import { indexAfterJump, isFrozen } from "./fence.ts";
 import { fold } from "./key.ts";
@@ -44,7 +44,7 @@ import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
 import { timelineRestored } from "./timeline.ts";
 import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
 import { Transaction } from "./transaction.ts";
-import { runTxn } from "./txn.ts";
+import { runTxn, type TxnOperation, type TxnOutcome } from "./txn.ts";
 import { isInMesh } from "./virtual-ip.ts";
 
 /** The outcome of applying a command. */

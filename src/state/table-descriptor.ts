@@ -1,9 +1,8 @@
 // What a replicated table declares about itself. Changes, rollback, topics, the state hash, snapshots and storage all
 // work from these descriptors. See "How to add a table" in DESIGN.md.
 
-import type { Indexed } from "../types/records.ts";
+import type { Indexed, Unindexed } from "../types/records.ts";
 import { type Fields, type Form, integer, record } from "../util/shape-check.ts";
-import type { Unindexed } from "./command.ts";
 import type { HashFields } from "./state-hash.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import type { Floor } from "./tombstone.ts";

@@ -2,7 +2,7 @@
 // (https://developer.hashicorp.com/consul/api-docs/txn). After a failure the remaining operations still run, so that
 // every error is reported. Then everything is rolled back.
 
-import type { KVEntry } from "../types/records.ts";
+import type { HealthCheck, KVEntry, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
 import {
   checkCas,
   checkDelete,
@@ -14,9 +14,10 @@ import {
   serviceCas,
   serviceDelete,
 } from "./catalog.ts";
-import type { Refusal, TxnError, TxnKV, TxnOperation, TxnOutcome, TxnResult } from "./command.ts";
+import type { Refusal } from "./command-descriptor.ts";
 import { prefixEnd } from "./key.ts";
-import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock } from "./kv.ts";
+import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock, type LockSeen } from "./kv.ts";
+import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import { endSessions } from "./session.ts";
 import type { Transaction } from "./transaction.ts";
 
@@ -227,4 +228,62 @@ function runCheck(tx: Transaction, operation: Operation<"check">): Outcome {
     default:
       return `unknown check operation: ${String(operation.verb)}`;
   }
+}
+
+export type TxnKVVerb =
+  | "set"
+  | "cas"
+  | "lock"
+  | "unlock"
+  | "get"
+  | "get-or-empty"
+  | "get-tree"
+  | "check-index"
+  | "check-session"
+  | "check-not-exists"
+  | "delete"
+  | "delete-tree"
+  | "delete-cas";
+
+/** The verbs of nodes, services and checks. */
+export type TxnCatalogVerb = "set" | "cas" | "get" | "delete" | "delete-cas";
+
+/** An unknown verb may reach the log. The store reports it with Consul's error text. */
+export type TxnOperation =
+  | {
+      kind: "kv";
+      verb: TxnKVVerb;
+      /** The prefix, for `get-tree` and `delete-tree`. */
+      key: string;
+      value: Uint8Array;
+      flags: Uint64;
+      index: Uint64;
+      session: string;
+      seen?: LockSeen;
+    }
+  /** `index` is what `cas` and `delete-cas` compare with the ModifyIndex. `get` finds by ID if there is one. */
+  | { kind: "node"; verb: TxnCatalogVerb; node: Unindexed<Node>; index: Uint64 }
+  | { kind: "service"; verb: TxnCatalogVerb; service: Unindexed<NodeService>; index: Uint64 }
+  | { kind: "check"; verb: TxnCatalogVerb; check: Unindexed<HealthCheck>; index: Uint64 };
+
+/** A KV result. `Value` is null unless the verb reads it. */
+export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
+
+/** `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. */
+export type TxnResult =
+  | { KV: TxnKV }
+  | { Node: Node }
+  | { Service: NodeService }
+  | { Check: HealthCheck }
+  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string };
+
+export interface TxnError {
+  OpIndex: number;
+  What: string;
+}
+
+/** Exactly one field is non-null. With errors nothing was changed, but the command does not count as refused. */
+export interface TxnOutcome {
+  Results: TxnResult[] | null;
+  Errors: TxnError[] | null;
 }

@@ -2,10 +2,9 @@
 // before `virtual-ip.start`, which needs level 2, so the state at level 1 is unaffected.
 // https://developer.hashicorp.com/consul/docs/discover/service/static#service-virtual-ip-lookups
 
-import type { ConfigEntry, NodeService } from "../types/records.ts";
+import type { ConfigEntry, NodeService, Unindexed } from "../types/records.ts";
 import { formatIp, type IpNetwork, networkContains, parseCidr, parseIp } from "../util/ip-address.ts";
 import { toUserMap } from "../util/user-map.ts";
-import type { ManualVirtualIps, Unindexed, VirtualIpAssign } from "./command.ts";
 import { sameData } from "./equal.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
 import type { Tables } from "./tables.ts";
@@ -157,4 +156,19 @@ function addressAt({ network }: IpNetwork, offset: number): string {
   const tail = new DataView(bytes.buffer, bytes.length - 4);
   tail.setUint32(0, tail.getUint32(0) + offset);
   return formatIp({ ...network, bytes });
+}
+
+/** Replaces the manual virtual IPs of a service. */
+export interface VirtualIpAssign {
+  type: "virtual-ip.assign";
+  service: string;
+  addresses: string[];
+}
+
+/** The outcome of `VirtualIpAssign`. */
+export interface ManualVirtualIps {
+  /** False if the service is not in the mesh. Nothing has changed then. */
+  isFound: boolean;
+  /** The services that lost an address. */
+  takenFrom: string[];
 }

@@ -237,3 +237,13 @@ export interface KVStamp {
   Index: number;
   Deleted: boolean;
 }
+
+/** A row without its indexes, which only the store sets. */
+export type Unindexed<T extends Indexed> = Omit<T, keyof Indexed>;
+
+/** A config entry without its indexes (`Omit` would lose the kind's own fields). */
+export interface ConfigEntryInput {
+  Kind: string;
+  Name: string;
+  [field: string]: unknown;
+}

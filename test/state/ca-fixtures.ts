@@ -1,5 +1,5 @@
 // A valid command for the certificate authority's table.
-import type { CaSet } from "../../src/state/command.ts";
+import type { CaSet } from "../../src/state/ca.ts";
 
 const Root = {
   ID: "a",

@@ -1,18 +1,18 @@
 // Builds records and commands with default values, for tests of the store.
 
+import type { CatalogRegister } from "../../src/state/catalog.ts";
+import type { Command, CommandResult, CommandValue } from "../../src/state/command.ts";
+import { type Applied, StateStore } from "../../src/state/store.ts";
+import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/txn.ts";
 import type {
-  CatalogRegister,
-  CommandResult,
-  CommandValue,
-  TxnCatalogVerb,
-  TxnKVVerb,
-  TxnOperation,
+  HealthCheck,
+  Node,
+  NodeService,
+  PreparedQuery,
+  Session,
+  Uint64,
   Unindexed,
-} from "../../src/state/command.ts";
-import { StateStore } from "../../src/state/store.ts";
-import type { Applied } from "../../src/state/store.ts";
-import type { Command } from "../../src/state/command.ts";
-import type { HealthCheck, Node, NodeService, PreparedQuery, Session, Uint64 } from "../../src/types/records.ts";
+} from "../../src/types/records.ts";
 
 export function bytes(text: string): Uint8Array {
   return new TextEncoder().encode(text);

@@ -1,6 +1,7 @@
 // Generates random store commands. They use only a few names, so that they often affect the same records.
-import type { Command, TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/command.ts";
+import type { Command } from "../../src/state/command.ts";
 import type { StateStore } from "../../src/state/store.ts";
+import type { TxnCatalogVerb, TxnKVVerb, TxnOperation } from "../../src/state/txn.ts";
 import { check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 
 export type Next = (n: number) => number;

@@ -2,14 +2,15 @@
 // receive the same writes must converge, in any order.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { KVKind } from "../../src/replicator/kv.ts";
+import type { Command } from "../../src/state/command.ts";
 import { linkKey } from "../../src/state/federation.ts";
-import type { Command, KVReplicated } from "../../src/state/command.ts";
 import type { Feed } from "../../src/state/kv-feed.ts";
+import type { KVReplicated } from "../../src/state/kv-replicate.ts";
 import { StateStore } from "../../src/state/store.ts";
 import type { KVRuleInput } from "../../src/types/records.ts";
-import { KVKind } from "../../src/replicator/kv.ts";
 import { Random } from "../../src/util/random.ts";
-import { bytes, kv, Log, session, register, text } from "./fixtures.ts";
+import { bytes, kv, Log, register, session, text } from "./fixtures.ts";
 
 const LIMITS = { versionsMax: 3, bytesMax: 1_000_000 };
 const shown = ({ Versions }: Feed): string =>

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Command, CommandValue, LockSeen } from "../../src/state/command.ts";
+import type { Command, CommandValue } from "../../src/state/command.ts";
+import type { LockSeen } from "../../src/state/kv.ts";
 import { bytes, kv, Log, register, session, text } from "./fixtures.ts";
 
 /** A log with sessions s1 and s2 on node n. */

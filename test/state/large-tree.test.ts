@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BPlusTree } from "../../src/state/bplus-tree.ts";
-import type { TxnOperation } from "../../src/state/command.ts";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
+import type { TxnOperation } from "../../src/state/txn.ts";
 import { Watches } from "../../src/state/watch.ts";
 import { kv, Log, op, register, session } from "./fixtures.ts";
 

@@ -1,7 +1,8 @@
 // The simplest possible model of the store: plain maps, full copies for rollback, and a full scan for every answer. It
 // tracks only the records' own indexes. The random test compares the store with it.
 
-import type { Command, TxnOperation, TxnOutcome, TxnResult, Unindexed } from "../../src/state/command.ts";
+import type { Command } from "../../src/state/command.ts";
+import type { TxnOperation, TxnOutcome, TxnResult } from "../../src/state/txn.ts";
 import type {
   ConfigEntry,
   HealthCheck,
@@ -12,6 +13,7 @@ import type {
   PreparedQuery,
   Session,
   Uint64,
+  Unindexed,
 } from "../../src/types/records.ts";
 import { canonical } from "./fixtures.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { PreparedQuery } from "../../src/types/records.ts";
-import type { Command, Unindexed } from "../../src/state/command.ts";
+import type { Command } from "../../src/state/command.ts";
+import type { PreparedQuery, Unindexed } from "../../src/types/records.ts";
 import { Log, query, register, session } from "./fixtures.ts";
 
 const ID = "f004177f-2c28-83b7-4229-eacc25fe55d1";

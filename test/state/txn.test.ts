@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { TxnOperation, TxnOutcome, TxnResult } from "../../src/state/command.ts";
+import type { TxnOperation, TxnOutcome, TxnResult } from "../../src/state/txn.ts";
 import { check, kv, Log, node, op, register, service, session, text } from "./fixtures.ts";
 
 function txn(log: Log, ...operations: TxnOperation[]): TxnOutcome {

@@ -4,10 +4,11 @@
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import type { CatalogDeregister, CatalogRegister } from "../../state/command.ts";
+import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
+import type { Logger } from "../telemetry/logs.ts";
 import {
   type CatalogNode,
   compare,
@@ -19,7 +20,6 @@ import {
   type SyncTokens,
 } from "./catalog-diff.ts";
 import type { LocalState } from "./local-state.ts";
-import type { Logger } from "../telemetry/logs.ts";
 import { type SyncEffect, type SyncInput, SyncSchedule } from "./sync-schedule.ts";
 
 /** Access to the servers' catalog. Every method may throw an OperationalError, and must finish or time out. */

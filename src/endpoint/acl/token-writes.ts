@@ -4,11 +4,11 @@ import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID, RESERVED_ID_PREFIX } from 
 import { tokenHash } from "../../acl/hash.ts";
 import { nothingToDelete } from "../../state/acl/rows.ts";
 import { bootstrapRefusal } from "../../state/acl/tokens.ts";
-import type { Unindexed } from "../../state/command.ts";
 import { fold } from "../../state/key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";

@@ -2,8 +2,8 @@
 import type { Logger } from "../../agent/telemetry/logs.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { Server } from "../../server/server.ts";
-import type { ConfigEntryInput } from "../../state/command.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { ConfigEntryInput } from "../../types/records.ts";
 import { configEntrySet, judgedConfigEntry, readConfigEntry } from "./endpoints/config-entry.ts";
 
 /** Parses and validates the entries. @throws OperationalError that names the invalid one. */

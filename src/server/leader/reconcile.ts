@@ -1,6 +1,7 @@
 // Pure functions that compare a member of the LAN pool with the store, and return a command if the catalog must change.
 // Only this file turns a gossip member into a catalog node (Consul: leader reconciliation, `serfHealth`).
-import type { CatalogRegister, Command } from "../../state/command.ts";
+import type { CatalogRegister } from "../../state/catalog.ts";
+import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { UserMap } from "../../types/records.ts";
 

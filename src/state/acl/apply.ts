@@ -3,7 +3,8 @@
 // it: readers skip such links, and IDs are never reused.
 
 import { fromNewerVersion } from "../../version.ts";
-import type { CommandResult, Refusal } from "../command.ts";
+import type { Refusal } from "../command-descriptor.ts";
+import type { CommandResult } from "../command.ts";
 import { followsEpoch, notPrimary } from "../federation.ts";
 import type { Transaction } from "../transaction.ts";
 import type { AclAction, AclReceipt } from "./command.ts";

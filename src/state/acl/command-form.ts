@@ -6,7 +6,8 @@ import { aclBindingRuleForm } from "../tables/acl-binding-rules.ts";
 import { aclPolicyForm } from "../tables/acl-policies.ts";
 import { aclRoleForm } from "../tables/acl-roles.ts";
 import { aclTokenForm } from "../tables/acl-tokens.ts";
-import type { AclAction, AclChanges } from "./command.ts";
+import type { AclAction } from "./command.ts";
+import type { AclChanges } from "./ranges.ts";
 
 const deleted = list(text);
 

@@ -2,8 +2,9 @@
 
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Indexed } from "../../types/records.ts";
+import type { AclChanges } from "./ranges.ts";
 
-type Input<Row> = Omit<Row, keyof Indexed>;
+export type Input<Row> = Omit<Row, keyof Indexed>;
 
 /** With `isNew` the row must not exist yet. Without it, the row must exist. */
 export type AclAction =
@@ -36,12 +37,6 @@ export type AclAction =
    * records that the first copy of all tokens is complete. That counts as this datacenter's bootstrap.
    */
   | { type: "acl.replicate"; epoch: number; changes: AclChanges | null };
-
-/** Rows to write and IDs to delete, in one of the tables that are replicated between datacenters. */
-export type AclChanges =
-  | { table: "aclPolicies"; rows: Input<AclPolicy>[]; deleted: string[] }
-  | { table: "aclRoles"; rows: Input<AclRole>[]; deleted: string[] }
-  | { table: "aclTokens"; rows: Input<AclToken>[]; deleted: string[] };
 
 /**
  * The result of an ACL command: its type and the ID of its row. A repeated write gets the first receipt. The type stops

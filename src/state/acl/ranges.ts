@@ -6,7 +6,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { fold } from "../key.ts";
-import type { AclChanges } from "./command.ts";
+import type { Input } from "./command.ts";
 
 /** In the order of replication, so that a link arrives after its target. */
 export const REPLICATED_ACL_TABLES: readonly AclChanges["table"][] = ["aclPolicies", "aclRoles", "aclTokens"];
@@ -70,3 +70,9 @@ export function aclPages({ table, from, to }: AclRange, rows: readonly GlobalAcl
   }
   return pages;
 }
+
+/** Rows to write and IDs to delete, in one of the tables that are replicated between datacenters. */
+export type AclChanges =
+  | { table: "aclPolicies"; rows: Input<AclPolicy>[]; deleted: string[] }
+  | { table: "aclRoles"; rows: Input<AclRole>[]; deleted: string[] }
+  | { table: "aclTokens"; rows: Input<AclToken>[]; deleted: string[] };

@@ -1,7 +1,8 @@
 // Writes and deletes the rows of the ACL tables.
 
+import type { Unindexed } from "../../types/records.ts";
 import type { Change } from "../change.ts";
-import type { Refusal, Unindexed } from "../command.ts";
+import type { Refusal } from "../command-descriptor.ts";
 import { fold } from "../key.ts";
 import type { RowOf } from "../schema.ts";
 import type { Transaction } from "../transaction.ts";

@@ -1,7 +1,8 @@
 // The commands that write tokens. Each returns the token's accessor or a refusal.
 
 import type { AclToken } from "../../types/acl.ts";
-import type { Refusal, Unindexed } from "../command.ts";
+import type { Unindexed } from "../../types/records.ts";
+import type { Refusal } from "../command-descriptor.ts";
 import { notPrimary } from "../federation.ts";
 import type { Transaction } from "../transaction.ts";
 import { aclRefusal, dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";

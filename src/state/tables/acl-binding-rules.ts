@@ -1,8 +1,8 @@
 // The table of ACL binding rules, indexed by ID and auth method.
 
 import type { AclBindingRule } from "../../types/acl.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { type Form, optional, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { fold } from "../key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";

@@ -1,9 +1,9 @@
 // The table of ACL roles, indexed by ID and name.
 
 import type { AclRole } from "../../types/acl.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { type Form, record, text } from "../../util/shape-check.ts";
 import { GRANT_FIELDS } from "../acl/grant-form.ts";
-import type { Unindexed } from "../command.ts";
 import { fold } from "../key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";

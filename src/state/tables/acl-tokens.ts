@@ -2,11 +2,11 @@
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AclToken } from "../../types/acl.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { GRANT_FIELDS, linksForm } from "../acl/grant-form.ts";
-import type { Unindexed } from "../command.ts";
 import { fold, join, prefixEnd, under } from "../key.ts";
 import { collect, createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { StoredMap } from "../stored-map.ts";

@@ -1,8 +1,7 @@
 // The table that holds the autopilot configuration in a single row.
 
-import type { AutopilotConfig } from "../../types/records.ts";
+import type { AutopilotConfig, Unindexed } from "../../types/records.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { SingleRowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 

@@ -1,8 +1,8 @@
 // The table that holds the certificate authority in a single row.
 
 import type { CaRecord, RetiredRoot, StoredRoot, WrappedKey } from "../../types/ca.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { anyMap, bytes, type Form, integer, list, number, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { SingleRowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 

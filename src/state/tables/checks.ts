@@ -1,8 +1,7 @@
 // The table of health checks, indexed by node, instance, service name and status.
 
-import type { CheckStatus, HealthCheck } from "../../types/records.ts";
+import type { CheckStatus, HealthCheck, Unindexed } from "../../types/records.ts";
 import { anyMap, type Form, integer, list, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { exact, fold, join, keyOf, prefixEnd, under } from "../key.ts";
 import { collect, createOrderedMap, hasPrefix, type OrderedMap, valuesOf } from "../ordered-map.ts";

@@ -1,8 +1,7 @@
 // The table of nodes, indexed by name, ID and address.
 
-import type { Node } from "../../types/records.ts";
+import type { Node, Unindexed } from "../../types/records.ts";
 import { type Form, map, nullable, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold, prefixEnd } from "../key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";

@@ -1,8 +1,7 @@
 // The table of prepared queries, indexed by ID, name, template prefix and session.
 
-import type { PreparedQuery } from "../../types/records.ts";
+import type { PreparedQuery, Unindexed } from "../../types/records.ts";
 import { flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold } from "../key.ts";
 import { RowTable } from "../row-table.ts";

@@ -1,9 +1,8 @@
 // The table of service instances, indexed by node, name, Connect target and address. It also maintains the usage counts
 // and the derived table `service-names`, which holds each service name with the union of its tags.
 
-import type { NodeService } from "../../types/records.ts";
+import type { NodeService, Unindexed } from "../../types/records.ts";
 import { anyMap, flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold, keyOf } from "../key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";

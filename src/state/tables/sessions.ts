@@ -1,8 +1,7 @@
 // The table of sessions, indexed by ID, node and check.
 
-import type { Session } from "../../types/records.ts";
+import type { Session, Unindexed } from "../../types/records.ts";
 import { type Form, integer, list, nullable, optional, record, text } from "../../util/shape-check.ts";
-import type { Unindexed } from "../command.ts";
 import { fold, keyOf } from "../key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";

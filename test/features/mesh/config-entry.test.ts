@@ -9,11 +9,10 @@ import {
   readConfigEntry,
 } from "../../../src/features/mesh/endpoints/config-entry.ts";
 import { entriesBatch } from "../../../src/replicator/config-entries.ts";
-import type { ConfigEntryInput } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { CONFIG_ENTRY_KINDS } from "../../../src/types/config-entry-kinds.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import type { ConfigEntry, Uint64 } from "../../../src/types/records.ts";
+import type { ConfigEntry, ConfigEntryInput, Uint64 } from "../../../src/types/records.ts";
 
 /** A store and the endpoints on it, without a log between them. */
 class Entries {

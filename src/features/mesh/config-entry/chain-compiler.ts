@@ -1,9 +1,8 @@
 // Compiles routers, splitters and resolvers into a graph that ends in targets:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain
 // Redirects and default subsets are applied, and nested splitters become one.
-import type { ConfigEntryInput } from "../../../state/command.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { UserMap } from "../../../types/records.ts";
+import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { parseDuration } from "../../../util/duration.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";

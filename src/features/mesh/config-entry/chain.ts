@@ -1,9 +1,8 @@
 // Validates discovery chains, which consist of routers, splitters and resolvers:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain.
 // An entry is refused if it would cause a protocol mismatch, a reference to a missing subset, or a cycle.
-import type { ConfigEntryInput } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { UserMap } from "../../../types/records.ts";
+import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 
 /** The kinds that affect chains. */

@@ -1,9 +1,8 @@
 // The permissions that configuration entries need, by kind: https://developer.hashicorp.com/consul/api-docs/config
 import { type Need, toRead } from "../../../acl/rights.ts";
 import { entryNeeds } from "../../../endpoint/config-entries.ts";
-import type { ConfigEntryInput } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
-import type { UserMap } from "../../../types/records.ts";
+import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import type { ChainReference } from "./chain.ts";
 import { items } from "./rule.ts";
 

@@ -1,8 +1,8 @@
 // Checks a write or a deletion against the other entries. This happens before the log, so replication, restores and
 // older servers are not affected.
-import type { ConfigEntryInput } from "../../../state/command.ts";
 import { fold } from "../../../state/key.ts";
 import type { StateStore } from "../../../state/store.ts";
+import type { ConfigEntryInput } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { checkChains, type EntryView, LAYER_7, protocolOf } from "./chain.ts";
 import type { IngressListener } from "./gateway-rules.ts";

@@ -9,11 +9,11 @@ import {
 } from "../../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../../endpoint/federation.ts";
 import { compileFilter } from "../../../filter/filter.ts";
-import type { CommandResult, ConfigEntryInput } from "../../../state/command.ts";
+import type { CommandResult } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CONFIG_ENTRY_KINDS, type ConfigEntryKind, isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { ConfigEntry, Uint64 } from "../../../types/records.ts";
+import type { ConfigEntry, ConfigEntryInput, Uint64 } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
 import { stringifyJson } from "../../../util/json.ts";

@@ -3,11 +3,11 @@
 import type { Need } from "../../../acl/rights.ts";
 import type { CommandEndpoint, PrepareContext, Prepared } from "../../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../../endpoint/federation.ts";
-import type { ConfigEntryInput } from "../../../state/command.ts";
 import { sameData } from "../../../state/equal.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
+import type { ConfigEntryInput } from "../../../types/records.ts";
 import { isUuid } from "../../../util/bytes.ts";
 import type { IntentionSource } from "../config-entry/intention-rules.ts";
 import { storedEntryNeeds } from "../config-entry/needs.ts";

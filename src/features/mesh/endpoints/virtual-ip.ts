@@ -7,8 +7,8 @@ import {
   type Prepared,
   type QueryEndpoint,
 } from "../../../endpoint/endpoint.ts";
-import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/command.ts";
 import { joined } from "../../../state/read.ts";
+import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/virtual-ip.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { formatIp, networkContains, parseCidr, parseIp } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";

@@ -1,9 +1,8 @@
 // Carries Consul's autopilot settings over. The new servers keep their own values where nobody chose one in Consul.
 import { allowEnterpriseSettings } from "../../../agent/actions/autopilot.ts";
-import type { Unindexed } from "../../../state/command.ts";
 import { sameRecord } from "../../../state/equal.ts";
 import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/autopilot.ts";
-import type { AutopilotConfig } from "../../../types/records.ts";
+import type { AutopilotConfig, Unindexed } from "../../../types/records.ts";
 import { nsPerMs } from "../../../util/duration.ts";
 import type { Rows } from "./rows.ts";
 import type { Task } from "./task.ts";

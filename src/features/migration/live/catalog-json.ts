@@ -1,8 +1,8 @@
 // Converts catalog rows to and from the JSON of Consul's HTTP API, whose fields differ between versions.
-import type { CatalogRegister, Unindexed } from "../../../state/command.ts";
+import type { CatalogRegister } from "../../../state/catalog.ts";
 import type { InstanceHealth } from "../../../state/read.ts";
 import { defaultPort } from "../../../types/default-port.ts";
-import type { HealthCheck, NodeService } from "../../../types/records.ts";
+import type { HealthCheck, NodeService, Unindexed } from "../../../types/records.ts";
 import type { ConsulCall, ConsulReply } from "../link.ts";
 import { putCall } from "./consul.ts";
 

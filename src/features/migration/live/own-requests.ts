@@ -1,7 +1,6 @@
 // Translates the agent's own requests to Consul's HTTP API: those of DNS, anti-entropy, watches and alias checks. Each
 // keeps its token, so Consul decides what it may do.
 import type { Agent } from "../../../agent/agent.ts";
-import * as catalog from "../../../endpoint/catalog.ts";
 import { coordinateNode, coordinateUpdate } from "../../../endpoint/coordinate.ts";
 import type { QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { healthChecks, healthNode, healthService, healthState } from "../../../endpoint/health.ts";
@@ -10,7 +9,7 @@ import { queryExecute, type QueryExecution } from "../../../endpoint/query.ts";
 import { type Answer, currentAnswer, unshared } from "../../../rpc/answer.ts";
 import type { CommandRequest, QueryRequest } from "../../../rpc/request.ts";
 import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
-import type { CatalogDeregister, CatalogRegister } from "../../../state/command.ts";
+import type { CatalogDeregister, CatalogRegister } from "../../../state/catalog.ts";
 import type { InstanceHealth } from "../../../state/read.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HealthCheck, KVEntry, Node, NodeService, PreparedQuery, UserMap } from "../../../types/records.ts";
@@ -22,6 +21,7 @@ import { bodyOf, indexOf, jsonOf, putCall } from "./consul.ts";
 import { serveEither } from "./front.ts";
 import { MOVED_CHECK } from "./rows.ts";
 import { Target } from "./target.ts";
+import * as catalog from "../../../endpoint/catalog.ts";
 
 interface Translation<A, R, J> {
   /** The part after `/v1/`. */
