@@ -2,7 +2,7 @@
 // primary spreads over any working link. A record is accepted only if it is newer than the local one. It must also come
 // from the current primary, or have the same `Family`.
 import { federationGet } from "../endpoint/federation.ts";
-import { isNewer } from "../state/federation.ts";
+import { isNewer } from "../state/primary.ts";
 import type { Federation, Primary } from "../types/records.ts";
 import type { Kind, Plan } from "./kind.ts";
 import type { Question, QuestionAnswer } from "./questions.ts";

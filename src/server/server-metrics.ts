@@ -1,12 +1,12 @@
 // A server's metrics for requests, the log and the store, under Consul's names. They are created once, so the write
 // path only adds numbers. https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { Role } from "../raft/types.ts";
-import type { Command } from "../state/command.ts";
+import { type Command, COMMANDS } from "../state/command.ts";
 import { CONFIG_ENTRY_KINDS } from "../types/config-entry-kinds.ts";
 import { type Counter, type Labels, type Meter, pollShare, type Sample } from "../util/instrument.ts";
 
 /** The metric for each measured command endpoint. */
-const COMMANDS: ReadonlyMap<string, readonly [name: string, help: string]> = new Map([
+const ENDPOINTS: ReadonlyMap<string, readonly [name: string, help: string]> = new Map([
   ["kv.put", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
   ["kv.delete", ["kvs.apply", "Time it takes to complete an update to the KV store"]],
   ["txn.apply", ["txn.apply", "Time spent applying a transaction operation"]],
@@ -35,55 +35,6 @@ const COMMANDS: ReadonlyMap<string, readonly [name: string, help: string]> = new
   ["acl.binding-rule-set", ["acl.bindingrule.upsert", "Time it takes to write a binding rule"]],
   ["acl.binding-rule-delete", ["acl.bindingrule.delete", "Time it takes to delete a binding rule"]],
 ]);
-
-/** The store metric for each command type: its name suffix and optional `op` label. */
-const APPLIES: Record<Command["type"], readonly [name: string, op: string]> = {
-  "kv.set": ["kvs", "set"],
-  "kv.cas": ["kvs", "cas"],
-  "kv.lock": ["kvs", "lock"],
-  "kv.unlock": ["kvs", "unlock"],
-  "kv.delete": ["kvs", "delete"],
-  "kv.delete-cas": ["kvs", "delete-cas"],
-  "kv.delete-tree": ["kvs", "delete-tree"],
-  "catalog.register": ["register", ""],
-  "catalog.deregister": ["deregister", ""],
-  "session.create": ["session", "create"],
-  "session.destroy": ["session", "destroy"],
-  "query.set": ["prepared-query", "upsert"],
-  "query.delete": ["prepared-query", "delete"],
-  "config.set": ["config_entry", "upsert"],
-  "config.delete": ["config_entry", "delete"],
-  "coordinate.update": ["coordinate.batch-update", ""],
-  "autopilot.set": ["autopilot", ""],
-  txn: ["txn", ""],
-  "tombstone.reap": ["tombstone", "reap"],
-  "federation.set": ["federation", ""],
-  replicate: ["replicate", ""],
-  "kv.replicate": ["kvs", "replicate"],
-  "kv.forget": ["kvs", "forget"],
-  "acl.token-set": ["acl.token", "upsert"],
-  "acl.token-delete": ["acl.token", "delete"],
-  "acl.policy-set": ["acl.policy", "upsert"],
-  "acl.policy-delete": ["acl.policy", "delete"],
-  "acl.role-set": ["acl.role", "upsert"],
-  "acl.role-delete": ["acl.role", "delete"],
-  "acl.auth-method-set": ["acl.authmethod", "upsert"],
-  "acl.auth-method-delete": ["acl.authmethod", "delete"],
-  "acl.binding-rule-set": ["acl.bindingrule", "upsert"],
-  "acl.binding-rule-delete": ["acl.bindingrule", "delete"],
-  "acl.token-reap": ["acl.token", "reap"],
-  "acl.login": ["acl.token", "login"],
-  "acl.bootstrap": ["acl.token", "bootstrap"],
-  "acl.initialize": ["acl", "initialize"],
-  "acl.replicate": ["acl", "replicate"],
-  "virtual-ip.start": ["virtual_ip", "start"],
-  "virtual-ip.assign": ["virtual_ip", "assign"],
-  "ca.set": ["ca", "set"],
-  "timeline.start": ["timeline", "start"],
-  "level.set": ["level", "set"],
-  "migration.set": ["migration", "set"],
-  "migration.copy": ["migration", "copy"],
-};
 
 /** The counters and samples that a server updates. */
 export class ServerInstruments {
@@ -125,9 +76,10 @@ export class ServerInstruments {
       "Time it takes to take a snapshot and to write it",
     );
     this.#snapshotPersisted = samples(["raft.snapshot.persist", "fsm.persist"], "Time it takes to write a snapshot");
-    this.commands = new Map([...COMMANDS].map(([endpoint, [name, help]]) => [endpoint, meter.sample(name, help)]));
-    for (const [type, [name, op]] of Object.entries(APPLIES)) {
-      const labels: Labels = op === "" ? [] : [["op", op]];
+    this.commands = new Map([...ENDPOINTS].map(([endpoint, [name, help]]) => [endpoint, meter.sample(name, help)]));
+    for (const { type, metric } of COMMANDS.values()) {
+      const [name, op] = metric;
+      const labels: Labels = op === undefined ? [] : [["op", op]];
       this.#applies.set(type, meter.sample(`fsm.${name}`, `Time it takes to apply one ${name} command`, labels));
     }
     for (const kind of CONFIG_ENTRY_KINDS)

@@ -2,20 +2,28 @@
 
 import type { CaRecord } from "../types/ca.ts";
 import type { Unindexed } from "../types/records.ts";
-import type { Transaction } from "./transaction.ts";
+import { integer } from "../util/shape-check.ts";
+import type { CommandDescriptor } from "./command-descriptor.ts";
+import { caForm } from "./tables/ca.ts";
 
-/** Replaces the authority. Returns false if it has changed since the leader read it. */
-export function caSet(tx: Transaction, { authority, cas }: CaSet): boolean {
-  const before = tx.tables.ca.record;
-  if ((before?.ModifyIndex ?? 0) !== cas) return false;
-  const after = { ...authority, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index };
-  tx.write({ table: "ca", key: "", before, after });
-  return true;
-}
-
-/** Replaces the certificate authority if its ModifyIndex is `cas`, which is 0 if there is none. */
-export interface CaSet {
+interface CaSet {
   type: "ca.set";
   authority: Unindexed<CaRecord>;
   cas: number;
 }
+
+/** Replaces the authority if its ModifyIndex is `cas`, which is 0 if there is none. Otherwise the result is false. */
+export const caSetCommand: CommandDescriptor<CaSet, boolean> = {
+  type: "ca.set",
+  level: 2,
+  ignoresFreeze: true,
+  metric: ["ca", "set"],
+  fields: { authority: caForm, cas: integer },
+  apply(tx, { authority, cas }) {
+    const before = tx.tables.ca.record;
+    if ((before?.ModifyIndex ?? 0) !== cas) return false;
+    const after = { ...authority, CreateIndex: before?.CreateIndex ?? tx.index, ModifyIndex: tx.index };
+    tx.write({ table: "ca", key: "", before, after });
+    return true;
+  },
+};

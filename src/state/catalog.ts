@@ -2,12 +2,16 @@
 // (https://developer.hashicorp.com/consul/api-docs/catalog). A registration that matches the stored rows is a no-op.
 
 import type { HealthCheck, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
+import { flag, list, nullable, text } from "../util/shape-check.ts";
 import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
-import type { Refusal } from "./command-descriptor.ts";
+import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import { coordinatesRemove } from "./coordinate.ts";
 import { sameData } from "./equal.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
 import { casMatches } from "./kv.ts";
+import { checkForm } from "./tables/checks.ts";
+import { nodeForm } from "./tables/nodes.ts";
+import { serviceForm } from "./tables/services.ts";
 import type { Transaction } from "./transaction.ts";
 import { withVirtualIp } from "./virtual-ip.ts";
 
@@ -273,44 +277,6 @@ export function checkDelete(tx: Transaction, node: string, checkId: string): voi
 
 // The commands.
 
-/** Registers everything in the command, or refuses the whole command. */
-export function register(tx: Transaction, command: CatalogRegister): Refusal | null {
-  const { node, service, checks } = command;
-  const existing = tx.tables.nodes.get(node.Node);
-  if (existing === undefined || !(command.skipNodeUpdate || sameNode(existing, node))) {
-    const refusal = ensureNode(tx, node);
-    if (refusal !== null) return within("failed inserting node", refusal);
-  }
-  if (service !== null) {
-    const refusal = ensureService(tx, service.Node === node.Node ? service : { ...service, Node: node.Node });
-    if (refusal !== null) return within("failed inserting service", refusal);
-  }
-  for (const check of checks) {
-    const refusal = registerCheck(tx, node.Node, check.Node === "" ? { ...check, Node: node.Node } : check);
-    if (refusal !== null) return refusal;
-  }
-  return null;
-}
-
-function registerCheck(tx: Transaction, node: string, check: Unindexed<HealthCheck>): Refusal | null {
-  const id = check.CheckID === "" ? check.Name : check.CheckID;
-  if (fold(check.Node) !== fold(node)) {
-    return refuse(`Node '${check.Node}' for check '${id}' doesn't match register request node '${node}'`);
-  }
-  if (check.ServiceID !== "" && tx.tables.services.get(node, check.ServiceID) === undefined) {
-    return refuse(`Unknown service ID '${check.ServiceID}' for check ID '${id}'`);
-  }
-  const refusal = ensureCheck(tx, check);
-  return refusal === null ? null : within(`failed inserting check on node ${JSON.stringify(node)}`, refusal);
-}
-
-/** Removes the service if one is named, otherwise the check, otherwise the node. A missing target is a no-op. */
-export function deregister(tx: Transaction, command: CatalogDeregister): void {
-  if (command.serviceId !== "") serviceDelete(tx, command.node, command.serviceId);
-  else if (command.checkId !== "") checkDelete(tx, command.node, command.checkId);
-  else nodeDelete(tx, command.node);
-}
-
 /**
  * Registers a node, at most one service on it, and checks, all or nothing. `checks[i].ServiceName` and `ServiceTags`
  * of a service's check are taken from the service. With `skipNodeUpdate` a node that exists is left as it is.
@@ -324,6 +290,42 @@ export interface CatalogRegister {
   skipNodeUpdate: boolean;
 }
 
+/** Registers everything in the command, or refuses the whole command. */
+export const registerCommand: CommandDescriptor<CatalogRegister, true> = {
+  type: "catalog.register",
+  level: 1,
+  metric: ["register"],
+  fields: { node: nodeForm, service: nullable(serviceForm), checks: list(checkForm), skipNodeUpdate: flag },
+  apply(tx, { node, service, checks, skipNodeUpdate }) {
+    const existing = tx.tables.nodes.get(node.Node);
+    if (existing === undefined || !(skipNodeUpdate || sameNode(existing, node))) {
+      const refusal = ensureNode(tx, node);
+      if (refusal !== null) return within("failed inserting node", refusal);
+    }
+    if (service !== null) {
+      const refusal = ensureService(tx, service.Node === node.Node ? service : { ...service, Node: node.Node });
+      if (refusal !== null) return within("failed inserting service", refusal);
+    }
+    for (const check of checks) {
+      const refusal = registerCheck(tx, node.Node, check.Node === "" ? { ...check, Node: node.Node } : check);
+      if (refusal !== null) return refusal;
+    }
+    return true;
+  },
+};
+
+function registerCheck(tx: Transaction, node: string, check: Unindexed<HealthCheck>): Refusal | null {
+  const id = check.CheckID === "" ? check.Name : check.CheckID;
+  if (fold(check.Node) !== fold(node)) {
+    return refuse(`Node '${check.Node}' for check '${id}' doesn't match register request node '${node}'`);
+  }
+  if (check.ServiceID !== "" && tx.tables.services.get(node, check.ServiceID) === undefined) {
+    return refuse(`Unknown service ID '${check.ServiceID}' for check ID '${id}'`);
+  }
+  const refusal = ensureCheck(tx, check);
+  return refusal === null ? null : within(`failed inserting check on node ${JSON.stringify(node)}`, refusal);
+}
+
 /** Removes a service and its checks (`serviceId`), a check (`checkId`), or else the node and everything on it. */
 export interface CatalogDeregister {
   type: "catalog.deregister";
@@ -331,3 +333,17 @@ export interface CatalogDeregister {
   serviceId: string;
   checkId: string;
 }
+
+/** Removes the service if one is named, otherwise the check, otherwise the node. A missing target is a no-op. */
+export const deregisterCommand: CommandDescriptor<CatalogDeregister, true> = {
+  type: "catalog.deregister",
+  level: 1,
+  metric: ["deregister"],
+  fields: { node: text, serviceId: text, checkId: text },
+  apply(tx, { node, serviceId, checkId }) {
+    if (serviceId !== "") serviceDelete(tx, node, serviceId);
+    else if (checkId !== "") checkDelete(tx, node, checkId);
+    else nodeDelete(tx, node);
+    return true;
+  },
+};

@@ -2,11 +2,13 @@
 // endpoint validates an entry's content before it is proposed.
 
 import type { AutopilotConfig, ConfigEntry, ConfigEntryInput, Uint64, Unindexed } from "../types/records.ts";
-import type { Refusal } from "./command-descriptor.ts";
+import { nullable, record, text, uint64 } from "../util/shape-check.ts";
+import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import { sameRecord } from "./equal.ts";
 import { configKey, isKeyPart } from "./key.ts";
 import { casMatches } from "./kv.ts";
-import { ENTERPRISE_LEVEL, enterpriseSettings } from "./tables/autopilot.ts";
+import { notPrimary } from "./primary.ts";
+import { autopilotForm, ENTERPRISE_LEVEL, enterpriseSettings } from "./tables/autopilot.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Writes an entry unless it is unchanged. Returns false if `cas` does not match. */
@@ -32,26 +34,6 @@ export function configDelete(tx: Transaction, kind: string, name: string, cas: U
   return true;
 }
 
-/** Writes the autopilot configuration. Returns false if `cas` is set and does not match an existing row. */
-export function autopilotSet(tx: Transaction, input: Unindexed<AutopilotConfig>, cas: Uint64 | null): boolean {
-  const before = tx.tables.autopilot.record;
-  if (cas !== null && (before === null || before.ModifyIndex !== cas)) return false;
-  if (before !== null && sameRecord(before, input)) return true;
-  const after: AutopilotConfig = {
-    CleanupDeadServers: input.CleanupDeadServers,
-    LastContactThreshold: input.LastContactThreshold,
-    MaxTrailingLogs: input.MaxTrailingLogs,
-    MinQuorum: input.MinQuorum,
-    ServerStabilizationTime: input.ServerStabilizationTime,
-    // Older servers drop them, and one of those may be the leader that proposed them.
-    ...(tx.tables.level >= ENTERPRISE_LEVEL && enterpriseSettings(input)),
-    CreateIndex: before?.CreateIndex ?? tx.index,
-    ModifyIndex: tx.index,
-  };
-  tx.write({ table: "autopilot", key: "", before, after });
-  return true;
-}
-
 /** A `cas` of null writes unconditionally. A `cas` of 0 writes only if there is no entry. */
 export interface ConfigSet {
   type: "config.set";
@@ -59,9 +41,64 @@ export interface ConfigSet {
   cas: Uint64 | null;
 }
 
+/** Writes an entry. Only the primary may. */
+export const configSetCommand: CommandDescriptor<ConfigSet, boolean> = {
+  type: "config.set",
+  level: 1,
+  metric: ["config_entry", "upsert"],
+  fields: {
+    // The other fields of an entry depend on its kind.
+    entry: record<Pick<ConfigEntryInput, "Kind" | "Name">>({ Kind: text, Name: text }),
+    cas: nullable(uint64),
+  },
+  apply: (tx, { entry, cas }) => notPrimary(tx) ?? configSet(tx, entry, cas),
+};
+
 export interface ConfigDelete {
   type: "config.delete";
   kind: string;
   name: string;
   cas: Uint64 | null;
 }
+
+/** Deletes an entry. Only the primary may. */
+export const configDeleteCommand: CommandDescriptor<ConfigDelete, boolean> = {
+  type: "config.delete",
+  level: 1,
+  metric: ["config_entry", "delete"],
+  fields: { kind: text, name: text, cas: nullable(uint64) },
+  apply: (tx, { kind, name, cas }) => notPrimary(tx) ?? configDelete(tx, kind, name, cas),
+};
+
+interface AutopilotSet {
+  type: "autopilot.set";
+  config: Unindexed<AutopilotConfig>;
+  cas: Uint64 | null;
+}
+
+/** Writes the autopilot configuration. The result is false if `cas` is set and does not match an existing row. */
+export const autopilotSetCommand: CommandDescriptor<AutopilotSet, boolean> = {
+  type: "autopilot.set",
+  level: 1,
+  ignoresFreeze: true,
+  metric: ["autopilot"],
+  fields: { config: autopilotForm, cas: nullable(uint64) },
+  apply(tx, { config: input, cas }) {
+    const before = tx.tables.autopilot.record;
+    if (cas !== null && (before === null || before.ModifyIndex !== cas)) return false;
+    if (before !== null && sameRecord(before, input)) return true;
+    const after: AutopilotConfig = {
+      CleanupDeadServers: input.CleanupDeadServers,
+      LastContactThreshold: input.LastContactThreshold,
+      MaxTrailingLogs: input.MaxTrailingLogs,
+      MinQuorum: input.MinQuorum,
+      ServerStabilizationTime: input.ServerStabilizationTime,
+      // Older servers drop them, and one of those may be the leader that proposed them.
+      ...(tx.tables.level >= ENTERPRISE_LEVEL && enterpriseSettings(input)),
+      CreateIndex: before?.CreateIndex ?? tx.index,
+      ModifyIndex: tx.index,
+    };
+    tx.write({ table: "autopilot", key: "", before, after });
+    return true;
+  },
+};

@@ -2,20 +2,30 @@
 // are hints, so an invalid update is dropped rather than refused.
 
 import type { NodeCoordinate } from "../types/records.ts";
+import { list } from "../util/shape-check.ts";
+import type { CommandDescriptor } from "./command-descriptor.ts";
 import { sameData } from "./equal.ts";
 import { isKeyPart, keyOf } from "./key.ts";
+import { coordinateForm } from "./tables/coordinates.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** Applies each update whose node is in the catalog and whose numbers are all finite. */
-export function coordinateUpdate(tx: Transaction, updates: readonly NodeCoordinate[]): void {
-  for (const update of updates) {
-    if (tx.tables.nodes.get(update.Node) === undefined || !isKeyPart(update.Segment) || !isFinite(update)) continue;
-    const key = keyOf(update.Node, update.Segment);
-    const before = tx.tables.coordinates.records.get(key) ?? null;
-    if (before !== null && sameData(before, update)) continue;
-    tx.write({ table: "coordinates", key, before, after: update });
-  }
-}
+export const coordinateCommand: CommandDescriptor<{ type: "coordinate.update"; updates: NodeCoordinate[] }, true> = {
+  type: "coordinate.update",
+  level: 1,
+  metric: ["coordinate.batch-update"],
+  fields: { updates: list(coordinateForm) },
+  apply(tx, { updates }) {
+    for (const update of updates) {
+      if (tx.tables.nodes.get(update.Node) === undefined || !isKeyPart(update.Segment) || !isFinite(update)) continue;
+      const key = keyOf(update.Node, update.Segment);
+      const before = tx.tables.coordinates.records.get(key) ?? null;
+      if (before !== null && sameData(before, update)) continue;
+      tx.write({ table: "coordinates", key, before, after: update });
+    }
+    return true;
+  },
+};
 
 /** Removes the coordinates of a node. */
 export function coordinatesRemove(tx: Transaction, node: string): void {

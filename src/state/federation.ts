@@ -4,10 +4,19 @@
 // Invariant: the primary's (epoch, name) never decreases, so if two datacenters both claim the role, one steps down.
 
 import type { Federation, KVRule, KVRuleInput, Primary } from "../types/records.ts";
-import type { Refusal } from "./command-descriptor.ts";
-import type { CommandResult, FederationSet, Replicate } from "./command.ts";
-import { configDelete, configSet } from "./config-entry.ts";
+import { integer, list, nullable, oneOf, optional, record, text } from "../util/shape-check.ts";
+import type { CommandDescriptor } from "./command-descriptor.ts";
+import {
+  configDelete,
+  type ConfigDelete,
+  configDeleteCommand,
+  configSet,
+  type ConfigSet,
+  configSetCommand,
+} from "./config-entry.ts";
 import { sameData, sameRecord } from "./equal.ts";
+import { followsEpoch, isNewer } from "./primary.ts";
+import { primaryForm } from "./tables/federation.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The key of a rule's link. */
@@ -15,33 +24,50 @@ export function linkKey({ From, Prefix, ToPrefix }: KVRuleInput): string {
   return [From, Prefix, ToPrefix].join("\u0000");
 }
 
-/** True if `primary` supersedes `than`. The higher epoch wins, and the greater name breaks a tie. */
-export function isNewer(primary: Primary, than: Primary | null): boolean {
-  if (than === null) return true;
-  if (primary.Epoch !== than.Epoch) return primary.Epoch > than.Epoch;
-  return primary.Datacenter > than.Datacenter;
+/** Omitted fields are unchanged. */
+interface FederationSet {
+  type: "federation.set";
+  datacenter: string;
+  /** Ignored if the store already has an ID. */
+  storeId?: string;
+  /** Ignored unless it is newer than the stored primary. */
+  primary?: Primary;
+  /** Replaces all rules. Links and stamps that only the old rules needed are deleted. */
+  rules?: KVRuleInput[];
 }
 
-/** Updates the federation row. Returns false if nothing changed. */
-export function federationSet(tx: Transaction, command: FederationSet): boolean {
-  const before = tx.tables.federation.record;
-  const { primary, rules } = command;
-  const known = before?.Primary ?? null;
-  const after: Federation = {
-    Datacenter: command.datacenter,
-    StoreID: before?.StoreID || (command.storeId ?? ""),
-    RestoredIndex: before?.RestoredIndex ?? 0,
-    Primary: primary !== undefined && isNewer(primary, known) ? primary : known,
-    Rules: rules === undefined ? (before?.Rules ?? []) : begun(rules, before?.Rules ?? [], tx.index),
-    ForgottenIndex: before?.ForgottenIndex ?? 0,
-    CreateIndex: before?.CreateIndex ?? tx.index,
-    ModifyIndex: tx.index,
-  };
-  if (before !== null && sameRecord(before, after)) return false;
-  tx.write({ table: "federation", key: "", before, after });
-  if (rules !== undefined) forgetOthers(tx, after.Rules);
-  return true;
-}
+/** Updates the federation row. The result is false if nothing changed. */
+export const federationSetCommand: CommandDescriptor<FederationSet, boolean> = {
+  type: "federation.set",
+  level: 1,
+  ignoresFreeze: true,
+  metric: ["federation"],
+  fields: {
+    datacenter: text,
+    storeId: optional(text),
+    primary: optional(primaryForm),
+    rules: optional(list(record({ From: text, Prefix: text, ToPrefix: text, Mode: text }))),
+  },
+  apply(tx, command) {
+    const before = tx.tables.federation.record;
+    const { primary, rules } = command;
+    const known = before?.Primary ?? null;
+    const after: Federation = {
+      Datacenter: command.datacenter,
+      StoreID: before?.StoreID || (command.storeId ?? ""),
+      RestoredIndex: before?.RestoredIndex ?? 0,
+      Primary: primary !== undefined && isNewer(primary, known) ? primary : known,
+      Rules: rules === undefined ? (before?.Rules ?? []) : begun(rules, before?.Rules ?? [], tx.index),
+      ForgottenIndex: before?.ForgottenIndex ?? 0,
+      CreateIndex: before?.CreateIndex ?? tx.index,
+      ModifyIndex: tx.index,
+    };
+    if (before !== null && sameRecord(before, after)) return false;
+    tx.write({ table: "federation", key: "", before, after });
+    if (rules !== undefined) forgetOthers(tx, after.Rules);
+    return true;
+  },
+};
 
 /** Adds to each rule the index at which it took effect. */
 function begun(rules: readonly KVRuleInput[], before: readonly KVRule[], index: number): KVRule[] {
@@ -85,37 +111,40 @@ export function federationRestored(tx: Transaction, until: Federation | null): v
   tx.write({ table: "federation", key: "", before, after });
 }
 
+interface Replicate {
+  type: "replicate";
+  epoch: number;
+  commands: (ConfigSet | ConfigDelete)[];
+  primary: Primary | null;
+}
+
+const configChangeForm = oneOf<ConfigSet | ConfigDelete, "type">("type", {
+  "config.set": configSetCommand.fields,
+  "config.delete": configDeleteCommand.fields,
+});
+
 /**
- * Refuses a primary-only write if another datacenter is the primary. The leader may have accepted the write before it
- * applied the entry that moved the primary, and the new primary would never see it.
+ * Applies changes from the primary atomically. The result is false unless the primary is another datacenter and its
+ * epoch is still `epoch`. If `primary` is set, this datacenter then takes over as the primary.
  */
-export function notPrimary({ tables }: Transaction): Refusal | null {
-  const { record } = tables.federation;
-  const primary = record?.Primary?.Datacenter;
-  if (primary === undefined || primary === record?.Datacenter) return null;
-  return { code: "not-primary", message: `the primary datacenter was moved to ${primary}; nothing was written` };
-}
-
-/** True if changes that were read from the primary of `epoch` may still be applied. */
-export function followsEpoch(tx: Transaction, epoch: number): boolean {
-  const known = tx.tables.federation.record?.Primary ?? null;
-  const isOwn = known !== null && known.Datacenter === tx.tables.federation.record?.Datacenter;
-  return (known?.Epoch ?? 0) === epoch && !isOwn;
-}
-
-/** Applies config entry changes replicated from the primary. */
-export function replicate(tx: Transaction, command: Replicate): CommandResult {
-  if (!followsEpoch(tx, command.epoch)) return { ok: true, value: false };
-  for (const each of command.commands) {
-    if (each.type === "config.delete") configDelete(tx, each.kind, each.name, null);
-    else {
-      const outcome = configSet(tx, each.entry, null);
-      if (typeof outcome !== "boolean") return { ok: false, error: outcome };
+export const replicateCommand: CommandDescriptor<Replicate, boolean> = {
+  type: "replicate",
+  level: 1,
+  metric: ["replicate"],
+  fields: { epoch: integer, commands: list(configChangeForm), primary: nullable(primaryForm) },
+  apply(tx, { epoch, commands, primary }, topics) {
+    if (!followsEpoch(tx, epoch)) return false;
+    for (const each of commands) {
+      if (each.type === "config.delete") configDelete(tx, each.kind, each.name, null);
+      else {
+        const outcome = configSet(tx, each.entry, null);
+        if (typeof outcome !== "boolean") return outcome;
+      }
     }
-  }
-  if (command.primary !== null) {
-    const datacenter = tx.tables.federation.record?.Datacenter ?? command.primary.Datacenter;
-    federationSet(tx, { type: "federation.set", datacenter, primary: command.primary });
-  }
-  return { ok: true, value: true };
-}
+    if (primary !== null) {
+      const datacenter = tx.tables.federation.record?.Datacenter ?? primary.Datacenter;
+      federationSetCommand.apply(tx, { type: "federation.set", datacenter, primary }, topics);
+    }
+    return true;
+  },
+};

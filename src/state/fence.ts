@@ -3,14 +3,13 @@
 
 import type { Migration } from "../types/migration.ts";
 import type { HealthCheck, NodeService } from "../types/records.ts";
-import type { Form } from "../util/shape-check.ts";
+import { flag, type Form, integer, list } from "../util/shape-check.ts";
 import type { Change } from "./change.ts";
 import { nodeConcerns, writeCheck } from "./check.ts";
-import type { Refusal } from "./command-descriptor.ts";
-import type { Command, CopiedRow, MigrationCopy, MigrationSet } from "./command.ts";
-import type { IndexTable } from "./index-table.ts";
+import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import type { RowTable, SingleRowTable } from "./row-table.ts";
 import { type ListedTable, TABLE_BY_NAME, type TableName } from "./schema.ts";
+import { migration as migrationTable } from "./tables/migration.ts";
 import type { Transaction } from "./transaction.ts";
 import { assignVirtualIps } from "./virtual-ip.ts";
 
@@ -47,54 +46,79 @@ export const FENCED: Refusal = {
   message: 'This request is not available in this phase of the migration from Consul: see "proconsul migrate status"',
 };
 
-const OWN_COMMANDS = /^(?:migration|level|autopilot|ca|federation|tombstone|timeline)\./;
+/** A row from Consul, or null to remove the row with that key. */
+export type CopiedRow = readonly [table: string, key: string, row: object | null];
 
-/** True if the command concerns the servers themselves, so that a frozen store still applies it. */
-export const ignoresFreeze = ({ type }: Command): boolean => OWN_COMMANDS.test(type);
-
-/** The store's index for a command that would normally get `index`. A migration jumps ahead to Consul's indexes. */
-export const indexAfterJump = (index: number, command: Command | null): number =>
-  command?.type === "migration.set" || command?.type === "migration.copy" ? Math.max(index, command.minIndex) : index;
-
-/** The form of a row in `migration.copy`. */
-export const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
+const copiedRowForm: Form<CopiedRow> = ([name, key, row]) => {
   const table = TABLE_BY_NAME.get(name);
   if (table === undefined || !COPIED_TABLES.includes(table.name) || typeof key !== "string") return "";
   return row === null ? null : (table.form(row) ?? (table.key(row) === key ? null : ""));
 };
 
-/** Replaces the record. Returns false if the epoch has changed. */
-export function migrationSet(tx: Transaction, topics: IndexTable, command: MigrationSet): boolean {
-  const { migration, kv, floor } = tx.tables;
-  if ((migration.record?.Epoch ?? 0) !== command.epoch) return false;
-  tx.write({ table: "migration", key: "", before: migration.record, after: command.record });
-  if (command.raisesIndexes) {
-    // Copied instances were not registered here, so they have no virtual IPs yet.
-    assignVirtualIps(tx);
-    kv.reap(tx.index, Infinity);
-    floor.raise(tx.index);
-    for (const [topic] of Array.from(topics.snapshot().scan())) topics.touch(topic, tx.index);
-  }
-  return true;
+interface MigrationSet {
+  type: "migration.set";
+  epoch: number;
+  record: Migration;
+  /** The store's index jumps to this value if it is lower. */
+  minIndex: number;
+  /** Every read, except that of an existing key, reports at least this command's index from now on. */
+  raisesIndexes: boolean;
 }
 
-/** Writes rows exactly as given, with their own indexes. Returns false if the epoch has changed. */
-export function migrationCopy(tx: Transaction, { epoch, rows }: MigrationCopy): boolean {
-  if (tx.tables.migration.record?.Epoch !== epoch) return false;
-  for (const [name, key, after] of rows) {
-    const table = TABLE_BY_NAME.get(name) as ListedTable;
-    const before = rowOf(tx, table, key);
-    if (before === null && after === null) continue;
-    if (name === "services") tx.writeService(key, before as NodeService | null, after as NodeService | null);
-    else if (name === "checks") writeCheck(tx, before as HealthCheck | null, after as HealthCheck | null);
-    else if (name === "nodes")
-      tx.write({ table: name, key, before, after, concerns: nodeConcerns(tx.tables, key) } as Change);
-    else tx.write({ table: name, key, before, after } as Change);
-  }
-  // Only Consul decides which sessions end.
-  tx.doomed.length = 0;
-  return true;
+/** Replaces the state of the migration from Consul. The result is false unless its epoch is still `epoch`. */
+export const migrationSetCommand: CommandDescriptor<MigrationSet, boolean> = {
+  type: "migration.set",
+  level: 2,
+  ignoresFreeze: true,
+  metric: ["migration", "set"],
+  fields: { epoch: integer, record: migrationTable.form, minIndex: integer, raisesIndexes: flag },
+  apply(tx, command, topics) {
+    const { migration, kv, floor } = tx.tables;
+    if ((migration.record?.Epoch ?? 0) !== command.epoch) return false;
+    tx.write({ table: "migration", key: "", before: migration.record, after: command.record });
+    if (command.raisesIndexes) {
+      // Copied instances were not registered here, so they have no virtual IPs yet.
+      assignVirtualIps(tx);
+      kv.reap(tx.index, Infinity);
+      floor.raise(tx.index);
+      for (const [topic] of Array.from(topics.snapshot().scan())) topics.touch(topic, tx.index);
+    }
+    return true;
+  },
+};
+
+interface MigrationCopy {
+  type: "migration.copy";
+  epoch: number;
+  rows: CopiedRow[];
+  /** See `MigrationSet`. */
+  minIndex: number;
 }
+
+/** Writes rows from Consul exactly as given, with their own indexes. The result is false if the epoch has changed. */
+export const migrationCopyCommand: CommandDescriptor<MigrationCopy, boolean> = {
+  type: "migration.copy",
+  level: 2,
+  ignoresFreeze: true,
+  metric: ["migration", "copy"],
+  fields: { epoch: integer, rows: list(copiedRowForm), minIndex: integer },
+  apply(tx, { epoch, rows }) {
+    if (tx.tables.migration.record?.Epoch !== epoch) return false;
+    for (const [name, key, after] of rows) {
+      const table = TABLE_BY_NAME.get(name) as ListedTable;
+      const before = rowOf(tx, table, key);
+      if (before === null && after === null) continue;
+      if (name === "services") tx.writeService(key, before as NodeService | null, after as NodeService | null);
+      else if (name === "checks") writeCheck(tx, before as HealthCheck | null, after as HealthCheck | null);
+      else if (name === "nodes")
+        tx.write({ table: name, key, before, after, concerns: nodeConcerns(tx.tables, key) } as Change);
+      else tx.write({ table: name, key, before, after } as Change);
+    }
+    // Only Consul decides which sessions end.
+    tx.doomed.length = 0;
+    return true;
+  },
+};
 
 function rowOf({ tables }: Transaction, table: ListedTable, key: string): object | null {
   if (table.name === "kv") return tables.kv.entries.get(key) ?? null;

@@ -2,6 +2,8 @@
 // their stamps. Locks are not replicated: a key that a local session holds stays locked.
 
 import type { Federation, KVRule, ReplicationLink, Uint64, UserMap } from "../types/records.ts";
+import { bytes, integer, list, map, nullable, number, record, text, uint64 } from "../util/shape-check.ts";
+import type { CommandDescriptor } from "./command-descriptor.ts";
 import { sameBytes } from "./equal.ts";
 import { linkKey } from "./federation.ts";
 import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./kv-version-stamp.ts";
@@ -16,29 +18,79 @@ function ruleOf(federation: Federation | null, link: string): KVRule | null {
   return federation?.Rules.find((rule) => linkKey(rule) === link) ?? null;
 }
 
-/** Applies the versions and records the link's position. Returns false if the link changed in the meantime. */
-export function kvReplicate(tx: Transaction, command: KVReplicate): KVReplicated | false {
-  const rule = ruleOf(tx.tables.federation.record, command.link);
-  const before = tx.tables.links.records.get(command.link) ?? null;
-  if (rule === null || (before?.ModifyIndex ?? 0) !== command.on) return false;
-  const result: KVReplicated = { Written: 0, Deleted: 0, Conflicts: 0, ConflictKeys: [] };
-  for (const version of command.versions) {
-    if (rule.Mode === "one-way") take(tx, version, result);
-    else resolve(tx, version, result);
-  }
-  const after: ReplicationLink = {
-    ...command.position,
-    Link: command.link,
-    LocalIndex: tx.index,
-    Written: (before?.Written ?? 0) + result.Written,
-    Deleted: (before?.Deleted ?? 0) + result.Deleted,
-    Conflicts: (before?.Conflicts ?? 0) + result.Conflicts,
-    CreateIndex: before?.CreateIndex ?? tx.index,
-    ModifyIndex: tx.index,
-  };
-  tx.write({ table: "links", key: command.link, before, after });
-  return result;
+/** One version of a key, as sent between datacenters. A `Value` of null means that the key was deleted. */
+export interface KVVersion {
+  Key: string;
+  Value: Uint8Array | null;
+  Flags: Uint64;
+  /** `Ms`, `Origin` and `Seen` come from the key's stamp. They are 0, "" and null for an unstamped key. */
+  Ms: number;
+  Origin: string;
+  Seen: UserMap<number> | null;
 }
+
+const versionForm = record<KVVersion>({
+  Key: text,
+  Value: nullable(bytes),
+  Flags: uint64,
+  Ms: number,
+  Origin: text,
+  Seen: nullable(map(number)),
+});
+
+/** Applies replicated versions of keys and records the link's progress. */
+export interface KVReplicate {
+  type: "kv.replicate";
+  link: string;
+  /** The expected ModifyIndex of the link's row, or 0 for no row. On a mismatch the command does nothing. */
+  on: number;
+  position: Pick<ReplicationLink, "Identity" | "Phase" | "Index" | "After" | "Via">;
+  versions: KVVersion[];
+}
+
+/** The result of `kv.replicate`. */
+export interface KVReplicated {
+  Written: number;
+  Deleted: number;
+  Conflicts: number;
+  /** Some of the keys that both sides had written. */
+  ConflictKeys: string[];
+}
+
+/** Applies the versions and records the link's position. The result is false if the link changed in the meantime. */
+export const kvReplicateCommand: CommandDescriptor<KVReplicate, KVReplicated | false> = {
+  type: "kv.replicate",
+  level: 1,
+  metric: ["kvs", "replicate"],
+  fields: {
+    link: text,
+    on: integer,
+    position: record({ Identity: text, Phase: text, Index: integer, After: text, Via: list(text) }),
+    versions: list(versionForm),
+  },
+  apply(tx, command) {
+    const rule = ruleOf(tx.tables.federation.record, command.link);
+    const before = tx.tables.links.records.get(command.link) ?? null;
+    if (rule === null || (before?.ModifyIndex ?? 0) !== command.on) return false;
+    const result: KVReplicated = { Written: 0, Deleted: 0, Conflicts: 0, ConflictKeys: [] };
+    for (const version of command.versions) {
+      if (rule.Mode === "one-way") take(tx, version, result);
+      else resolve(tx, version, result);
+    }
+    const after: ReplicationLink = {
+      ...command.position,
+      Link: command.link,
+      LocalIndex: tx.index,
+      Written: (before?.Written ?? 0) + result.Written,
+      Deleted: (before?.Deleted ?? 0) + result.Deleted,
+      Conflicts: (before?.Conflicts ?? 0) + result.Conflicts,
+      CreateIndex: before?.CreateIndex ?? tx.index,
+      ModifyIndex: tx.index,
+    };
+    tx.write({ table: "links", key: command.link, before, after });
+    return result;
+  },
+};
 
 function take(tx: Transaction, { Key, Value, Flags }: KVVersion, result: KVReplicated): void {
   const changes = tx.changes.length;
@@ -105,58 +157,34 @@ function keep(tx: Transaction, key: string, { Ms, Origin, Seen }: Version): void
   });
 }
 
-/** Removes the stamps of keys deleted before `beforeMs`. Returns how many it removed. */
-export function kvForget(tx: Transaction, beforeMs: number): number {
-  const { federation, stamps } = tx.tables;
-  const before = federation.record;
-  if (before === null) return 0;
-  let greatest = before.ForgottenIndex;
-  const gone: string[] = [];
-  stamps.records.visitAbove(null, null, 0, ({ Ms, Index }, key) => {
-    if (Ms >= beforeMs) return;
-    gone.push(key);
-    greatest = Math.max(greatest, Index);
-  });
-  for (const key of gone) {
-    const stamp = stamps.records.get(key)!;
-    tx.write({ table: "stamps", key, before: stamp, after: null });
-  }
-  if (greatest > before.ForgottenIndex)
-    tx.write({
-      table: "federation",
-      key: "",
-      before,
-      after: { ...before, ForgottenIndex: greatest, ModifyIndex: tx.index },
+/** Removes the stamps of keys deleted before `beforeMs`. The result is how many it removed. */
+export const kvForgetCommand: CommandDescriptor<{ type: "kv.forget"; beforeMs: number }, number> = {
+  type: "kv.forget",
+  level: 1,
+  metric: ["kvs", "forget"],
+  fields: { beforeMs: number },
+  apply(tx, { beforeMs }) {
+    const { federation, stamps } = tx.tables;
+    const before = federation.record;
+    if (before === null) return 0;
+    let greatest = before.ForgottenIndex;
+    const gone: string[] = [];
+    stamps.records.visitAbove(null, null, 0, ({ Ms, Index }, key) => {
+      if (Ms >= beforeMs) return;
+      gone.push(key);
+      greatest = Math.max(greatest, Index);
     });
-  return gone.length;
-}
-
-/** One version of a key, as sent between datacenters. A `Value` of null means that the key was deleted. */
-export interface KVVersion {
-  Key: string;
-  Value: Uint8Array | null;
-  Flags: Uint64;
-  /** `Ms`, `Origin` and `Seen` come from the key's stamp. They are 0, "" and null for an unstamped key. */
-  Ms: number;
-  Origin: string;
-  Seen: UserMap<number> | null;
-}
-
-/** Applies replicated versions of keys and records the link's progress. */
-export interface KVReplicate {
-  type: "kv.replicate";
-  link: string;
-  /** The expected ModifyIndex of the link's row, or 0 for no row. On a mismatch the command does nothing. */
-  on: number;
-  position: Pick<ReplicationLink, "Identity" | "Phase" | "Index" | "After" | "Via">;
-  versions: KVVersion[];
-}
-
-/** The result of `kv.replicate`. */
-export interface KVReplicated {
-  Written: number;
-  Deleted: number;
-  Conflicts: number;
-  /** Some of the keys that both sides had written. */
-  ConflictKeys: string[];
-}
+    for (const key of gone) {
+      const stamp = stamps.records.get(key)!;
+      tx.write({ table: "stamps", key, before: stamp, after: null });
+    }
+    if (greatest > before.ForgottenIndex)
+      tx.write({
+        table: "federation",
+        key: "",
+        before,
+        after: { ...before, ForgottenIndex: greatest, ModifyIndex: tx.index },
+      });
+    return gone.length;
+  },
+};

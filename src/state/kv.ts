@@ -2,7 +2,8 @@
 // matches the stored entry is a no-op and keeps its ModifyIndex.
 
 import type { KVEntry, Uint64 } from "../types/records.ts";
-import type { Refusal } from "./command-descriptor.ts";
+import { bytes, type Fields, type Form, integer, optional, record, text, uint64 } from "../util/shape-check.ts";
+import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
 import { sameBytes } from "./equal.ts";
 import { fold, prefixEnd } from "./key.ts";
 import type { Transaction } from "./transaction.ts";
@@ -162,6 +163,18 @@ function increment(value: Uint64): Uint64 {
   return value < Number.MAX_SAFE_INTEGER ? value + 1 : BigInt(value) + 1n;
 }
 
+// The commands.
+
+/** What every write of a key carries. */
+export interface KVWrite {
+  key: string;
+  value: Uint8Array;
+  flags: Uint64;
+}
+
+/** The forms of those fields. */
+export const KV_WRITE_FIELDS: Fields<KVWrite> = { key: text, value: bytes, flags: uint64 };
+
 /**
  * The state of a lock when the leader checked its in-memory lock delays. An entry applied between that check and this
  * command can start a new delay.
@@ -172,3 +185,95 @@ export interface LockSeen {
   /** The other session that held the lock. Set only if ending that session would start a lock delay. */
   holder?: string;
 }
+
+/** The form of `seen` in a lock. */
+export const seenForm: Form<LockSeen | undefined> = optional(
+  record<LockSeen>({ lockIndex: uint64, holder: optional(text) }),
+);
+
+/** The result of a lock or unlock: false if the lock was not acquired or released. */
+const isWritten = (outcome: KVEntry | null | Refusal): boolean | Refusal =>
+  isRefusal(outcome) ? outcome : outcome !== null;
+
+/** Sets a key. */
+export const kvSetCommand: CommandDescriptor<{ type: "kv.set" } & KVWrite, true> = {
+  type: "kv.set",
+  level: 1,
+  metric: ["kvs", "set"],
+  fields: KV_WRITE_FIELDS,
+  apply(tx, { key, value, flags }) {
+    kvSet(tx, key, value, flags);
+    return true;
+  },
+};
+
+/** Sets only if the entry's ModifyIndex is `index`; 0 means only if there is no entry. */
+export const kvCasCommand: CommandDescriptor<{ type: "kv.cas"; index: Uint64 } & KVWrite, boolean> = {
+  type: "kv.cas",
+  level: 1,
+  metric: ["kvs", "cas"],
+  fields: { ...KV_WRITE_FIELDS, index: uint64 },
+  apply: (tx, { key, value, flags, index }) => kvCas(tx, key, value, flags, index) !== null,
+};
+
+interface KVLock extends KVWrite {
+  type: "kv.lock";
+  session: string;
+  seen?: LockSeen;
+}
+
+/** Acquires a lock and sets its key. */
+export const kvLockCommand: CommandDescriptor<KVLock, boolean> = {
+  type: "kv.lock",
+  level: 1,
+  metric: ["kvs", "lock"],
+  fields: { ...KV_WRITE_FIELDS, session: text, seen: seenForm },
+  apply: (tx, { key, value, flags, session, seen }) => isWritten(kvLock(tx, key, value, flags, session, seen)),
+};
+
+/** Releases a lock and sets its key. */
+export const kvUnlockCommand: CommandDescriptor<{ type: "kv.unlock"; session: string } & KVWrite, boolean> = {
+  type: "kv.unlock",
+  level: 1,
+  metric: ["kvs", "unlock"],
+  fields: { ...KV_WRITE_FIELDS, session: text },
+  apply: (tx, { key, value, flags, session }) => isWritten(kvUnlock(tx, key, value, flags, session)),
+};
+
+/** Deletes a key if it exists. */
+export const kvDeleteCommand: CommandDescriptor<{ type: "kv.delete"; key: string }, true> = {
+  type: "kv.delete",
+  level: 1,
+  metric: ["kvs", "delete"],
+  fields: { key: text },
+  apply(tx, { key }) {
+    kvDelete(tx, key);
+    return true;
+  },
+};
+
+/** Deletes only if the ModifyIndex is `index`, so 0 never deletes. The result is true if there is no entry. */
+export const kvDeleteCasCommand: CommandDescriptor<{ type: "kv.delete-cas"; key: string; index: Uint64 }, boolean> = {
+  type: "kv.delete-cas",
+  level: 1,
+  metric: ["kvs", "delete-cas"],
+  fields: { key: text, index: uint64 },
+  apply: (tx, { key, index }) => kvDeleteCas(tx, key, index),
+};
+
+interface KVDeleteTree {
+  type: "kv.delete-tree";
+  /** A plain string prefix: "" is the whole store. */
+  prefix: string;
+  /** The maximum number of keys to delete. Large values count as several keys. */
+  limit?: number;
+}
+
+/** Deletes every key that begins with `prefix`. The result is false if more keys may remain. */
+export const kvDeleteTreeCommand: CommandDescriptor<KVDeleteTree, boolean> = {
+  type: "kv.delete-tree",
+  level: 1,
+  metric: ["kvs", "delete-tree"],
+  fields: { prefix: text, limit: optional(integer) },
+  apply: (tx, { prefix, limit }) => kvDeleteTree(tx, prefix, limit),
+};

@@ -3,17 +3,40 @@
 // leader enforces lock delay, using `releasedLocks` in change.ts.
 
 import type { HealthCheck, Session, Unindexed } from "../types/records.ts";
+import { text } from "../util/shape-check.ts";
 import { writeCheck } from "./check.ts";
-import type { Refusal } from "./command-descriptor.ts";
+import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import { sameRecord } from "./equal.ts";
 import { fold, isKeyPart } from "./key.ts";
 import { kvDelete, kvRelease } from "./kv.ts";
 import { queryRemove } from "./prepared-query.ts";
-import { checkIds } from "./tables/sessions.ts";
+import { checkIds, sessionForm } from "./tables/sessions.ts";
 import type { Transaction } from "./transaction.ts";
 
+/** Creates a session. The result is its ID. */
+export const sessionCreateCommand: CommandDescriptor<{ type: "session.create"; session: Unindexed<Session> }, string> =
+  {
+    type: "session.create",
+    level: 1,
+    metric: ["session", "create"],
+    fields: { session: sessionForm },
+    apply: (tx, { session }) => sessionCreate(tx, session) ?? session.ID,
+  };
+
+/** Queues a session for invalidation by `endSessions`. An unknown ID is a no-op. */
+export const sessionDestroyCommand: CommandDescriptor<{ type: "session.destroy"; id: string }, true> = {
+  type: "session.destroy",
+  level: 1,
+  metric: ["session", "destroy"],
+  fields: { id: text },
+  apply(tx, { id }) {
+    tx.doomed.push(id);
+    return true;
+  },
+};
+
 /** Creates a session if its node and checks allow it. Creating an identical session again is a no-op. */
-export function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | null {
+function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | null {
   const { sessions, nodes } = tx.tables;
   if (input.ID === "") return { code: "refused", message: "Missing session ID" };
   const ids = checkIds(input);
@@ -50,11 +73,6 @@ export function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refus
   tx.write({ table: "sessions", key: fold(session.ID), before: null, after: session });
   updateSessionChecks(tx, session, session);
   return null;
-}
-
-/** Queues a session for invalidation by `endSessions`. An unknown ID is a no-op. */
-export function sessionDestroy(tx: Transaction, id: string): void {
-  tx.doomed.push(id);
 }
 
 /** Invalidates the queued sessions in order, including any that are queued as a result. */

@@ -3,6 +3,7 @@
 // every error is reported. Then everything is rolled back.
 
 import type { HealthCheck, KVEntry, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
+import { list, oneOf, text, uint64 } from "../util/shape-check.ts";
 import {
   checkCas,
   checkDelete,
@@ -14,12 +15,104 @@ import {
   serviceCas,
   serviceDelete,
 } from "./catalog.ts";
-import type { Refusal } from "./command-descriptor.ts";
+import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
 import { prefixEnd } from "./key.ts";
-import { kvCas, kvDelete, kvDeleteCas, kvDeleteTree, kvLock, kvSet, kvUnlock, type LockSeen } from "./kv.ts";
+import {
+  KV_WRITE_FIELDS,
+  kvCas,
+  kvDelete,
+  kvDeleteCas,
+  kvDeleteTree,
+  kvLock,
+  kvSet,
+  kvUnlock,
+  type LockSeen,
+  seenForm,
+} from "./kv.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import { endSessions } from "./session.ts";
+import { checkForm } from "./tables/checks.ts";
+import { nodeForm } from "./tables/nodes.ts";
+import { serviceForm } from "./tables/services.ts";
 import type { Transaction } from "./transaction.ts";
+
+export type TxnKVVerb =
+  | "set"
+  | "cas"
+  | "lock"
+  | "unlock"
+  | "get"
+  | "get-or-empty"
+  | "get-tree"
+  | "check-index"
+  | "check-session"
+  | "check-not-exists"
+  | "delete"
+  | "delete-tree"
+  | "delete-cas";
+
+/** The verbs of nodes, services and checks. */
+export type TxnCatalogVerb = "set" | "cas" | "get" | "delete" | "delete-cas";
+
+/** An unknown verb may reach the log. The store reports it with Consul's error text. */
+export type TxnOperation =
+  | {
+      kind: "kv";
+      verb: TxnKVVerb;
+      /** The prefix, for `get-tree` and `delete-tree`. */
+      key: string;
+      value: Uint8Array;
+      flags: Uint64;
+      index: Uint64;
+      session: string;
+      seen?: LockSeen;
+    }
+  /** `index` is what `cas` and `delete-cas` compare with the ModifyIndex. `get` finds by ID if there is one. */
+  | { kind: "node"; verb: TxnCatalogVerb; node: Unindexed<Node>; index: Uint64 }
+  | { kind: "service"; verb: TxnCatalogVerb; service: Unindexed<NodeService>; index: Uint64 }
+  | { kind: "check"; verb: TxnCatalogVerb; check: Unindexed<HealthCheck>; index: Uint64 };
+
+/** A KV result. `Value` is null unless the verb reads it. */
+export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
+
+/** `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. */
+export type TxnResult =
+  | { KV: TxnKV }
+  | { Node: Node }
+  | { Service: NodeService }
+  | { Check: HealthCheck }
+  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string };
+
+export interface TxnError {
+  OpIndex: number;
+  What: string;
+}
+
+/** Exactly one field is non-null. With errors nothing was changed, but the command does not count as refused. */
+export interface TxnOutcome {
+  Results: TxnResult[] | null;
+  Errors: TxnError[] | null;
+}
+
+const operationForm = oneOf<TxnOperation, "kind">("kind", {
+  kv: { ...KV_WRITE_FIELDS, verb: text, index: uint64, session: text, seen: seenForm },
+  node: { verb: text, node: nodeForm, index: uint64 },
+  service: { verb: text, service: serviceForm, index: uint64 },
+  check: { verb: text, check: checkForm, index: uint64 },
+});
+
+/** Applies all operations or none. */
+export const txnCommand: CommandDescriptor<{ type: "txn"; operations: TxnOperation[] }, TxnOutcome> = {
+  type: "txn",
+  level: 1,
+  metric: ["txn"],
+  fields: { operations: list(operationForm) },
+  apply(tx, { operations }) {
+    const outcome = runTxn(tx, operations);
+    if (outcome.Errors !== null) tx.rollback();
+    return outcome;
+  },
+};
 
 type Operation<K extends TxnOperation["kind"]> = Extract<TxnOperation, { kind: K }>;
 
@@ -82,10 +175,6 @@ function run(tx: Transaction, operation: TxnOperation): Outcome {
 /** Quotes a name as Consul does. */
 function quote(name: string): string {
   return JSON.stringify(name);
-}
-
-function isRefusal(outcome: object): outcome is Refusal {
-  return "code" in outcome;
 }
 
 function shown(entry: KVEntry, value: Uint8Array | null): TxnResult {
@@ -228,62 +317,4 @@ function runCheck(tx: Transaction, operation: Operation<"check">): Outcome {
     default:
       return `unknown check operation: ${String(operation.verb)}`;
   }
-}
-
-export type TxnKVVerb =
-  | "set"
-  | "cas"
-  | "lock"
-  | "unlock"
-  | "get"
-  | "get-or-empty"
-  | "get-tree"
-  | "check-index"
-  | "check-session"
-  | "check-not-exists"
-  | "delete"
-  | "delete-tree"
-  | "delete-cas";
-
-/** The verbs of nodes, services and checks. */
-export type TxnCatalogVerb = "set" | "cas" | "get" | "delete" | "delete-cas";
-
-/** An unknown verb may reach the log. The store reports it with Consul's error text. */
-export type TxnOperation =
-  | {
-      kind: "kv";
-      verb: TxnKVVerb;
-      /** The prefix, for `get-tree` and `delete-tree`. */
-      key: string;
-      value: Uint8Array;
-      flags: Uint64;
-      index: Uint64;
-      session: string;
-      seen?: LockSeen;
-    }
-  /** `index` is what `cas` and `delete-cas` compare with the ModifyIndex. `get` finds by ID if there is one. */
-  | { kind: "node"; verb: TxnCatalogVerb; node: Unindexed<Node>; index: Uint64 }
-  | { kind: "service"; verb: TxnCatalogVerb; service: Unindexed<NodeService>; index: Uint64 }
-  | { kind: "check"; verb: TxnCatalogVerb; check: Unindexed<HealthCheck>; index: Uint64 };
-
-/** A KV result. `Value` is null unless the verb reads it. */
-export type TxnKV = Omit<KVEntry, "Value"> & { Value: Uint8Array | null };
-
-/** `Tree` stands for the results of a large `get-tree`: a snapshot of the keys, which the endpoint reads in steps. */
-export type TxnResult =
-  | { KV: TxnKV }
-  | { Node: Node }
-  | { Service: NodeService }
-  | { Check: HealthCheck }
-  | { Tree: OrderedMapSnapshot<KVEntry>; prefix: string };
-
-export interface TxnError {
-  OpIndex: number;
-  What: string;
-}
-
-/** Exactly one field is non-null. With errors nothing was changed, but the command does not count as refused. */
-export interface TxnOutcome {
-  Results: TxnResult[] | null;
-  Errors: TxnError[] | null;
 }

@@ -4,11 +4,14 @@
 
 import type { ConfigEntry, NodeService, Unindexed } from "../types/records.ts";
 import { formatIp, type IpNetwork, networkContains, parseCidr, parseIp } from "../util/ip-address.ts";
+import { list, text } from "../util/shape-check.ts";
 import { toUserMap } from "../util/user-map.ts";
+import type { CommandDescriptor } from "./command-descriptor.ts";
 import { sameData } from "./equal.ts";
 import { fold, isKeyPart, keyOf } from "./key.ts";
 import type { Tables } from "./tables.ts";
 import { linkedServices } from "./tables/config.ts";
+import { cidrForm } from "./tables/virtual-ip-range.ts";
 import type { VirtualIp } from "./tables/virtual-ips.ts";
 import { connectTarget } from "./topic.ts";
 import type { Transaction } from "./transaction.ts";
@@ -41,13 +44,19 @@ export function isInMesh({ services, config }: Tables, service: string): boolean
 }
 
 /** Sets the range, and assigns addresses to the services that are already in the mesh. False if it was set before. */
-export function virtualIpStart(tx: Transaction, Cidr: string): boolean {
-  if (isStarted(tx.tables)) return false;
-  const after = { Cidr, Last: 0, CreateIndex: tx.index, ModifyIndex: tx.index };
-  tx.write({ table: "virtualIpRange", key: "", before: null, after });
-  assignVirtualIps(tx);
-  return true;
-}
+export const virtualIpStartCommand: CommandDescriptor<{ type: "virtual-ip.start"; cidr: string }, boolean> = {
+  type: "virtual-ip.start",
+  level: 2,
+  metric: ["virtual_ip", "start"],
+  fields: { cidr: cidrForm },
+  apply(tx, { cidr: Cidr }) {
+    if (isStarted(tx.tables)) return false;
+    const after = { Cidr, Last: 0, CreateIndex: tx.index, ModifyIndex: tx.index };
+    tx.write({ table: "virtualIpRange", key: "", before: null, after });
+    assignVirtualIps(tx);
+    return true;
+  },
+};
 
 /** Gives an address to each service in the mesh that lacks one. Does nothing before the range is set. */
 export function assignVirtualIps(tx: Transaction): void {
@@ -105,30 +114,51 @@ export function settleVirtualIps(tx: Transaction): void {
   }
 }
 
-/** Replaces a service's manual addresses, and takes them away from other services. */
-export function virtualIpAssign(tx: Transaction, { service, addresses }: VirtualIpAssign): ManualVirtualIps {
-  const table = tx.tables.virtualIps;
-  const own = table.records.get(fold(service));
-  if (own === undefined) return { isFound: false, takenFrom: [] };
-  const wanted = new Set(addresses);
-  const others = new Set(addresses.flatMap((address) => table.holder(address) ?? []));
-  others.delete(own);
-  const set = (before: VirtualIp, Manual: string[]): void =>
-    tx.write({
-      table: "virtualIps",
-      key: fold(before.Service),
-      before,
-      after: { ...before, Manual, ModifyIndex: tx.index },
-    });
-  for (const other of others)
-    set(
-      other,
-      other.Manual.filter((address) => !wanted.has(address)),
-    );
-  const sorted = [...wanted].sort();
-  if (sorted.join() !== own.Manual.join()) set(own, sorted);
-  return { isFound: true, takenFrom: Array.from(others, ({ Service }) => Service).sort() };
+/** Replaces the manual virtual IPs of a service. */
+export interface VirtualIpAssign {
+  type: "virtual-ip.assign";
+  service: string;
+  addresses: string[];
 }
+
+/** The outcome of `VirtualIpAssign`. */
+export interface ManualVirtualIps {
+  /** False if the service is not in the mesh. Nothing has changed then. */
+  isFound: boolean;
+  /** The services that lost an address. */
+  takenFrom: string[];
+}
+
+/** Replaces a service's manual addresses, and takes them away from other services. */
+export const virtualIpAssignCommand: CommandDescriptor<VirtualIpAssign, ManualVirtualIps> = {
+  type: "virtual-ip.assign",
+  level: 2,
+  metric: ["virtual_ip", "assign"],
+  fields: { service: text, addresses: list(text) },
+  apply(tx, { service, addresses }) {
+    const table = tx.tables.virtualIps;
+    const own = table.records.get(fold(service));
+    if (own === undefined) return { isFound: false, takenFrom: [] };
+    const wanted = new Set(addresses);
+    const others = new Set(addresses.flatMap((address) => table.holder(address) ?? []));
+    others.delete(own);
+    const set = (before: VirtualIp, Manual: string[]): void =>
+      tx.write({
+        table: "virtualIps",
+        key: fold(before.Service),
+        before,
+        after: { ...before, Manual, ModifyIndex: tx.index },
+      });
+    for (const other of others)
+      set(
+        other,
+        other.Manual.filter((address) => !wanted.has(address)),
+      );
+    const sorted = [...wanted].sort();
+    if (sorted.join() !== own.Manual.join()) set(own, sorted);
+    return { isFound: true, takenFrom: Array.from(others, ({ Service }) => Service).sort() };
+  },
+};
 
 /** Returns the service's address, or null if the range is full. */
 function ensureAddress(tx: Transaction, Service: string): string | null {
@@ -156,19 +186,4 @@ function addressAt({ network }: IpNetwork, offset: number): string {
   const tail = new DataView(bytes.buffer, bytes.length - 4);
   tail.setUint32(0, tail.getUint32(0) + offset);
   return formatIp({ ...network, bytes });
-}
-
-/** Replaces the manual virtual IPs of a service. */
-export interface VirtualIpAssign {
-  type: "virtual-ip.assign";
-  service: string;
-  addresses: string[];
-}
-
-/** The outcome of `VirtualIpAssign`. */
-export interface ManualVirtualIps {
-  /** False if the service is not in the mesh. Nothing has changed then. */
-  isFound: boolean;
-  /** The services that lost an address. */
-  takenFrom: string[];
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { decode, encode } from "../../src/codec/value.ts";
-import { checkCommand, SINCE } from "../../src/state/command-form.ts";
+import { checkCommand } from "../../src/state/command-form.ts";
 import type { Command, CommandResult } from "../../src/state/command.ts";
 import { StateStore } from "../../src/state/store.ts";
 import type { TxnKVVerb, TxnOutcome } from "../../src/state/txn.ts";
@@ -217,17 +217,12 @@ test("a command may have fields from newer versions, but unknown commands are re
 });
 
 test("a new command is kept out of the log until every server supports it", () => {
-  const command: Command = { type: "kv.forget", beforeMs: 1 };
-  SINCE.set(command.type, 2);
-  try {
-    assert.throws(() => checkCommand(command, 1), {
-      code: "refused",
-      message: /does not know kv\.forget: upgrade all/,
-    });
-    checkCommand(command, 2);
-  } finally {
-    SINCE.delete(command.type);
-  }
+  const command: Command = { type: "timeline.start", id: "a" };
+  assert.throws(() => checkCommand(command, 1), {
+    code: "refused",
+    message: /does not know timeline\.start: upgrade all/,
+  });
+  checkCommand(command, 2);
 });
 
 test("an entry from a newer version stops the server with advice, without showing its content", () => {

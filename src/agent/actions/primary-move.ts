@@ -13,7 +13,7 @@ import type { Platform } from "../../platform.ts";
 import { differingEntries } from "../../replicator/config-entries.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
-import { isNewer } from "../../state/federation.ts";
+import { isNewer } from "../../state/primary.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, Primary } from "../../types/records.ts";
 import { datacenterList } from "./datacenters.ts";

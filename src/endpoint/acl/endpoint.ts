@@ -1,8 +1,7 @@
 // What the endpoints of /v1/acl share: https://developer.hashicorp.com/consul/api-docs/acl
 import { sha256 } from "@noble/hashes/sha2.js";
 import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
-import type { AclAction } from "../../state/acl/command.ts";
-import type { CommandResult } from "../../state/command.ts";
+import type { AclAction, CommandResult } from "../../state/command.ts";
 import type { Read } from "../../state/read.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";

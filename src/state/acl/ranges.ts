@@ -4,9 +4,9 @@
 
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { fold } from "../key.ts";
-import type { Input } from "./command.ts";
 
 /** In the order of replication, so that a link arrives after its target. */
 export const REPLICATED_ACL_TABLES: readonly AclChanges["table"][] = ["aclPolicies", "aclRoles", "aclTokens"];
@@ -73,6 +73,6 @@ export function aclPages({ table, from, to }: AclRange, rows: readonly GlobalAcl
 
 /** Rows to write and IDs to delete, in one of the tables that are replicated between datacenters. */
 export type AclChanges =
-  | { table: "aclPolicies"; rows: Input<AclPolicy>[]; deleted: string[] }
-  | { table: "aclRoles"; rows: Input<AclRole>[]; deleted: string[] }
-  | { table: "aclTokens"; rows: Input<AclToken>[]; deleted: string[] };
+  | { table: "aclPolicies"; rows: Unindexed<AclPolicy>[]; deleted: string[] }
+  | { table: "aclRoles"; rows: Unindexed<AclRole>[]; deleted: string[] }
+  | { table: "aclTokens"; rows: Unindexed<AclToken>[]; deleted: string[] };

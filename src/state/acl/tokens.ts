@@ -1,11 +1,11 @@
-// The commands that write tokens. Each returns the token's accessor or a refusal.
+// The rules for writing tokens, which several commands share.
 
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import type { Refusal } from "../command-descriptor.ts";
-import { notPrimary } from "../federation.ts";
+import { notPrimary } from "../primary.ts";
 import type { Transaction } from "../transaction.ts";
-import { aclRefusal, dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
+import { aclRefusal, putAclRow } from "./rows.ts";
 
 /** What an asker without acl:write sees in place of a secret. */
 export const HIDDEN_SECRET = "<hidden>";
@@ -13,7 +13,7 @@ export const HIDDEN_SECRET = "<hidden>";
 /** False for values that would let anybody in if they were stored as a secret (CVE-2019-8336). */
 export const isStorableSecret = (secret: string): boolean => secret !== "" && secret !== HIDDEN_SECRET;
 
-/** Creates or updates a token. */
+/** Creates or updates a token. Returns its accessor. */
 export function tokenSet(tx: Transaction, token: Unindexed<AclToken>, isNew: boolean): string | Refusal {
   const refusal = (token.Local ? null : notPrimary(tx)) ?? (isNew ? checkNew(tx, token) : checkUpdate(tx, token));
   return refusal ?? putAclRow(tx, "aclTokens", token.AccessorID, token);
@@ -34,20 +34,6 @@ function checkUpdate({ tables }: Transaction, token: Unindexed<AclToken>): Refus
   const isSame =
     before?.SecretID === token.SecretID && before.Local === token.Local && before.CreateTime === token.CreateTime;
   return isSame ? null : aclRefusal(`Cannot find token "${token.AccessorID}"`);
-}
-
-/** Deletes a token. */
-export function tokenDelete(tx: Transaction, id: string): string | Refusal {
-  const refusal = tx.tables.aclTokens.get(id)?.Local === false ? notPrimary(tx) : null;
-  return refusal ?? dropAclRow(tx, "aclTokens", id) ?? nothingToDelete("token");
-}
-
-/** Creates the first management token, or another one after a reset. */
-export function tokenBootstrap(tx: Transaction, token: Unindexed<AclToken>, resetIndex: number): string | Refusal {
-  const refusal = bootstrapRefusal(tx.tables.aclBootstrap.record?.ModifyIndex ?? 0, resetIndex);
-  if (refusal !== null) return refusal;
-  markBootstrapped(tx);
-  return tokenSet(tx, token, true);
 }
 
 /** Why a bootstrap is refused, or null. `expected` is the store's reset index. */

@@ -284,7 +284,7 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "transaction-not-atomic",
     what: "a transaction that failed leaves behind what it had done",
-    edits: [edit("state/apply.ts", "      if (outcome.Errors !== null) tx.rollback();\n", "")],
+    edits: [edit("state/txn.ts", "    if (outcome.Errors !== null) tx.rollback();\n", "")],
   },
   {
     name: "session-end-forgotten",

@@ -1,8 +1,7 @@
 // Loads a snapshot from an archive and applies the log after it, checking the chain and the state hash at each piece.
 import { decode } from "../../../codec/value.ts";
 import type { Change } from "../../../state/change.ts";
-import type { Command } from "../../../state/command.ts";
-import { indexAfterJump } from "../../../state/fence.ts";
+import { type Command, indexAfterJump } from "../../../state/command.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";

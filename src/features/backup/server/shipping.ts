@@ -7,7 +7,7 @@ import type { Timer } from "../../../host/timers.ts";
 import type { Entry } from "../../../raft/types.ts";
 import { notLeader } from "../../../rpc/errors.ts";
 import { PART_BYTES } from "../../../server/snapshots/restore-through-log.ts";
-import { indexAfterJump } from "../../../state/fence.ts";
+import { indexAfterJump } from "../../../state/command.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { messageOf } from "../../../util/reason-of.ts";

@@ -1,6 +1,6 @@
 // Keeps the copy of Consul's tokens, roles and policies current. It reads them from Consul's API, because the time that
 // a snapshot takes grows with the number of keys. See DESIGN.md.
-import type { CopiedRow } from "../../../state/command.ts";
+import type { CopiedRow } from "../../../state/fence.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { decode, type Decoder } from "../../../util/decode.ts";

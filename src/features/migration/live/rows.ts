@@ -1,8 +1,7 @@
 // Converts and compares the rows of the two sides. They differ only in the servers and in the check of moved machines.
 import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
-import type { CopiedRow } from "../../../state/command.ts";
 import { sameBytes, sameData } from "../../../state/equal.ts";
-import { COPIED_TABLES } from "../../../state/fence.ts";
+import { COPIED_TABLES, type CopiedRow } from "../../../state/fence.ts";
 import { fold } from "../../../state/key.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";

@@ -1,5 +1,5 @@
 // Reads Consul's snapshot and settings, and finds what an operator must know before a step.
-import type { CopiedRow } from "../../../state/command.ts";
+import type { CopiedRow } from "../../../state/fence.ts";
 import { fold } from "../../../state/key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration, MigrationCheck, UnmovedMachine } from "../../../types/migration.ts";

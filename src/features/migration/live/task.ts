@@ -1,8 +1,8 @@
 // A piece of the leader's work. Once its signal aborts, it can write neither to the log nor to Consul.
 import type { Agent } from "../../../agent/agent.ts";
 import { encode } from "../../../codec/value.ts";
-import type { Command, CopiedRow } from "../../../state/command.ts";
-import { isFrozen } from "../../../state/fence.ts";
+import type { Command } from "../../../state/command.ts";
+import { type CopiedRow, isFrozen } from "../../../state/fence.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration } from "../../../types/migration.ts";
 import { ConsulAdmin, type ConsulLink } from "./consul.ts";

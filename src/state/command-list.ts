@@ -1,0 +1,25 @@
+// The list of commands. See "How to add a command" in DESIGN.md.
+
+export * from "./acl/commands.ts";
+export { caSetCommand } from "./ca.ts";
+export { deregisterCommand, registerCommand } from "./catalog.ts";
+export { autopilotSetCommand, configDeleteCommand, configSetCommand } from "./config-entry.ts";
+export { coordinateCommand } from "./coordinate.ts";
+export { federationSetCommand, replicateCommand } from "./federation.ts";
+export { migrationCopyCommand, migrationSetCommand } from "./fence.ts";
+export { kvForgetCommand, kvReplicateCommand } from "./kv-replicate.ts";
+export {
+  kvCasCommand,
+  kvDeleteCasCommand,
+  kvDeleteCommand,
+  kvDeleteTreeCommand,
+  kvLockCommand,
+  kvSetCommand,
+  kvUnlockCommand,
+} from "./kv.ts";
+export { queryDeleteCommand, querySetCommand } from "./prepared-query.ts";
+export { sessionCreateCommand, sessionDestroyCommand } from "./session.ts";
+export { timelineStartCommand } from "./timeline.ts";
+export { txnCommand } from "./txn.ts";
+export { levelSetCommand, tombstoneReapCommand } from "./upkeep.ts";
+export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";
