@@ -14,7 +14,9 @@ function runtime(): { name: keyof typeof OLDEST; version: string } {
   return deno === undefined ? { name: "Node", version: node } : { name: "Deno", version: deno };
 }
 
-const isBefore = (version: string, other: string): boolean => version.localeCompare(other, "en", { numeric: true }) < 0;
+/** `localeCompare` could do this, but its first call takes several milliseconds. */
+const sortable = (version: string): string => version.replace(/\d+/g, (digits) => digits.padStart(6, "0"));
+const isBefore = (version: string, other: string): boolean => sortable(version) < sortable(other);
 
 function tooOld(): string | null {
   const { name, version } = runtime();

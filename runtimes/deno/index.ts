@@ -1,6 +1,6 @@
 // `proconsul/deno`: everything an agent needs on Deno. The platform, stores and configuration are shared with Node.
 import { type EmbeddedAgent, embed, type EmbedOptions } from "../node/embed.ts";
-import { runtime } from "./main.ts";
+import { runtime } from "./runtime.ts";
 
 export type { EmbeddedAgent, EmbedOptions } from "../node/embed.ts";
 export {

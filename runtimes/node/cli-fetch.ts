@@ -1,69 +1,137 @@
 // The CLI's `fetch`, built on `node:http` and `node:https`. It supports Unix sockets, custom certificates and any port,
 // and has no timeouts.
-import { request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
+//
+// On Node, the first use of `Headers` or `Response` loads undici, which takes twice as long as Node's own start. So
+// does `import "node:http"`. A command's client therefore gets light stand-ins for both.
+import type { ClientRequest, IncomingMessage, RequestOptions } from "node:http";
 import { Readable } from "node:stream";
 import type { Fetch, TransportOptions } from "../../src/cli/io.ts";
-import { tlsOptions } from "./cli-tls.ts";
 
 /** The same limit as in the built-in `fetch`. */
 const REDIRECTS_MAX = 20;
 const REDIRECTS = new Set([301, 302, 307, 308]);
 
+type Open = (url: URL, options: RequestOptions, answered: (message: IncomingMessage) => void) => ClientRequest;
+
 /**
  * Returns a `fetch` that uses these options. Same-origin redirects are followed with the original method and body.
  * Cross-origin redirects are returned to the caller, because the request may contain a token.
  */
-export function cliFetch(options: TransportOptions): Fetch {
-  const send = sender(options);
-  return async (address, init = {}) => {
-    let url = address;
+export function cliFetch(options: TransportOptions, secure?: Promise<Open>): Fetch {
+  async function follow(address: string, init: RequestInit, headers: Headers | LightHeaders): Promise<LightResponse> {
+    let url = new URL(address);
+    const open = await (url.protocol === "https:" ? (secure ??= openSecure(options)) : openPlain());
+    const settings = {
+      method: init.method ?? "GET",
+      headers: Object.fromEntries(headers.entries()),
+      ...(options.unixSocket === undefined ? {} : { socketPath: options.unixSocket }),
+      ...(init.signal ? { signal: init.signal } : {}),
+    };
     for (let left = REDIRECTS_MAX; ; left--) {
-      const response = await send(url, init);
+      const response = new LightResponse(await send(open, url, settings, init));
       const location = response.headers.get("location");
       if (location === null || !REDIRECTS.has(response.status) || !URL.canParse(location, url)) return response;
       const next = new URL(location, url);
       // A stream can be sent only once.
-      if (left === 0 || next.origin !== new URL(url).origin || init.body instanceof ReadableStream) return response;
+      if (left === 0 || next.origin !== url.origin || init.body instanceof ReadableStream) return response;
       await response.body?.cancel();
-      url = next.href;
+      url = next;
     }
-  };
+  }
+  const whole: Fetch = async (url, init = {}) => (await follow(url, init, new Headers(init.headers))).whole();
+  const fetch = (url: string, init: RequestInit): Promise<unknown> => follow(url, init, init.headers as Headers);
+  return Object.assign(whole, { light: { fetch, Headers: LightHeaders } as unknown as Fetch["light"] });
 }
 
-function sender(options: TransportOptions): Fetch {
+/** Like `cliFetch`, but checks the certificates now. @throws Error if they are unusable. */
+export async function checkedFetch(options: TransportOptions): Promise<Fetch> {
+  if (Object.keys(options).every((name) => name === "unixSocket")) return cliFetch(options);
+  const secure = openSecure(options);
+  await secure;
+  return cliFetch(options, secure);
+}
+
+async function openPlain(): Promise<Open> {
+  return (process.getBuiltinModule?.("node:http") ?? (await import("node:http"))).request;
+}
+
+async function openSecure(options: TransportOptions): Promise<Open> {
+  const [{ request }, { tlsOptions }] = await Promise.all([import("node:https"), import("./cli-tls.ts")]);
   const tls = tlsOptions(options);
-  return (address, init = {}) =>
-    new Promise((resolve, reject) => {
-      const url = new URL(address);
-      const request = (url.protocol === "https:" ? httpsRequest : httpRequest)(
-        url,
-        {
-          method: init.method ?? "GET",
-          headers: Object.fromEntries(new Headers(init.headers).entries()),
-          ...(options.unixSocket === undefined ? {} : { socketPath: options.unixSocket }),
-          ...(url.protocol === "https:" ? tls : {}),
-          ...(init.signal ? { signal: init.signal } : {}),
-        },
-        (message) => {
-          const headers: [string, string][] = [];
-          for (let i = 0; i < message.rawHeaders.length; i += 2)
-            headers.push([message.rawHeaders[i] as string, message.rawHeaders[i + 1] as string]);
-          const status = message.statusCode as number;
-          const empty = status === 204 || status === 304;
-          resolve(
-            new Response(empty ? null : (Readable.toWeb(message) as unknown as ReadableStream), { status, headers }),
-          );
-        },
-      );
-      request.once("error", (error) => reject(Object.assign(error, { unixSocket: options.unixSocket })));
-      const { body, signal } = init;
-      // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
-      if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));
-      else if (body instanceof Uint8Array) request.setHeader("Content-Length", body.length);
-      // On a reused connection, Deno aborts the request without emitting an error.
-      signal?.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-      if (body instanceof ReadableStream) Readable.fromWeb(body as never).pipe(request);
-      else request.end(body ?? undefined);
-    });
+  return (url, settings, answered) => request(url, { ...settings, ...tls }, answered);
+}
+
+function send(open: Open, url: URL, settings: RequestOptions, { body, signal }: RequestInit): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const request = open(url, settings, resolve);
+    request.once("error", (error) => reject(Object.assign(error, { unixSocket: settings.socketPath })));
+    // For a DELETE with a body, node:http sets neither Content-Length nor chunked encoding.
+    if (typeof body === "string") request.setHeader("Content-Length", Buffer.byteLength(body));
+    else if (body instanceof Uint8Array) request.setHeader("Content-Length", body.length);
+    // On a reused connection, Deno aborts the request without emitting an error.
+    signal?.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
+    if (body instanceof ReadableStream) Readable.fromWeb(body as never).pipe(request);
+    else request.end(body ?? undefined);
+  });
+}
+
+/** The part of `Headers` that the client uses. */
+class LightHeaders {
+  readonly #values = new Map<string, string>();
+
+  constructor(given: Readonly<Record<string, unknown>> = {}) {
+    for (const [name, value] of Object.entries(given)) this.set(name, String(value));
+  }
+
+  set(name: string, value: string): void {
+    this.#values.set(name.toLowerCase(), value.trim());
+  }
+
+  get(name: string): string | null {
+    return this.#values.get(name.toLowerCase()) ?? null;
+  }
+
+  has(name: string): boolean {
+    return this.get(name) !== null;
+  }
+
+  entries(): Iterable<[string, string]> {
+    return this.#values;
+  }
+}
+
+/** The part of `Response` that the client uses. */
+class LightResponse {
+  readonly status: number;
+  readonly ok: boolean;
+  readonly headers: LightHeaders;
+  readonly #message: IncomingMessage;
+  #body: ReadableStream<Uint8Array> | undefined;
+
+  constructor(message: IncomingMessage) {
+    this.#message = message;
+    this.status = message.statusCode as number;
+    this.ok = this.status >= 200 && this.status < 300;
+    this.headers = new LightHeaders(message.headers);
+  }
+
+  get body(): ReadableStream<Uint8Array> | null {
+    if (this.status === 204 || this.status === 304) return null;
+    return (this.#body ??= Readable.toWeb(this.#message) as unknown as ReadableStream<Uint8Array>);
+  }
+
+  async text(): Promise<string> {
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of this.#message) chunks.push(chunk as Uint8Array);
+    return new TextDecoder().decode(Buffer.concat(chunks));
+  }
+
+  whole(): Response {
+    const raw = this.#message.rawHeaders;
+    const headers = raw.flatMap((name, at): [string, string][] =>
+      at % 2 === 0 ? [[name, raw[at + 1] as string]] : [],
+    );
+    return new Response(this.body, { status: this.status, headers });
+  }
 }

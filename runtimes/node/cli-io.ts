@@ -2,15 +2,13 @@
 import { spawn } from "node:child_process";
 import { createWriteStream } from "node:fs";
 import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "node:fs/promises";
-import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionIo, ConnectionSettings } from "../../src/cli/connection.ts";
 import { resolveConnection } from "../../src/cli/connection.ts";
 import type { ClientOptions } from "../../src/client/edge.ts";
-import { cliFetch } from "./cli-fetch.ts";
-import { interfaceAddresses } from "./config-files.ts";
+import { checkedFetch, cliFetch } from "./cli-fetch.ts";
 import { readableError } from "./file-error.ts";
 import type {
   ChildExit,
@@ -45,7 +43,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     serve: async (port, handle) => (await import("./cli-server.ts")).serveLocally(port, handle),
     browse,
     ownPackage: async () => (await import("./own-package.ts")).ownPackage(),
-    machine: () => ({ hostname: hostname(), interfaces: interfaceAddresses() }),
+    machine: async () => (await import("./config-files.ts")).machineInfo(),
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),
     now: () => performance.now(),
     wall: () => Date.now(),
@@ -108,7 +106,7 @@ function connectionIo(): ConnectionIo {
     stat: fileInfo,
     // The built-in `fetch` blocks some ports and times out after five minutes of silence.
     fetch: cliFetch({}),
-    transport: async (options) => cliFetch(options),
+    transport: checkedFetch,
   };
 }
 

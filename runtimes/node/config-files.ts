@@ -25,8 +25,7 @@ export function readConfig(flags: AgentFlags, fromServers: readonly ConfigSource
   const result = buildConfig({
     sources: [...fromServers, ...sources],
     flags,
-    hostname: hostname(),
-    interfaces: interfaceAddresses(),
+    ...machineInfo(),
   });
   return "errors" in result ? result : { config: result.config, warnings: [...warnings, ...result.warnings] };
 }
@@ -52,6 +51,11 @@ function ask({ type, path }: FileQuestion): FileAnswer {
   if (type === "list") return readdirSync(path);
   const info = statSync(path, { throwIfNoEntry: false });
   return info === undefined ? null : info.isDirectory() ? "directory" : "file";
+}
+
+/** What a configuration's defaults depend on. */
+export function machineInfo(): { hostname: string; interfaces: InterfaceAddress[] } {
+  return { hostname: hostname(), interfaces: interfaceAddresses() };
 }
 
 /** The addresses of the machine's interfaces. */

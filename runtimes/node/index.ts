@@ -1,7 +1,7 @@
 // `proconsul/node`: everything an agent needs on Node: the platform, durable stores, listeners and configuration.
 import { refuseOldNode } from "../start-failure.ts";
 import { type EmbeddedAgent, embed, type EmbedOptions } from "./embed.ts";
-import { runtime } from "./main.ts";
+import { runtime } from "./runtime.ts";
 
 export type { EmbeddedAgent, EmbedOptions } from "./embed.ts";
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";

@@ -1,6 +1,7 @@
 // The generated part of docs/compatibility.md. It looks up everything that Consul has in the product's own tables.
 import { readFileSync } from "node:fs";
-import { commandTable } from "../../src/cli/command-table.ts";
+import { loadCommands } from "../../src/cli/command-table.ts";
+import { cliFeatures } from "../../src/features/commands.ts";
 import { decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { checkRegistration } from "../../src/agent/local/registration.ts";
 import { configKeys } from "../../src/config/schema.ts";
@@ -9,6 +10,8 @@ import { code, codeList, table } from "../reference/markdown.ts";
 import { isServed, routeFor } from "../reference/served-routes.ts";
 import { CHECKS, COMMANDS, KEY_COUNT, list, OTHER_KEYS, ROUTES } from "./consul.ts";
 import { CHECK_NOTES, COMMAND_NOTES, KEY_NOTES, type Notes, ROUTE_NOTES } from "./notes.ts";
+
+const commandTable = await loadCommands(cliFeatures.commands);
 
 const STATUSES = ["works", "differs", "not here"] as const;
 

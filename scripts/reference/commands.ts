@@ -1,9 +1,12 @@
 // The command reference, from the table that also produces `-help`.
-import { commandTable } from "../../src/cli/command-table.ts";
+import { loadCommands } from "../../src/cli/command-table.ts";
+import { cliFeatures } from "../../src/features/commands.ts";
 import { type Command, program } from "../../src/cli/command.ts";
 import { connectionFlags } from "../../src/cli/connection.ts";
 import type { FlagSpec } from "../../src/config/flags.ts";
 import { code, page, plain, table } from "./markdown.ts";
+
+const commandTable = await loadCommands(cliFeatures.commands);
 
 /** Renders the page. */
 export function commandsPage(): string {

@@ -1,58 +1,10 @@
-// The table of all commands, used for dispatch and to generate help.
-import { backupCommands } from "../features/backup/commands/index.ts";
-import { connectCa } from "../features/ca/commands/connect-ca.ts";
-import { tls } from "../features/ca/commands/tls.ts";
-import { historyCommands } from "../features/history/commands/index.ts";
-import { configEntries } from "../features/mesh/commands/config.ts";
-import { intentions } from "../features/mesh/commands/intention.ts";
-import { serviceExports } from "../features/mesh/commands/services-export.ts";
-import { migrateCheck } from "../features/migration/commands/migrate-check.ts";
-import { migrateCommands } from "../features/migration/commands/migrate.ts";
-import { ui } from "../features/page/commands/ui.ts";
-import type { Command } from "./command.ts";
-import { aclCommands } from "./commands/acl/index.ts";
-import { agent } from "./commands/agent.ts";
-import { catalogDatacenters } from "./commands/catalog-datacenters.ts";
-import { catalogNodes } from "./commands/catalog-nodes.ts";
-import { catalogServices } from "./commands/catalog-services.ts";
-import { completionCommands } from "./commands/completion.ts";
-import { debug } from "./commands/debug/index.ts";
-import { event } from "./commands/event.ts";
-import { exec } from "./commands/exec.ts";
-import { forceLeave } from "./commands/force-leave.ts";
-import { info } from "./commands/info.ts";
-import { join } from "./commands/join.ts";
-import { keygen } from "./commands/keygen.ts";
-import { keyring } from "./commands/keyring.ts";
-import { kvDelete } from "./commands/kv-delete.ts";
-import { kvExport } from "./commands/kv-export.ts";
-import { kvGet } from "./commands/kv-get.ts";
-import { kvImport } from "./commands/kv-import.ts";
-import { kvPut } from "./commands/kv-put.ts";
-import { leave } from "./commands/leave.ts";
-import { lock } from "./commands/lock.ts";
-import { maint } from "./commands/maint.ts";
-import { members } from "./commands/members.ts";
-import { monitor } from "./commands/monitor.ts";
-import { newCommands } from "./commands/new/index.ts";
-import { operatorAutopilot } from "./commands/operator-autopilot.ts";
-import { operatorPrimary } from "./commands/operator-primary.ts";
-import { operatorRaft } from "./commands/operator-raft.ts";
-import { operatorUsage } from "./commands/operator-usage.ts";
-import { reload } from "./commands/reload.ts";
-import { rtt } from "./commands/rtt.ts";
-import { services } from "./commands/services.ts";
-import { snapshots } from "./commands/snapshot.ts";
+// The table of all commands, used for dispatch and to generate help. A command line loads only the module it needs.
+import type { Command, CommandModule } from "./command.ts";
 import { unsupported } from "./commands/unsupported.ts";
-import { validate } from "./commands/validate.ts";
-import { version } from "./commands/version.ts";
-import { watch } from "./commands/watch.ts";
 
 const groups: readonly Command[] = [
   { name: "catalog", synopsis: "Reads the catalog of nodes and services" },
-  { name: "config", synopsis: "Reads and writes configuration entries" },
   { name: "kv", synopsis: "Reads and writes the key-value store" },
-  { name: "migrate", synopsis: "Moves a running datacenter from Consul, and back" },
   { name: "operator", synopsis: "Tools for cluster operators" },
   { name: "operator autopilot", synopsis: "Shows and changes the autopilot configuration" },
   { name: "operator primary", synopsis: "Shows and moves the primary datacenter" },
@@ -61,53 +13,66 @@ const groups: readonly Command[] = [
   { name: "snapshot", synopsis: "Saves, restores and shows the state of a cluster" },
 ];
 
-export const commandTable: readonly Command[] = [
-  ...groups,
-  ...aclCommands,
-  agent,
-  ...backupCommands,
-  catalogDatacenters,
-  catalogNodes,
-  catalogServices,
-  ...completionCommands(() => commandTable),
-  ...configEntries,
-  ...connectCa,
-  debug,
-  event,
-  exec,
-  forceLeave,
-  ...historyCommands,
-  info,
-  ...intentions,
-  join,
-  keygen,
-  keyring,
-  kvDelete,
-  kvExport,
-  kvGet,
-  kvImport,
-  kvPut,
-  leave,
-  lock,
-  maint,
-  members,
-  ...migrateCommands,
-  migrateCheck,
-  monitor,
-  ...newCommands,
-  ...operatorAutopilot,
-  ...operatorPrimary,
-  ...operatorRaft,
-  ...operatorUsage,
-  reload,
-  rtt,
-  ...services,
-  ...serviceExports,
-  ...snapshots,
-  ...tls,
-  ui,
-  validate,
-  version,
-  watch,
-  ...unsupported,
+/** The commands of the core. Those of the features are in features/commands.ts. */
+export const coreCommands: readonly CommandModule[] = [
+  [["acl", "login", "logout"], async () => (await import("./commands/acl/index.ts")).aclCommands],
+  ["agent", async () => (await import("./commands/agent.ts")).agent],
+  ["catalog datacenters", async () => (await import("./commands/catalog-datacenters.ts")).catalogDatacenters],
+  ["catalog nodes", async () => (await import("./commands/catalog-nodes.ts")).catalogNodes],
+  ["catalog services", async () => (await import("./commands/catalog-services.ts")).catalogServices],
+  ["completion", async () => (await import("./commands/completion.ts")).completionCommands(loadCommands)],
+  ["debug", async () => (await import("./commands/debug/index.ts")).debug],
+  ["event", async () => (await import("./commands/event.ts")).event],
+  ["exec", async () => (await import("./commands/exec.ts")).exec],
+  ["force-leave", async () => (await import("./commands/force-leave.ts")).forceLeave],
+  ["info", async () => (await import("./commands/info.ts")).info],
+  ["join", async () => (await import("./commands/join.ts")).join],
+  ["keygen", async () => (await import("./commands/keygen.ts")).keygen],
+  ["keyring", async () => (await import("./commands/keyring.ts")).keyring],
+  ["kv delete", async () => (await import("./commands/kv-delete.ts")).kvDelete],
+  ["kv export", async () => (await import("./commands/kv-export.ts")).kvExport],
+  ["kv get", async () => (await import("./commands/kv-get.ts")).kvGet],
+  ["kv import", async () => (await import("./commands/kv-import.ts")).kvImport],
+  ["kv put", async () => (await import("./commands/kv-put.ts")).kvPut],
+  ["leave", async () => (await import("./commands/leave.ts")).leave],
+  ["lock", async () => (await import("./commands/lock.ts")).lock],
+  ["maint", async () => (await import("./commands/maint.ts")).maint],
+  ["members", async () => (await import("./commands/members.ts")).members],
+  ["monitor", async () => (await import("./commands/monitor.ts")).monitor],
+  ["new", async () => (await import("./commands/new/index.ts")).newCommands],
+  ["operator autopilot", async () => (await import("./commands/operator-autopilot.ts")).operatorAutopilot],
+  [
+    ["operator primary", "operator replication"],
+    async () => (await import("./commands/operator-primary.ts")).operatorPrimary,
+  ],
+  ["operator raft", async () => (await import("./commands/operator-raft.ts")).operatorRaft],
+  ["operator usage", async () => (await import("./commands/operator-usage.ts")).operatorUsage],
+  ["reload", async () => (await import("./commands/reload.ts")).reload],
+  ["rtt", async () => (await import("./commands/rtt.ts")).rtt],
+  ["services", async () => (await import("./commands/services.ts")).services],
+  ["snapshot", async () => (await import("./commands/snapshot.ts")).snapshots],
+  ["validate", async () => (await import("./commands/validate.ts")).validate],
+  ["version", async () => (await import("./commands/version.ts")).version],
+  ["watch", async () => (await import("./commands/watch.ts")).watch],
 ];
+
+/** Loads the commands that a command line of `words` could name. Without `words`, it loads all. */
+export async function loadCommands(
+  ofFeatures: readonly CommandModule[],
+  words?: readonly string[],
+): Promise<Command[]> {
+  const isNamed = (name: string): boolean => words === undefined || startsWith(words, name);
+  const modules = [...coreCommands, ...ofFeatures].filter(([names]) => [names].flat().some(isNamed));
+  const loaded = await Promise.all(modules.map(([, load]) => load()));
+  return [...groups, ...loaded.flat(), ...unsupported];
+}
+
+/** Returns the command whose name is the longest prefix of `words`. */
+export function findCommand(table: readonly Command[], words: readonly string[]): Command | null {
+  const named = table.filter(({ name }) => startsWith(words, name));
+  return named.sort((a, b) => b.name.length - a.name.length)[0] ?? null;
+}
+
+function startsWith(words: readonly string[], name: string): boolean {
+  return name.split(" ").every((word, at) => words[at] === word);
+}

@@ -3,6 +3,9 @@
 import type { Client } from "../client/client.ts";
 import type { ReadOptions } from "../client/transport.ts";
 import type { FlagSpec, FlagValues } from "../config/flags.ts";
+import type { Feature } from "../http/feature.ts";
+import type { SnapshotRecord } from "../state/snapshot.ts";
+import type { LeftOut } from "../types/left-out.ts";
 import { utf8 } from "../util/bytes.ts";
 import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
@@ -43,14 +46,40 @@ export interface Command {
   run?(call: Invocation): Promise<number>;
 }
 
+/** The words that a module's commands begin with, and a function that loads those commands. */
+export type CommandModule = readonly [
+  names: string | readonly string[],
+  load: () => Promise<Command | readonly Command[]>,
+];
+
+/** What the optional features add to the command line. The runtime passes it in. */
+export interface CliFeatures {
+  readonly commands: readonly CommandModule[];
+  /** Loads the features themselves, and with them most of an agent. */
+  all(): Promise<readonly Pick<Feature, "validate">[]>;
+  consulSnapshots(): Promise<ConsulSnapshots>;
+}
+
+/** The parts of `snapshot` that know Consul's format. `state` is the `state.bin` of one of its snapshots. */
+export interface ConsulSnapshots {
+  /** Fetches a snapshot from the agent, and returns a file that Consul can restore. */
+  save(call: Invocation): Promise<Uint8Array>;
+  /** Returns the records as they would be restored here. */
+  read(state: Uint8Array): Promise<{ records: Iterable<SnapshotRecord>; leftOut: readonly LeftOut[] }>;
+  /** Calls `count` with the type and size of each record, and with its name if it is a key. */
+  measure(state: Uint8Array, count: (type: string, bytes: number, key: unknown) => void): Promise<void>;
+}
+
 /** One run of one command. */
 export class Invocation {
   readonly io: CliIo;
   readonly flags: FlagValues;
+  readonly features: CliFeatures;
   readonly #readsPast: boolean;
   #client: Promise<Client> | null = null;
 
-  constructor(io: CliIo, flags: FlagValues, readsPast: boolean = false) {
+  constructor(io: CliIo, flags: FlagValues, features: CliFeatures, readsPast: boolean = false) {
+    this.features = features;
     this.#readsPast = readsPast;
     this.io = io;
     this.flags = flags;

@@ -129,7 +129,8 @@ export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" |
 
 /** Creates a command's client. @throws CliError as `resolveConnection` does. */
 export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
-  return createClient(await connectionOf(io, flags));
+  const options = await connectionOf(io, flags);
+  return createClient({ ...options, ...(options.fetch as Fetch).light });
 }
 
 /** Resolves a command's connection flags. @throws CliError as `resolveConnection` does. */

@@ -1,15 +1,20 @@
-// The command line's only interface to the outside world. A runtime's `main` builds a `CliIo` and calls `runCli(io)`;
+// The command line's only interface to the outside world. A runtime's `main` builds a `CliIo` and calls `runCli`;
 // tests pass a scripted one.
 
 import type { CheckSpec } from "../check/spec.ts";
 import type { ClientStorage } from "../client/storage.ts";
+import type { ClientFetch } from "../client/transport.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
 import type { StateStore } from "../state/store.ts";
 import type { ArchiveAccess } from "../types/object-storage.ts";
 
 /** The subset of `fetch` that we use: an absolute URL and the usual options. */
-export type Fetch = (url: string, init?: RequestInit) => Promise<Response>;
+export interface Fetch {
+  (url: string, init?: RequestInit): Promise<Response>;
+  /** The same connection, with only what the client needs. It spares a command the load of the runtime's `fetch`. */
+  readonly light?: { fetch: ClientFetch; Headers: typeof Headers };
+}
 
 /** Signals a user or a supervisor sends. */
 export type CliSignal = "SIGINT" | "SIGTERM" | "SIGHUP";
@@ -79,7 +84,7 @@ export interface CliIo {
   onSignal(listener: (signal: CliSignal) => void): () => void;
 
   /** Returns the host name and interface addresses. Absent if the runtime does not expose them. */
-  machine?(): MachineInfo;
+  machine?(): Promise<MachineInfo>;
 
   /** Where this program's package can be installed from; null if there is no such package. Absent if unsupported. */
   ownPackage?(): Promise<PackageSource | null>;

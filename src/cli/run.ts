@@ -3,66 +3,59 @@
 import { ClientError } from "../client/transport.ts";
 import { FlagValues, parseFlags } from "../config/flags.ts";
 import { OperationalError } from "../types/error.ts";
-import { commandTable } from "./command-table.ts";
-import { CliError, type Command, Invocation, UsageError } from "./command.ts";
+import { findCommand, loadCommands } from "./command-table.ts";
+import { CliError, type CliFeatures, type Command, Invocation, UsageError } from "./command.ts";
 import { versionText } from "./commands/version.ts";
 import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
 import { flagsFirst, ignoredOperands, operandsFault } from "./operands.ts";
 import { printable } from "./printable.ts";
-import { findCommand, misplacedFlag, unknownCommand } from "./suggest.ts";
 
 const NO_SUCH_COMMAND = 127;
 
 /** Runs the command named by `io.args` and returns its exit code. Rejects only on a bug. */
-export async function runCli(io: CliIo, table: readonly Command[] = commandTable): Promise<number> {
+export async function runCli(io: CliIo, features: CliFeatures): Promise<number> {
   const { args } = io;
-  const first = args[0];
-  if (first !== undefined && first.startsWith("-")) return programFlag(io, table, first);
-  const command = findCommand(table, args);
-  if (command === null) {
-    io.stderr(`${first === undefined ? programHelp(table) : unknownCommand(table, "", first)}\n`);
-    return NO_SUCH_COMMAND;
-  }
-  return runCommand(io, table, command, args.slice(command.name.split(" ").length));
-}
-
-function programFlag(io: CliIo, table: readonly Command[], flag: string): number {
-  if (isHelpFlag(flag)) {
-    io.stdout(`${programHelp(table)}\n`);
-    return 0;
-  }
-  if (flag === "-v" || flag === "-version" || flag === "--version") {
+  const [first = ""] = args;
+  if (first === "-v" || first === "-version" || first === "--version") {
     io.stdout(`${versionText(io.version)}\n`);
     return 0;
   }
-  io.stderr(`${misplacedFlag(table, io.args)}\n`);
-  return NO_SUCH_COMMAND;
+  const command = findCommand(await loadCommands(features.commands, args), args);
+  if (command?.run === undefined) return explain(io, await loadCommands(features.commands));
+  return runCommand(io, features, command as Required<Command>);
 }
 
-async function runCommand(
-  io: CliIo,
-  table: readonly Command[],
-  command: Command,
-  words: readonly string[],
-): Promise<number> {
-  const help = (): string => `${commandHelp(table, command)}\n`;
-  if (command.run === undefined) {
-    const [word = "-"] = words;
-    if (!words.some(isHelpFlag)) {
-      io.stderr(word.startsWith("-") ? help() : `${unknownCommand(table, `${command.name} `, word)}\n`);
-      return 1;
-    }
-    io.stdout(help());
+/** Answers a command line that names nothing to run. */
+async function explain(io: CliIo, table: readonly Command[]): Promise<number> {
+  const { misplacedFlag, unknownCommand } = await import("./suggest.ts");
+  const group = findCommand(table, io.args);
+  const words = group === null ? io.args : wordsAfter(group, io.args);
+  const [word] = words;
+  const help = group === null ? programHelp(table) : commandHelp(table, group);
+  if ((group === null ? words.slice(0, 1) : words).some(isHelpFlag)) {
+    io.stdout(`${help}\n`);
     return 0;
   }
+  if (word === undefined) io.stderr(`${help}\n`);
+  else if (word.startsWith("-")) io.stderr(`${group === null ? misplacedFlag(table, words) : help}\n`);
+  else io.stderr(`${unknownCommand(table, group === null ? "" : `${group.name} `, word)}\n`);
+  return group === null ? NO_SUCH_COMMAND : 1;
+}
+
+function wordsAfter({ name }: Command, args: readonly string[]): readonly string[] {
+  return args.slice(name.split(" ").length);
+}
+
+async function runCommand(io: CliIo, features: CliFeatures, command: Required<Command>): Promise<number> {
+  const words = wordsAfter(command, io.args);
   const parsed = command.raw
     ? { flags: new FlagValues(new Map(), words) }
     : parseFlags(flagsOf(command), command.flagsAnywhere ? flagsFirst(flagsOf(command), words) : words);
   const wanted = "error" in parsed ? parsed.help : !command.passthrough && !command.raw && asksHelp(parsed.flags.args);
   if (wanted) {
-    io.stdout(help());
+    io.stdout(`${commandHelp([], command)}\n`);
     return 0;
   }
   const fault = "error" in parsed ? parsed.error : operandsFault(command, flagsOf(command), parsed.flags.args);
@@ -73,7 +66,7 @@ async function runCommand(
   const ignored = ignoredOperands(command, parsed.flags.args);
   if (ignored !== null) io.stderr(`${ignored}\n`);
   try {
-    return await command.run(new Invocation(io, parsed.flags, command.past));
+    return await command.run(new Invocation(io, parsed.flags, features, command.past));
   } catch (error) {
     if (error instanceof UsageError) io.stderr(`${printable(error.message)}\n${helpHint(command)}\n`);
     else if (error instanceof CliError || error instanceof OperationalError) io.stderr(`${printable(error.message)}\n`);

@@ -1,7 +1,6 @@
 // What an agent refuses only as it starts, although its configuration is well formed. `validate` reports it too.
 import { checkRegistration, sidecarId } from "../agent/local/registration.ts";
 import type { AgentConfig } from "../config/config-types.ts";
-import { checkAuthorization } from "../features/ca/enrolment-server.ts";
 import { quote } from "../util/quote.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo } from "./io.ts";
@@ -9,7 +8,6 @@ import type { CliIo } from "./io.ts";
 /** Returns warnings. @throws CliError or OperationalError if the agent would not start on this machine. */
 export async function checkStart(io: CliIo, config: AgentConfig): Promise<string[]> {
   const { dataDir, services, checks } = config;
-  if (config.server) checkAuthorization(config);
   const data = await io.stat(dataDir).catch(() => "unreadable" as const);
   if (data !== null && data !== "unreadable" && !data.isDirectory)
     throw new CliError(`data_dir ${quote(dataDir)} is not a directory`);

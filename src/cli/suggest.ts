@@ -1,19 +1,8 @@
 // Suggestions for unknown commands and misplaced flags.
 import { agentFlagSpecs } from "../config/agent-flags.ts";
 import { eitherOf, nearest } from "../util/nearest.ts";
-import type { Command } from "./command.ts";
-import { program } from "./command.ts";
-
-/** Returns the command whose name is the longest prefix of `words`. */
-export function findCommand(table: readonly Command[], words: readonly string[]): Command | null {
-  let found: Command | null = null;
-  for (const command of table) {
-    const name = command.name.split(" ");
-    const longer = found === null || command.name.length > found.name.length;
-    if (longer && name.every((word, at) => words[at] === word)) found = command;
-  }
-  return found;
-}
+import { findCommand } from "./command-table.ts";
+import { type Command, program } from "./command.ts";
 
 /** The error line for an unknown command. `prefix` is its group, such as "kv ", or "" at the top level. */
 export function unknownCommand(table: readonly Command[], prefix: string, word: string): string {

@@ -129,7 +129,8 @@ export class Transport {
   async send({ method, path, query, options = {}, body, outcomes }: ClientRequest): Promise<Response> {
     const { base, datacenter, token } = this.identity(options);
     const url = `${base}${path}${queryString(query, options, datacenter)}`;
-    const headers = new Headers(this.#defaults.headers);
+    // The command line brings a lighter class, which loads faster than Node's.
+    const headers = new ((this.#defaults as { Headers?: typeof Headers }).Headers ?? Headers)(this.#defaults.headers);
     if (token) headers.set("X-Consul-Token", token);
     const { signal } = options;
     const init = { method, headers, body: body as BodyInit, signal };

@@ -1,6 +1,7 @@
 // The seam between the core and its optional features. The core never imports one: see src/features/DESIGN.md.
 import type { Agent } from "../agent/agent.ts";
 import type { Part } from "../agent/part.ts";
+import type { AgentConfig } from "../config/config-types.ts";
 import type { AnyEndpoint } from "../rpc/request.ts";
 import type { GuardedFeature } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
@@ -14,6 +15,8 @@ export interface Feature<O = object> extends GuardedFeature {
   readonly watches?: readonly Watch[];
   /** The queries, commands and actions that other agents may call by name. Each replaces an earlier one of its name. */
   readonly endpoints?: readonly AnyEndpoint[];
+  /** Checks its settings, before an agent is built and for `proconsul validate`. @throws OperationalError */
+  validate?(config: AgentConfig): void | Promise<void>;
   /**
    * Runs when the agent is built, and before it starts. It may load more code first, and may add a part to the server.
    * @returns null if the agent has nothing to tell it.

@@ -74,6 +74,7 @@ export async function startAgent<O>(
   { pools, features }: AgentBuild<O>,
 ): Promise<RunningAgent> {
   refuseUnsupported(options.config, options.platform);
+  for (const feature of features) await feature.validate?.(options.config);
   const agent = new Agent(options, pools, await roleMaker(options, pools));
   const { network, config, platform, timers, route, tokens, log: logger } = agent;
   // These use the agent's actions, so the agent cannot know them.

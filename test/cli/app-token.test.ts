@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../src/cli/run.ts";
 import { as, manage, ROOT, withServer } from "../agent/acl/fixture.ts";
 import { FakeIo } from "./fake-io.ts";
+import { runCli } from "../support/commands.ts";
 
 async function createApp({ running }, ...words) {
   const io = new FakeIo(["acl", "token", "create-app", `-token=${ROOT}`, "-format=json", ...words]);

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../src/cli/run.ts";
 import { FakeStore } from "../client/fake-store.ts";
 import { FakeIo, until } from "./fake-io.ts";
+import { runCli } from "../support/commands.ts";
 
 const dir = "_rexec/session-1/";
 

@@ -1,5 +1,4 @@
 // A fake environment for the command line: in-memory files, a fake agent, scripted child processes and a virtual clock.
-import { runCli } from "../../src/cli/run.ts";
 import type {
   ChildExit,
   ChildHandle,
@@ -11,6 +10,7 @@ import type {
 } from "../../src/cli/io.ts";
 import type { Answer, Responder } from "../client/fake-agent.ts";
 import { FakeAgent } from "../client/fake-agent.ts";
+import { runCli } from "../support/commands.ts";
 
 export interface Spawned {
   args: readonly string[];

@@ -8,9 +8,8 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { cliFetch } from "../../runtimes/node/cli-fetch.ts";
+import { checkedFetch as transport } from "../../runtimes/node/cli-fetch.ts";
 import { loadClientOptions } from "../../runtimes/node/cli-io.ts";
-import type { TransportOptions } from "../../src/cli/io.ts";
 import { createClient } from "../../src/client/index.ts";
 import { text } from "../../src/util/bytes.ts";
 import type { Ran } from "./fake-io.ts";
@@ -19,7 +18,6 @@ import { run } from "./fake-io.ts";
 type Env = Record<string, string>;
 
 const files = new Map<string, Uint8Array>([["empty", new Uint8Array(0)]]);
-const transport = async (options: TransportOptions): Promise<unknown> => cliFetch(options);
 const cli = (line: string, env: Env = {}, agoMs: number = 60_000): Promise<Ran> =>
   run(line, {}, (io) => Object.assign(io, { files, env, transport, wall: () => Date.now() - agoMs }));
 

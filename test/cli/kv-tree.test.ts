@@ -1,9 +1,9 @@
 // `kv export` and `kv get -recurse` print a tree while it arrives.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../src/cli/run.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 import { FakeIo } from "./fake-io.ts";
+import { runCli } from "../support/commands.ts";
 
 /** Bun escapes such characters in the text of a raw template. */
 const KEY = "é,]😀";

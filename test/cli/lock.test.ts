@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../src/cli/run.ts";
 import type { ChildExit } from "../../src/cli/io.ts";
 import { FakeStore } from "../client/fake-store.ts";
 import type { Spawned } from "./fake-io.ts";
 import { FakeIo, until } from "./fake-io.ts";
+import { runCli } from "../support/commands.ts";
 
 interface Started {
   io: FakeIo;

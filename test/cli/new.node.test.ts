@@ -8,9 +8,9 @@ import { unstable_readConfig as readConfig } from "wrangler";
 import { nodeCliIo } from "../../runtimes/node/cli-io.ts";
 import { ownPackage } from "../../runtimes/node/own-package.ts";
 import type { PackageSource } from "../../src/cli/io.ts";
-import { runCli } from "../../src/cli/run.ts";
 import "../support/environment.ts";
 import { temporaryDir } from "../support/eventually.ts";
+import { runCli } from "../support/commands.ts";
 
 const folder = temporaryDir();
 after(() => folder.remove());

@@ -1,11 +1,12 @@
 // Command dispatch: help, flags, unknown commands, the agent's address and connection errors.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { commandTable } from "../../src/cli/command-table.ts";
+import { findCommand, loadCommands } from "../../src/cli/command-table.ts";
+import { cliFeatures } from "../../src/features/commands.ts";
 import { flagsOf } from "../../src/cli/help.ts";
 import type { TransportOptions } from "../../src/cli/io.ts";
-import { runCli } from "../../src/cli/run.ts";
 import { FakeIo, run } from "./fake-io.ts";
+import { commandTable, runCli } from "../support/commands.ts";
 
 test("running without a command prints the list of commands and exits with 127", async () => {
   const { code, out, err } = await run("");
@@ -71,6 +72,13 @@ test("every command has help with all of its flags", async () => {
       assert.ok(out.startsWith(`Usage: proconsul ${command.name}`), command.name);
       for (const { name } of flagsOf(command)) assert.match(out, new RegExp(`\n  -${name}\\b`), command.name);
     }
+});
+
+test("each command is found when only the modules for its name are loaded", async () => {
+  for (const { name } of commandTable.filter((command) => command.run !== undefined)) {
+    const words = name.split(" ");
+    assert.equal(findCommand(await loadCommands(cliFeatures.commands, words), words)?.name, name);
+  }
 });
 
 test("no two commands have one name, and every group has members", () => {

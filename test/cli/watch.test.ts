@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../src/cli/run.ts";
 import { type Answer, never } from "../client/fake-agent.ts";
 import { FakeIo, run, until } from "./fake-io.ts";
+import { runCli } from "../support/commands.ts";
 
 const self = { "GET /v1/agent/self": { body: { Config: {} } } };
 const once: Record<string, { line: string; answer: Record<string, Answer | unknown[] | string>; out: string }> = {

@@ -1,11 +1,11 @@
 // The typed client's `acl` area and `acl explain`, against a real agent on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../src/cli/run.ts";
 import { type AclArea, createClient } from "../../src/client/admin.ts";
 import { FakeIo } from "../cli/fake-io.ts";
 import { NOW, signer } from "../features/login/support.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { runCli } from "../support/commands.ts";
 
 const ROOT = "11111111-2222-3333-4444-555555555555";
 

@@ -1,6 +1,6 @@
 // `completion bash`, `completion fish` and `completion zsh`: print a completion script.
-import type { Command } from "../command.ts";
-import type { Shell } from "../completion/scripts.ts";
+import type { Command, CommandModule } from "../command.ts";
+import { completionScript, type Shell } from "../completion/scripts.ts";
 
 const SETUP: readonly [Shell, where: string, line: string][] = [
   ["bash", "~/.bashrc", "source <(proconsul completion bash)"],
@@ -8,15 +8,14 @@ const SETUP: readonly [Shell, where: string, line: string][] = [
   ["zsh", "~/.zshrc, after compinit", "source <(proconsul completion zsh)"],
 ];
 
-/** @param table returns all commands, including these. */
-export function completionCommands(table: () => readonly Command[]): Command[] {
+/** @param table loads all commands, including these. */
+export function completionCommands(table: (ofFeatures: readonly CommandModule[]) => Promise<Command[]>): Command[] {
   const shells = SETUP.map(([shell, where, line]): Command => ({
     name: `completion ${shell}`,
     synopsis: `Prints the completion script for ${shell}`,
     help: `Prints a script that completes commands and flags. Add this line to ${where}:\n\n    ${line}`,
     async run(call) {
-      const { completionScript } = await import("../completion/scripts.ts");
-      call.print(completionScript(shell, table()));
+      call.print(completionScript(shell, await table(call.features.commands)));
       return 0;
     },
   }));

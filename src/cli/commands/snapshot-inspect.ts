@@ -5,7 +5,7 @@ import { unpackArchive } from "../../server/snapshots/saved-file.ts";
 import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
-import type { Command } from "../command.ts";
+import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { openSnapshot, recordsOf } from "../snapshot-file.ts";
@@ -58,7 +58,7 @@ standard input. The file may also be a snapshot of Consul.
     const file = await openSnapshot(call, path);
     let content: SnapshotContent;
     try {
-      content = await measure(file, (type, bytes, key) => {
+      content = await measure(call, file, (type, bytes, key) => {
         add(types, type, bytes);
         if (typeof key === "string" && key.startsWith(kvFilter))
           add(keys, key.split("/").slice(0, kvDepth).join("/"), bytes);
@@ -76,16 +76,14 @@ standard input. The file may also be a snapshot of Consul.
 
 /** Calls `count` with the type and size of each record, and with its name if it is a key. */
 async function measure(
+  call: Invocation,
   file: Uint8Array,
   count: (type: string, bytes: number, key: unknown) => void,
 ): Promise<SnapshotContent> {
   const { meta, state } = await unpackArchive(file);
   const content = { meta, stateBytes: state.length, readable: true };
   if (isConsulState(state)) {
-    const { TYPE, typeName, visitRecords } = await import("../../features/migration/consul/records.ts");
-    await visitRecords(state, ({ type, value, bytes }) =>
-      count(typeName(type), bytes.length, type === TYPE.KVS ? (value as { Key?: unknown } | null)?.Key : null),
-    );
+    await (await call.features.consulSnapshots()).measure(state, count);
     return content;
   }
   if (!startsAsFrames(state)) return { ...content, readable: false };

@@ -7,7 +7,7 @@ import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { adviseAfterRestore, warnOfReplication } from "../restore-warning.ts";
-import { fetchSnapshot, openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
+import { openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
 import { isPlace, localPath, writePlace } from "../snapshot-place.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
 
@@ -64,7 +64,9 @@ and keeps its Connect CA and peerings:
     let meta: SnapshotMeta | null = null;
     try {
       const value =
-        format === "consul" ? await forConsul(call, client) : (await client.snapshot.save(call.reads)).value;
+        format === "consul"
+          ? new Blob([(await (await call.features.consulSnapshots()).save(call)) as BlobPart]).stream()
+          : (await client.snapshot.save(call.reads)).value;
       const checked = value.pipeThrough(
         verifying((found) => {
           meta = found;
@@ -80,29 +82,6 @@ and keeps its Connect CA and peerings:
     return 0;
   },
 };
-
-/** Fetches a snapshot and converts it here, so that the servers do no extra work. */
-async function forConsul(call: Invocation, client: Client): Promise<ReadableStream<Uint8Array>> {
-  const { readConsulArchive, writeConsulArchive } = await import("../../features/migration/consul/snapshot-file.ts");
-  const basePath = call.flags.string("base");
-  const readBase = async () =>
-    readConsulArchive(await openSnapshot(call, basePath)).catch((error: unknown) => {
-      throw new CliError(`-base: ${errorText(error)}`, { cause: error });
-    });
-  const base = basePath === "" ? undefined : await readBase();
-  const fetched = await fetchSnapshot(call, client);
-  const { state } = await unpackArchive(fetched);
-  if (isConsulState(state)) return new Blob([fetched as BlobPart]).stream();
-  const records = [...recordsOf(state)];
-  // After a restore, the store's index can be ahead of the log's index in meta.json.
-  const { index } = records.find((record) => record.table === "header")!;
-  const source = { index, records: () => records };
-  const { file, leftOut, oldestConsul } = await writeConsulArchive(source, { wallMs: call.io.wall(), base });
-  warnLeftOut(call, leftOut);
-  if (base === undefined)
-    call.warn(`This file needs Consul ${oldestConsul} or later. Restoring it can crash an older one: see -base.`);
-  return new Blob([file as BlobPart]).stream();
-}
 
 const restore: Command = {
   name: "snapshot restore",
@@ -147,10 +126,8 @@ are base64. A snapshot of Consul is shown as it would be restored here.`,
     const bytes = await openSnapshot(call, call.operand("FILE"));
     try {
       const { state } = await unpackArchive(bytes);
-      const consul = isConsulState(state)
-        ? await (await import("../../features/migration/consul/read.ts")).readConsulState(state)
-        : null;
-      for (const record of consul?.rows.records(consul.index) ?? recordsOf(state)) call.print(stringifyJson(record));
+      const consul = isConsulState(state) ? await (await call.features.consulSnapshots()).read(state) : null;
+      for (const record of consul?.records ?? recordsOf(state)) call.print(stringifyJson(record));
       warnLeftOut(call, consul?.leftOut ?? []);
     } catch (error) {
       throw new CliError(`Error decoding snapshot: ${errorText(error)}`, { cause: error });

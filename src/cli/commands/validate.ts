@@ -2,7 +2,6 @@
 import { buildConfig } from "../../config/agent-config.ts";
 import type { ConfigFormat } from "../../config/agent-flags.ts";
 import { tlsSettingInUse } from "../../config/tls-config.ts";
-import { bootstrapEntries } from "../../features/mesh/bootstrap-entries.ts";
 import { OperationalError } from "../../types/error.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { readConfigFiles } from "../config-files.ts";
@@ -51,13 +50,13 @@ const someMachine: MachineInfo = {
   interfaces: [{ name: "eth0", address: "10.0.0.1", prefixBits: 8, loopback: false }],
 };
 
-/** Returns the warnings. @throws CliError listing every error, or OperationalError for a bad bootstrap entry. */
+/** Returns the warnings. @throws CliError listing every error, or OperationalError for a feature's setting. */
 async function judge(call: Invocation, format: ConfigFormat | null): Promise<string[]> {
   const { sources, warnings } = await readConfigFiles(call.io, call.args, format);
-  const { hostname, interfaces } = call.io.machine?.() ?? someMachine;
+  const { hostname, interfaces } = (await call.io.machine?.()) ?? someMachine;
   const result = buildConfig({ sources, flags: null, hostname, interfaces });
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
-  bootstrapEntries(result.config);
+  for (const feature of await call.features.all()) await feature.validate?.(result.config);
   // Loaded on first use, because it brings parts of the agent with it.
   const { checkStart } = await import("../start-faults.ts");
   warnings.push(...(await checkStart(call.io, result.config)));

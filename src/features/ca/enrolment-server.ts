@@ -41,11 +41,9 @@ export class EnrolmentServer {
   readonly #authority: ServerCa;
   #authenticator: Promise<Authenticator> | null = null;
 
-  /** @throws OperationalError if the authorization settings are invalid. */
   constructor(agent: Agent, authority: ServerCa) {
     this.#agent = agent;
     this.#authority = authority;
-    checkAuthorization(agent.config);
     agent.network.door.serve(ENROLL_PATH, async (_from, body) => encode(await this.#enrol(decode(body) as Enrolment)));
   }
 

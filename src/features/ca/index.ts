@@ -26,6 +26,7 @@ export const ca: Feature<CaOptions> = {
     [/^ca\.config-.*/, "connect/ca/configuration"],
     [/^ca\.sign$/, "agent/connect/ca/leaf/*"],
   ],
+  validate: async (config) => (config.server ? (await loadServer()).checkAuthorization(config) : undefined),
   async attach(agent, { introToken }) {
     const { config, platform, network } = agent;
     if (config.enrolment.mode === "auto_config" && introToken === undefined)

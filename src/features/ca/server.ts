@@ -8,6 +8,8 @@ import { serverParts } from "./parts.ts";
 import { CaSecrets } from "./secrets.ts";
 import { ServerCa } from "./server-ca.ts";
 
+export { checkAuthorization } from "./enrolment-server.ts";
+
 /** @throws OperationalError if the settings are invalid. */
 export function attachAuthority(agent: Agent): Part {
   const { client, door, unsealed } = agent.network;

@@ -48,14 +48,16 @@ export const mesh: Feature = {
     virtualIpEnsure,
   ],
   gatewayRoutes,
+  // Only servers write these entries, but client agents validate them too.
+  validate: (config) => void bootstrapEntries(config),
   attach(agent) {
     const { config, logs } = agent;
     const { server } = agent.role;
     addLookups(agent);
     agent.local.amend = (record) => withLocalDefaults(agent, record);
-    // Only servers write these entries, but client agents validate them too.
-    const entries = bootstrapEntries(config);
-    server?.add({ led: () => void writeBootstrapEntries(server, entries, logs.logger("agent.server")) });
+    server?.add({
+      led: () => void writeBootstrapEntries(server, bootstrapEntries(config), logs.logger("agent.server")),
+    });
     return null;
   },
 };

@@ -1,7 +1,6 @@
 // Servers with a backup block, and the commands that read their archive, on a virtual clock.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { runCli } from "../../../src/cli/run.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
 import { replay } from "../../../src/features/backup/archive/replay.ts";
 import { survey } from "../../../src/features/backup/archive/survey.ts";
@@ -13,6 +12,7 @@ import { FakeIo } from "../../cli/fake-io.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { startTestAgent, type TestAgentOptions, testConfig, TestPlatform } from "../../support/agent.ts";
 import { BACKUP, KEY_A, KEY_B, keysOf, MemoryObjects } from "./support.ts";
+import { runCli } from "../../support/commands.ts";
 
 const STATUS = "/v1/operator/backup";
 const START_MS = Date.UTC(2030, 0, 1);

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { routes } from "../../../scripts/whole-api.ts";
-import { runCli } from "../../../src/cli/run.ts";
 import { createClient, type History } from "../../../src/client/admin.ts";
 import { as, manage, newToken, readKeys, ROOT, statusOf, withServer } from "../../agent/acl/fixture.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { random } from "../../state/fixtures.ts";
 import { type TestAgent, testConfig } from "../../support/agent.ts";
+import { runCli } from "../../support/commands.ts";
 
 const fetchOf =
   ({ running }: TestAgent) =>

@@ -1,12 +1,12 @@
 // Intentions, discovery chains and the other answers that come from configuration entries, with ACLs off.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../../src/cli/run.ts";
 import type { Intention } from "../../../src/types/intention.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { decode, queryPacket } from "../../dns/ask.ts";
 import { Cluster } from "../../server/cluster.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions, testConfig } from "../../support/agent.ts";
+import { runCli } from "../../support/commands.ts";
 
 const PATH = "/v1/connect/intentions";
 const exact = (source: string, destination: string): string =>

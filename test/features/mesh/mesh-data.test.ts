@@ -1,10 +1,10 @@
 // Virtual IPs, central defaults and exported services.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../../src/cli/run.ts";
 import { FakeIo } from "../../cli/fake-io.ts";
 import { decode, queryPacket } from "../../dns/ask.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
+import { runCli } from "../../support/commands.ts";
 
 function withAgent(
   name: string,

@@ -4,10 +4,10 @@ import { spawn } from "node:child_process";
 import { resolve } from "node:path";
 import { nodeCliIo } from "../../../runtimes/node/cli-io.ts";
 import type { ChildExit, ChildHandle, SpawnOptions } from "../../../src/cli/io.ts";
-import { runCli } from "../../../src/cli/run.ts";
 import { VERSION } from "../../../src/version.ts";
 import { type Ended } from "../../system/conformance/cli-step.ts";
 import type { Step } from "../../system/conformance/scenario.ts";
+import { runCli } from "../../support/commands.ts";
 
 const io = nodeCliIo([], { version: VERSION, revision: "", buildDate: "" }, async () => 1);
 

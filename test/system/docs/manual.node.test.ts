@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { test } from "node:test";
-import { commandTable } from "../../../src/cli/command-table.ts";
 import { flagsOf } from "../../../src/cli/help.ts";
 import { agentFlagSpecs } from "../../../src/config/agent-flags.ts";
 import { captures, pages, read, root, source } from "./files.ts";
+import { commandTable } from "../../support/commands.ts";
 
 /** Asserts that `pattern` occurs in the manual, and that every occurrence is valid. */
 function assertAll(pattern: RegExp, isValid: (text: string, page: string) => boolean): void {

@@ -153,4 +153,10 @@ function entryName(entry: RawObject): { kind: string; name: string } {
 }
 
 /** The subcommands of `config`. */
-export const configEntries: readonly Command[] = [write, read, list, remove];
+export const configEntries: readonly Command[] = [
+  { name: "config", synopsis: "Reads and writes configuration entries" },
+  write,
+  read,
+  list,
+  remove,
+];

@@ -10,7 +10,8 @@ import { buildConfig } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { type LeftOut, leftOutLines } from "../consul/left-out.ts";
+import { leftOutLines } from "../../../util/left-out.ts";
+import type { LeftOut } from "../consul/left-out.ts";
 import type { ConsulState } from "../consul/read.ts";
 import {
   differenceText,

@@ -112,6 +112,7 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
 
 /** The `migrate` commands. */
 export const migrateCommands: readonly Command[] = [
+  { name: "migrate", synopsis: "Moves a running datacenter from Consul, and back" },
   status,
   stepCommand(
     "copy",

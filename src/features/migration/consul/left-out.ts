@@ -1,6 +1,5 @@
-// Collects and prints what a conversion could not carry over.
+// Collects what a conversion could not carry over.
 import type { LeftOut } from "../../../types/left-out.ts";
-import { quote } from "../../../util/quote.ts";
 
 export type { LeftOut };
 
@@ -20,12 +19,4 @@ export class Losses {
   list(): LeftOut[] {
     return [...this.#kinds.values()];
   }
-}
-
-/** One line for each kind, such as `peerings: 2 ("east", "west")`. */
-export function leftOutLines(list: readonly LeftOut[]): string[] {
-  return list.map(({ What, Count, Names }) => {
-    const names = [...Names.map(quote), ...(Count > Names.length ? ["..."] : [])];
-    return `${What}: ${Count}${Names.length === 0 ? "" : ` (${names.join(", ")})`}`;
-  });
 }

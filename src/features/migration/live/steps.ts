@@ -5,9 +5,9 @@ import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { MigrationCheck, MigrationPhase, MigrationStep } from "../../../types/migration.ts";
+import { leftOutLines } from "../../../util/left-out.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
 import { migrationRestoring } from "../actions.ts";
-import { leftOutLines } from "../consul/left-out.ts";
 import { differenceText, type SettingDifference, usesMesh } from "../consul/settings.ts";
 import { writeConsulArchive } from "../consul/snapshot-file.ts";
 import type { StepArgs } from "../link.ts";
@@ -28,12 +28,12 @@ import {
 } from "./rows.ts";
 import {
   checkSettings,
-  ignoreFlag,
-  reasonsOf,
   type CopyPlan,
+  ignoreFlag,
   knownIndex,
   type Obstacle,
   planCopy,
+  reasonsOf,
   refusal,
   some,
   type Survey,

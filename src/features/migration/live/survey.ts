@@ -3,7 +3,7 @@ import type { CopiedRow } from "../../../state/fence.ts";
 import { fold } from "../../../state/key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Migration, MigrationCheck, UnmovedMachine } from "../../../types/migration.ts";
-import { leftOutLines } from "../consul/left-out.ts";
+import { leftOutLines } from "../../../util/left-out.ts";
 import type { ConsulState } from "../consul/read.ts";
 import { differenceText, type SettingDifference, settingDifferences, settingsIn } from "../consul/settings.ts";
 import { difference, imported, infrastructure, liveAgents, type Rows, rowsFrom, rowsOf } from "./rows.ts";

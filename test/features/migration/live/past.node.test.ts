@@ -1,13 +1,13 @@
 // Backups and the journal during a migration, whose entries make the index jump.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runCli } from "../../../../src/cli/run.ts";
 import { verify } from "../../../../src/features/backup/archive/proof.ts";
 import { replay } from "../../../../src/features/backup/archive/replay.ts";
 import { survey } from "../../../../src/features/backup/archive/survey.ts";
 import { FakeIo } from "../../../cli/fake-io.ts";
 import { keysOf, MemoryObjects } from "../../backup/support.ts";
 import { World } from "./world.ts";
+import { runCli } from "../../../support/commands.ts";
 
 test("the archive and the journal record a migration in both directions", async (t) => {
   const storage = new MemoryObjects();

@@ -1,0 +1,2 @@
+// An empty program: the baseline of command.ts.
+export const isEmpty = true;

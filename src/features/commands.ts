@@ -1,0 +1,23 @@
+// What the features add to the command line. It stands apart from all.ts, so that a command loads no agent.
+import type { CliFeatures } from "../cli/command.ts";
+
+/** Each module is loaded only by a command line that needs it. */
+export const cliFeatures: CliFeatures = {
+  commands: [
+    ["backup", async () => (await import("./backup/commands/index.ts")).backupCommands],
+    ["connect", async () => (await import("./ca/commands/connect-ca.ts")).connectCa],
+    ["tls", async () => (await import("./ca/commands/tls.ts")).tls],
+    [["history", "diff", "undo"], async () => (await import("./history/commands/index.ts")).historyCommands],
+    ["config", async () => (await import("./mesh/commands/config.ts")).configEntries],
+    ["intention", async () => (await import("./mesh/commands/intention.ts")).intentions],
+    [
+      ["services export", "services exported-services"],
+      async () => (await import("./mesh/commands/services-export.ts")).serviceExports,
+    ],
+    ["migrate", async () => (await import("./migration/commands/migrate.ts")).migrateCommands],
+    ["migrate check", async () => (await import("./migration/commands/migrate-check.ts")).migrateCheck],
+    ["ui", async () => (await import("./page/commands/ui.ts")).ui],
+  ],
+  all: async () => (await import("./all.ts")).features,
+  consulSnapshots: async () => (await import("./migration/commands/snapshots.ts")).consulSnapshots,
+};

@@ -1,0 +1,45 @@
+// A command loads only its own code. bench/command.ts measures the time that this saves.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { createServer } from "node:http";
+import { after, test } from "node:test";
+import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
+import { listen } from "../../runtimes/node/listener.ts";
+import { childEnvironment } from "../system/conformance/agent-process.ts";
+
+/** Scripts run `kv get` in loops, and each file costs time. This keeps it within 2.5 times an empty Node program. */
+const FILES_MAX = 80;
+
+const root = new URL("../../", import.meta.url);
+const PROGRAM = `
+  import { registerHooks } from "node:module";
+  const files = [];
+  registerHooks({ load: (url, context, next) => (files.push(url), next(url, context)) });
+  process.on("exit", () => process.stderr.write(JSON.stringify([files, process.moduleLoadList])));
+  await (await import("./runtimes/main.ts")).main(process.argv.slice(1));`;
+
+test("kv get loads neither the agent, nor other commands, nor TLS, nor Node's fetch", async (t) => {
+  const server = createServer((_, reply) => void reply.end('[{"Key":"key","Value":"dmFsdWU="}]'));
+  after(() => server.close());
+  const { port } = await listen(server, { address: "127.0.0.1", port: 0 });
+  const words = ["--input-type=module", "-e", PROGRAM, "kv", "get", `-http-addr=127.0.0.1:${port}`, "key"];
+  const options = { cwd: fileURLToPath(root), env: childEnvironment() };
+  const { stdout, stderr } = await promisify(execFile)(process.execPath, words, options);
+  assert.equal(stdout, "value\n");
+  const [urls, ofNode] = JSON.parse(stderr) as [string[], string[]];
+  const files = urls.filter((url) => url.startsWith("file:")).map((url) => url.slice(root.href.length));
+  t.diagnostic(`${files.length} files`);
+  assert.ok(files.length <= FILES_MAX, files.join("\n"));
+  const isForeign =
+    /node_modules|\/(?:agent|server|state|http|tls|storage|checks)\/|features\/.*\/|commands\/(?!kv-get|version|unsupported)/;
+  assert.deepEqual(
+    files.filter((file) => isForeign.test(file)),
+    [],
+  );
+  assert.ok(ofNode.includes("NativeModule http"));
+  assert.deepEqual(
+    ofNode.filter((name) => /undici|NativeModule (?:tls|https)$/.test(name)),
+    [],
+  );
+});
