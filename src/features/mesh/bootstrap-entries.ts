@@ -6,6 +6,9 @@ import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntryInput } from "../../types/records.ts";
 import { configEntrySet, judgedConfigEntry, readConfigEntry } from "./endpoints/config-entry.ts";
 
+/** These kinds are checked against the protocols, subsets and providers that other entries define. */
+const WRITTEN_LAST: readonly string[] = ["service-router", "ingress-gateway", "service-intentions"];
+
 /** Parses and validates the entries. @throws OperationalError that names the invalid one. */
 export function bootstrapEntries({ configEntries }: AgentConfig): ConfigEntryInput[] {
   return configEntries.map((entry, at) => {
@@ -35,9 +38,7 @@ export async function writeBootstrapEntries(
       log.info("config_entries.bootstrap is left to the primary datacenter", { primary: primary.Datacenter });
     return;
   }
-  // These kinds are checked against the protocols and providers that other entries define, so they go last.
-  const rank = ({ Kind }: ConfigEntryInput): number =>
-    Number(Kind === "ingress-gateway" || Kind === "service-intentions");
+  const rank = ({ Kind }: ConfigEntryInput): number => WRITTEN_LAST.indexOf(Kind);
   for (const entry of entries.toSorted((a, b) => rank(a) - rank(b))) {
     try {
       await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, asker: "", write: null });

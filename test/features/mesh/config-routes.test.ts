@@ -127,6 +127,28 @@ test("config_entries.bootstrap: a gateway may come before the protocol that it n
   assert.equal((await agent.fetch("GET", "/v1/config/ingress-gateway/g")).status, 200);
 });
 
+test("a router is refused if its route leads to a missing subset or to another protocol", async () => {
+  const put = (entry: object) => agent.fetch("PUT", "/v1/config", entry);
+  const routeTo = (Destination: object) => put({ Kind: "service-router", Name: "web", Routes: [{ Destination }] });
+  await put({ Kind: "service-defaults", Name: "web", Protocol: "http" });
+  assert.match((await routeTo({ Service: "api" })).text, /inconsistent protocols/);
+  await put({ Kind: "service-defaults", Name: "api", Protocol: "http" });
+  assert.match((await routeTo({ Service: "api", ServiceSubset: "v2" })).text, /does not have a subset named "v2"/);
+  await put({ Kind: "service-resolver", Name: "api", Subsets: { v2: {} } });
+  assert.equal((await routeTo({ Service: "api", ServiceSubset: "v2" })).status, 200);
+});
+
+test("config_entries.bootstrap: a router may come before the resolver of its subset", async () => {
+  const bootstrap = [
+    { kind: "proxy-defaults", name: "global", config: { protocol: "http" } },
+    { kind: "service-router", name: "web", routes: [{ destination: { service: "api", service_subset: "v2" } }] },
+    { kind: "service-resolver", name: "api", subsets: { v2: {} } },
+  ];
+  await agent.stop();
+  agent = await startTestAgent({ settings: { config_entries: { bootstrap } } });
+  assert.equal((await agent.fetch("GET", "/v1/config/service-router/web")).status, 200);
+});
+
 test("config_entries.bootstrap: an invalid entry fails the start, and the error gives its position", async () => {
   await assert.rejects(
     startTestAgent({ settings: { config_entries: { bootstrap: [{ kind: "mesh" }, { kind: "odd" }] } } }),

@@ -88,13 +88,12 @@ class Chain {
   }
 
   #walk(): void {
+    this.services.add(this.#root);
     const router = this.#view("service-router", this.#root);
-    if ((router !== null || this.#view("service-splitter", this.#root) !== null) && !LAYER_7.has(this.#protocol)) {
-      this.services.add(this.#root);
+    if ((router !== null || this.#view("service-splitter", this.#root) !== null) && !LAYER_7.has(this.#protocol))
       throw new Fault(
         `discovery chain ${quote(this.#root)} uses a protocol ${quote(this.#protocol)} that does not permit advanced routing or splitting behavior`,
       );
-    }
     for (const { Destination } of (router?.["Routes"] ?? []) as { Destination?: ChainReference }[])
       this.#split(Destination?.Service ?? this.#root, Destination?.ServiceSubset ?? "");
     this.#split(this.#root, "");
