@@ -316,9 +316,9 @@ test("datacenter: an abandoned snapshot download leaves nothing on the server", 
     let open = 0;
     let isFaulty = false;
     for (const { server } of cluster.servers) {
-      const backup = server.backup.bind(server);
-      server.backup = () => {
-        const { point, chunks } = backup();
+      const snapshot = server.snapshot.bind(server);
+      server.snapshot = () => {
+        const { point, chunks } = snapshot();
         // The snapshot is encoded twice: once to measure it, and once to send it.
         let readings = 0;
         return { point, chunks: () => read(chunks(), (readings += 1) > 1) };

@@ -1,5 +1,4 @@
 // A valid command for the certificate authority's table.
-import type { CaSet } from "../../src/state/ca.ts";
 
 const Root = {
   ID: "a",
@@ -13,7 +12,7 @@ const Root = {
   CrossSigned: "",
 };
 
-export const CA_SET: CaSet = {
+export const CA_SET = {
   type: "ca.set",
   cas: 0,
   authority: {

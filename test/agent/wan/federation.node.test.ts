@@ -200,7 +200,7 @@ test("federation: requests over a lost link fail fast, other links keep working,
     assert.match(byClient.reply.text, /datacenter 'dc2' from datacenter 'dc1'/);
     // The client agent's own servers are unaffected.
     assert.equal((await ask(cluster, client, "PUT", "/v1/kv/own", "x")).text, "true");
-    assert.equal(client.running?.agent.statistics()["consul"]?.["known_servers"], "3");
+    assert.equal(client.running?.agent.lan.servers.length, 3);
     for (const node of [first, client])
       assert.equal((await ask(cluster, node, "PUT", "/v1/kv/a?dc=dc3", "x")).text, "true");
     const dc3 = cluster.serversOf("dc3")[0] as Node;

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import type { PrepareContext } from "../../../src/endpoint/endpoint.ts";
 import {
   configEntryDelete,
-  configEntryList,
   configEntrySet,
   configEntryShape,
+  filteredEntryList,
   readConfigEntry,
 } from "../../../src/features/mesh/endpoints/config-entry.ts";
 import { entriesBatch } from "../../../src/replicator/config-entries.ts";
@@ -624,7 +624,7 @@ test("a stored entry that is now invalid can still be listed, read, replaced and
   const [entries, others] = [new Entries(), new Entries()];
   for (const { state } of [entries, others])
     assert.ok(state.apply(5, { type: "config.set", entry, cas: null }).result.ok);
-  const [listed] = configEntryList.run(entries.state, { kind: "service-resolver", filter: "" }).value;
+  const [listed] = filteredEntryList.run(entries.state, { kind: "service-resolver", filter: "" }).value;
   assert.deepEqual(Object.keys(configEntryShape(listed!)["Subsets"] as object), ["A b"]);
   const [command] = entriesBatch([listed!], [])!.commands;
   assert.deepEqual(plain(command), { type: "config.set", entry, cas: null });
@@ -908,7 +908,7 @@ test("listing: entries are listed by kind or all together, and only service defa
     entries.set({ Kind: "service-defaults", Name: name, Protocol: name === "a" ? "http" : "tcp" });
   entries.set({ Kind: "mesh" });
   const list = (kind: string, filter = ""): string[] =>
-    configEntryList.run(entries.state, { kind, filter }).value.map(({ Kind, Name }) => `${Kind}/${Name}`);
+    filteredEntryList.run(entries.state, { kind, filter }).value.map(({ Kind, Name }) => `${Kind}/${Name}`);
   assert.deepEqual(list("service-defaults"), ["service-defaults/a", "service-defaults/b"]);
   assert.deepEqual(list(""), ["mesh/mesh", "service-defaults/a", "service-defaults/b"]);
   assert.deepEqual(list("service-defaults", "Protocol == http"), ["service-defaults/a"]);
