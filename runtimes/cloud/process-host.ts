@@ -1,14 +1,12 @@
 // The `CloudHost` of a real process on Node, Bun or Deno.
 import { execFile } from "node:child_process";
 import { readFile } from "node:fs/promises";
-import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
-import { request as httpsRequest } from "node:https";
 import { homedir } from "node:os";
 import { asciiFileText } from "../../src/config/file-text.ts";
+import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { checkTlsOptions } from "../node/checks/check-tls.ts";
-import { requestByProxy, requestByTunnel } from "../node/checks/http-proxy.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
-import { trustedPool } from "../node/tls/connections.ts";
+import { type HttpCall, httpCall, readReply } from "../node/http-client.ts";
 import { type CloudHost, type CloudRequest, fail } from "./host.ts";
 
 const TIMEOUT_MS = 30_000;
@@ -52,56 +50,38 @@ function run(program: string, args: readonly string[], env: CloudHost["env"]): P
   });
 }
 
-function fetchWithTimeout(request: CloudRequest, env: CloudHost["env"]): ReturnType<CloudHost["fetch"]> {
+async function fetchWithTimeout(request: CloudRequest, env: CloudHost["env"]): ReturnType<CloudHost["fetch"]> {
   const timeoutMs = request.isMetadata ? METADATA_TIMEOUT_MS : TIMEOUT_MS;
-  const abort = new AbortController();
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => {
-      reject(new Error(`no reply within ${timeoutMs / 1000}s`));
-      abort.abort();
-    }, timeoutMs);
-    void open(request, env, abort.signal)
-      .then((sent) => readReply(sent, request.body))
-      .then(resolve, reject)
-      .finally(() => clearTimeout(timer));
-  });
+  const late = new AbortController();
+  const { signal } = late;
+  const timer = setTimeout(() => late.abort(new Error(`no reply within ${timeoutMs / 1000}s`)), timeoutMs);
+  try {
+    const reply = await httpCall({ ...callOf(request, env), signal });
+    const body = await unlessAborted(readReply(reply, REPLY_BYTES_MAX), signal);
+    return { status: reply.statusCode as number, body: Buffer.from(body).toString() };
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error;
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
-async function open(request: CloudRequest, env: CloudHost["env"], signal: AbortSignal): Promise<ClientRequest> {
+function callOf(request: CloudRequest, env: CloudHost["env"]): HttpCall {
   const url = new URL(request.url);
   const method = request.method ?? (request.body === undefined ? "GET" : "POST");
-  const length = method === "GET" ? {} : { "content-length": String(Buffer.byteLength(request.body ?? "")) };
-  const options = {
-    method,
-    signal,
-    agent: false,
-    headers: { "user-agent": "Proconsul", ...request.headers, ...length },
-  };
   const proxies = request.proxy ? { HTTP_PROXY: request.proxy, HTTPS_PROXY: request.proxy } : env;
-  const proxy = request.isMetadata ? null : proxyFor(url, proxies);
-  if (url.protocol !== "https:")
-    return proxy === null ? httpRequest(url, options) : requestByProxy(proxy, url, options);
   const { ca, cert, key, serverName = "", insecure = false } = request.tls ?? {};
-  const tls = {
-    ...checkTlsOptions({ tlsServerName: serverName, tlsSkipVerify: insecure }, url.hostname),
-    ...(ca === undefined ? {} : { ca }),
-    ...(cert === undefined ? {} : { cert, key }),
+  return {
+    url,
+    method,
+    agent: false,
+    headers: { "user-agent": "Proconsul", ...request.headers },
+    body: request.body ?? (method === "GET" ? undefined : ""),
+    proxy: request.isMetadata ? null : proxyFor(url, proxies),
+    tls: {
+      ...checkTlsOptions({ tlsServerName: serverName, tlsSkipVerify: insecure }, url.hostname),
+      ...(ca === undefined ? {} : { ca }),
+      ...(cert === undefined ? {} : { cert, key }),
+    },
   };
-  return proxy === null
-    ? httpsRequest(url, { ...options, ...tls, agent: trustedPool(tls, {}, signal) })
-    : requestByTunnel(proxy, url, tls, options);
-}
-
-async function readReply(sent: ClientRequest, body: string | undefined): ReturnType<CloudHost["fetch"]> {
-  const reply = await new Promise<IncomingMessage>((resolve, reject) => {
-    sent.once("response", resolve).on("error", reject).end(body);
-  });
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of reply as AsyncIterable<Buffer>) {
-    bytes += chunk.length;
-    if (bytes > REPLY_BYTES_MAX) throw new Error("the reply is too large");
-    chunks.push(chunk);
-  }
-  return { status: reply.statusCode as number, body: Buffer.concat(chunks).toString() };
 }

@@ -1,16 +1,16 @@
 // Reaches Consul during a migration. It uses `node:http`, because `fetch` rewrites paths and may send a write twice.
 import { readFileSync } from "node:fs";
-import { Agent as HttpAgent, type IncomingMessage, request as httpRequest, type RequestOptions } from "node:http";
-import { request as httpsRequest } from "node:https";
+import { Agent as HttpAgent, type IncomingMessage, type RequestOptions } from "node:http";
 import type { Agent } from "../../src/agent/agent.ts";
 import { asciiFileText } from "../../src/config/file-text.ts";
 import type { MigrationConfig } from "../../src/config/migration.ts";
 import type { MigrationCode } from "../../src/features/migration/link.ts";
 import type { ConsulTransport } from "../../src/features/migration/live/consul.ts";
 import { startMigration } from "../../src/features/migration/live/index.ts";
+import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { concat } from "../../src/util/bytes.ts";
 import { tlsOptions } from "./cli-tls.ts";
+import { httpCall, readReply } from "./http-client.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
@@ -35,33 +35,28 @@ export function consulTransport({ address, caFile }: Pick<MigrationConfig, "addr
       : { agent: new HttpAgent({ keepAlive, maxFreeSockets: IDLE_MAX }) };
   let reused: RequestOptions | undefined;
   let single: RequestOptions | undefined;
-  return ({ method, target, body }, token, signal) =>
-    new Promise((resolve, reject) => {
-      const headers = {
-        ...(token !== "" && { "x-consul-token": token }),
-        ...(body && { "content-length": body.length }),
-      };
-      // Deno sends a request again if a reused connection breaks.
-      const connection = IS_DENO && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
-      const options = { ...connection, method, path: target, headers, signal };
-      const request = (isTls ? httpsRequest : httpRequest)(address, options, (reply) => {
-        const chunks: Uint8Array[] = [];
-        reply.on("data", (chunk: Uint8Array) => chunks.push(chunk)).on("error", reject);
-        reply.on("end", () =>
-          resolve({ status: reply.statusCode as number, headers: headersOf(reply), body: concat(chunks) }),
-        );
+  return async ({ method, target, body }, token, signal) => {
+    const headers = token === "" ? {} : { "x-consul-token": token };
+    // Deno sends a request again if a reused connection breaks.
+    const connection = IS_DENO && method !== "GET" ? (single ??= connect(false)) : (reused ??= connect(true));
+    try {
+      const reply = await httpCall({
+        ...connection,
+        url: new URL(address),
+        method,
+        path: target,
+        headers,
+        body,
+        signal,
       });
-      request.on("error", (error: NodeJS.ErrnoException) =>
-        reject(
-          NOT_CONNECTED.has(error.code)
-            ? new OperationalError("unreachable", error.message || String(error.code))
-            : error,
-        ),
-      );
-      // On a reused connection, Deno aborts the request without emitting an error.
-      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-      request.end(body);
-    });
+      const bytes = await unlessAborted(readReply(reply), signal);
+      return { status: reply.statusCode as number, headers: headersOf(reply), body: bytes };
+    } catch (error) {
+      signal.throwIfAborted();
+      const { code, message } = error as NodeJS.ErrnoException;
+      throw NOT_CONNECTED.has(code) ? new OperationalError("unreachable", message || String(code)) : error;
+    }
+  };
 }
 
 const headersOf = ({ headers }: IncomingMessage): Record<string, string> =>

@@ -1,6 +1,6 @@
 // A Docker check runs a program in a container, through the engine at DOCKER_HOST. Its result is read like a script's.
 // https://docs.docker.com/reference/api/engine/ (Exec)
-import { type IncomingMessage, request, type RequestOptions } from "node:http";
+import type { IncomingMessage, RequestOptions } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import type { CheckOutcome } from "../../../src/check/alias.ts";
 import { scriptOutcome, scriptTimeout, splitAddress } from "../../../src/check/outcome.ts";
@@ -8,6 +8,7 @@ import type { CheckSpec } from "../../../src/check/spec.ts";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { dialReason } from "../dial-error.ts";
+import { httpCall } from "../http-client.ts";
 import { Tail } from "./run-program.ts";
 
 type DockerSpec = CheckSpec & { kind: "docker" };
@@ -66,13 +67,9 @@ async function execute(engine: RequestOptions, { container, args }: DockerSpec, 
 
 /** Sends a POST if there is a body, and otherwise a GET. @throws Error with the engine's message if it refuses. */
 async function call(engine: RequestOptions, path: string, body?: object): Promise<IncomingMessage> {
-  engine.signal?.throwIfAborted();
   const method = body === undefined ? "GET" : "POST";
-  const reply = await new Promise<IncomingMessage>((resolve, reject) => {
-    request({ ...engine, method, path, headers: { "Content-Type": "application/json" } }, resolve)
-      .on("error", reject)
-      .end(JSON.stringify(body));
-  });
+  const headers = { "Content-Type": "application/json" };
+  const reply = await httpCall({ ...engine, method, path, headers, body: JSON.stringify(body) });
   if (reply.statusCode === 200 || reply.statusCode === 201) return reply;
   const { message } = await fieldsOf(reply);
   throw new Error(

@@ -1,14 +1,12 @@
 // HTTP checks using `node:http`, on Node, Bun and Deno. Unlike `fetch`, it allows a custom Host header, a body with any
 // method, any port, a dedicated connection and TLS options.
-import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
-import { request as httpsRequest, type RequestOptions } from "node:https";
+import type { IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
 import type { HttpProbe, HttpProbeRequest } from "../../../src/platform.ts";
-import { trustedPool } from "../tls/connections.ts";
+import { httpCall } from "../http-client.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
-import { requestByProxy, requestByTunnel } from "./http-proxy.ts";
 import { type Environment, proxyFor } from "./proxy-environment.ts";
 
 /** Creates an HTTP probe that uses the proxies named in `environment`. */
@@ -44,43 +42,26 @@ async function send(
   const isSecure = url.protocol === "https:";
   if (!isSecure && url.protocol !== "http:")
     throw new Error(`unsupported protocol scheme "${url.protocol.slice(0, -1)}"`);
-  const options: RequestOptions = {
+  const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
+  return httpCall({
+    url,
     method: asked.method,
     headers: headersOf(asked),
+    body: asked.body === "" ? undefined : asked.body,
+    proxy: proxyFor(url, environment),
+    tls: isSecure ? { ...tlsOptions(asked, url.hostname), ...trusted } : {},
     // Use a dedicated connection and close it afterwards.
     agent: false,
     // Lenient parsing is only dangerous on connections that are reused.
     insecureHTTPParser: true,
     lookup: checkLookup,
     signal: asked.signal,
-  };
-  const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
-  const tls = isSecure ? { ...tlsOptions(asked, url.hostname), ...trusted } : {};
-  const proxy = proxyFor(url, environment);
-  if (proxy === null && !isSecure) return answerTo(httpRequest(url, options), asked.body);
-  if (proxy === null)
-    return answerTo(httpsRequest(url, { ...options, ...tls, agent: trustedPool(tls, {}, asked.signal) }), asked.body);
-  const sent = isSecure ? await requestByTunnel(proxy, url, tls, options) : requestByProxy(proxy, url, options);
-  return answerTo(sent, asked.body);
-}
-
-function answerTo(sent: ClientRequest, body: string): Promise<IncomingMessage> {
-  return new Promise((resolve, reject) => {
-    sent.once("response", (answer) => {
-      // The body's reader gets the error if the response is cut short.
-      answer.on("error", () => {});
-      resolve(answer);
-    });
-    // There may be several errors, some after the response headers.
-    sent.on("error", reject);
-    sent.end(body === "" ? undefined : body);
   });
 }
 
-function headersOf({ headers, body }: HttpProbeRequest): Record<string, string | string[]> {
+function headersOf({ headers }: HttpProbeRequest): Record<string, string | string[]> {
   const byName = new Map<string, string[]>();
   for (const [name, value] of headers) byName.set(name, [...(byName.get(name) ?? []), value]);
-  if (body !== "") byName.set("Content-Length", [String(Buffer.byteLength(body))]);
   return Object.fromEntries(
     Array.from(byName, ([name, values]) => [name, values.length === 1 ? (values[0] as string) : values]),
   );

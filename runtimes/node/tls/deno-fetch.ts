@@ -1,10 +1,8 @@
 // The `fetch` for gateways, witnesses and storages. The runtimes' own ones differ in whom they trust, Node's ignores
 // proxies, and Deno's has the flaw that `deno-chain.ts` describes. So HTTPS requests use `node:https`.
-import type { IncomingMessage } from "node:http";
-import { request as httpsRequest } from "node:https";
 import { readBody } from "../call-body.ts";
-import { requestByProxy } from "../checks/http-proxy.ts";
 import { type Environment, proxyFor } from "../checks/proxy-environment.ts";
+import { httpCall } from "../http-client.ts";
 import { proxiedPool } from "./connections.ts";
 import { IS_NODE } from "./deno-chain.ts";
 
@@ -62,21 +60,14 @@ export function httpsFetch(
     const url = new URL(request.url);
     const body = new Uint8Array(await request.arrayBuffer());
     const { method, signal } = request;
-    signal.throwIfAborted();
-    const options = {
+    const reply = await httpCall({
+      url,
       method,
-      signal,
       // Some firewalls refuse a request without a user agent.
-      headers: { "user-agent": "Proconsul", ...Object.fromEntries(request.headers), "content-length": body.length },
-    };
-    const sent =
-      url.protocol === "https:"
-        ? httpsRequest(url, { ...options, agent })
-        : requestByProxy(proxyFor(url, environment) as URL, url, options);
-    const reply = await new Promise<IncomingMessage>((resolve, reject) => {
-      // On a reused connection, Deno aborts the request without emitting an error.
-      signal.addEventListener("abort", () => reject(signal.reason as Error), { once: true });
-      sent.once("response", resolve).on("error", reject).end(body);
+      headers: { "user-agent": "Proconsul", ...Object.fromEntries(request.headers) },
+      body,
+      signal,
+      ...(url.protocol === "https:" ? { agent } : { proxy: proxyFor(url, environment) }),
     });
     const bytes = (await read(reply)) as Uint8Array<ArrayBuffer>;
     // Using `request` here also keeps it from being garbage-collected, which would disconnect its signal.
