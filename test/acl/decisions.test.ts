@@ -166,7 +166,7 @@ filledTest("two tokens never get each other's cached replies", async (dc) => {
     }
 });
 
-filledTest("a query's own token applies until it is deleted, and is never shown", async (dc) => {
+filledTest("a query's own token is used until it is deleted, and is never shown", async (dc) => {
   const Token = await dc.token('acl = "write"\nnode:n1:read service:hush:read');
   const query = { Name: "q", Token, Service: { Service: "hush" } };
   assert.match((await dc.ask(ROOT, "POST query", { ...query, Token: "<hidden>" })).text, /Bad Token/);

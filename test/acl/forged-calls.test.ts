@@ -61,7 +61,7 @@ test("forged calls: a malformed config entry is not stored", () =>
     await assert.rejects(dc.call({ name: "config-entry.set", args: { entry, cas: null }, token }), /ExternalSNI/);
   }));
 
-test("forged calls: neither the call id nor the write name of a bootstrap fetches its token", () =>
+test("forged calls: a bootstrap's token cannot be fetched by replaying its call ID or write name", () =>
   withServer(
     async (agent) => {
       const dc = new FilledDatacenter(agent);

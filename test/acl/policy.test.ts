@@ -73,7 +73,7 @@ test("policy: a duplicate HCL argument is refused in a new policy; in a stored o
   for (const [source] of ACCEPTED) parsePolicy(source, { isNew: true });
 });
 
-test("policy: damaged text gives frozen rules or a refusal, never another error", () => {
+test("policy: corrupted text is parsed or refused, and never causes another error", () => {
   const random = new Random(1);
   const pieces = [...'{}[]",:=\\#\n\0\ud800', "", "/*", "<<E\n", "${", "null", "1e999", "key", "[".repeat(99)];
   const outcomes = { parsed: 0, refused: 0 };

@@ -19,7 +19,7 @@ test("rule set: CVE-2019-12291: a rule below a prefix protects its key from a tr
   assert.equal(rules.meets({ ...toWrite("key", "a/c"), scope: "prefix" }), true);
 });
 
-test("rule set: without enable_key_list_policy, `meets` grants listing but `allows` does not", () => {
+test("rule set: listing needs the list right only with enable_key_list_policy", () => {
   const cache = new RuleCache();
   assert.equal(cache.compile([], DENY).meets(LIST), true);
   assert.equal(cache.compile([], DENY).allows("key", "a", "list"), false);

@@ -213,7 +213,7 @@ test("datacenter: client agents find the servers within seconds after a long par
   });
 });
 
-test("datacenter: a leaf is a full member, survives its anchor, and is detected when it dies", async () => {
+test("datacenter: a leaf is a full member, survives its anchor's death, and is detected if it dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const leaf = await cluster.join("leaf");

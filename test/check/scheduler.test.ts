@@ -276,7 +276,7 @@ test("ttl: adding a check again restarts its TTL and keeps its status", () => {
   assert.deepEqual(clock.taken(), ['1900 status t critical "TTL expired" now']);
 });
 
-test("output: a change of output alone is deferred by half to one and a half update intervals", () => {
+test("output: a change of only the output is deferred by 0.5 to 1.5 update intervals", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const clock = new Clock(300_000, seed);
     clock.add("t", ttl(10_000_000), { status: "passing" });

@@ -60,7 +60,7 @@ function cli(line: string, prepare?: (io: FakeIo) => void): Promise<Ran> {
   );
 }
 
-test("flags become the fields of the request, and updates keep the rest", async () => {
+test("flags become request fields, and an update keeps the other fields", async () => {
   const added = { Name: "new" };
   const rows: [line: string, fields: object][] = [
     ["bootstrap secret", { BootstrapSecret: "s3" }],

@@ -100,7 +100,7 @@ test("loadClientOptions gives the typed client the same connection", () =>
     }
   }));
 
-test("with CONSUL_HTTP_SSL, an http:// address gets no token in plain text", async () => {
+test("with CONSUL_HTTP_SSL, no token is sent in plain text to an http:// address", async () => {
   const tokens: unknown[] = [];
   const plain = createPlainServer(({ headers }, reply) => {
     tokens.push(headers["x-consul-token"]);

@@ -83,7 +83,7 @@ test("-append-filename adds the version, datacenter, node and status to the file
   assert.match((await run("snapshot save -append-filename=size s.snap")).err, /Unknown part "size"/);
 });
 
-test("a proxy that refuses a large file is explained, and an agent's own reason is shown", async () => {
+test("a proxy's refusal of a large file is explained, and an agent's own reason is shown", async () => {
   const refusal = async (body: string): Promise<string> => {
     const put = { "PUT /v1/snapshot": { status: 413, body } };
     return (await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good))).err;

@@ -82,7 +82,7 @@ withAcl("acl:read sees no secrets, even in answers that are cached", async (acl,
   await assert.rejects(acl.token.create({ AccessorID: same, SecretID: same }), /must differ/);
 });
 
-withAcl("a login's token ends by logout, by expiry and with its auth method", async (acl, agent) => {
+withAcl("a login's token is revoked by logout, by expiry and by deleting its auth method", async (acl, agent) => {
   const { pem, sign } = await signer();
   await acl.authMethod.create({ Name: "m", Type: "jwt", MaxTokenTTL: "1m", Config: { JWTValidationPubKeys: [pem] } });
   await acl.bindingRule.create({ AuthMethod: "m", BindType: "service", BindName: "web" });

@@ -297,7 +297,7 @@ for (const [name, row] of Object.entries(rows))
     if ("result" in row) assert.deepEqual(result, row.result);
   });
 
-test("flags, lock indexes and indexes above 2^53 are exact both ways", async () => {
+test("flags, lock indexes and indexes above 2^53 are sent and received exactly", async () => {
   const { client } = clientOf({
     headers: { "X-Consul-Index": "17293822569102704643" },
     body: '[{"Key":"k","Flags":3304740253564472344,"LockIndex":18446744073709551615,"ModifyIndex":12}]',

@@ -87,7 +87,7 @@ test("each codec gets its own value from a shared replica, and another token get
   assert.equal(consul.agent.asked[1]?.headers.get("X-Consul-Token"), "other");
 });
 
-test("a codec that is new in each call still gets the last good value", async () => {
+test("a codec that is recreated on each call still gets the last good value", async () => {
   const it = world();
   const handle = () => it.client.kv.follow("flag", json(flag)).lookup();
   handle();
@@ -123,7 +123,7 @@ test("closing one holder's replica leaves the others running, and the last one s
   await it.client.close();
 });
 
-test("one key per user is capped at 150 watches and 1,000 more replicas, and evicted ones still work", async () => {
+test("with one key per user, watches and replicas are capped, and evicted replicas still work", async () => {
   let [streams, reads, value] = [0, 0, "old"];
   const clock = new FakeClock();
   const fetch: ClientFetch = async (url) => {
@@ -179,7 +179,7 @@ test("a replica whose refreshes are all cancelled becomes stale", async () => {
   assert.equal(replica.lookup().stale, true);
 });
 
-test("each call's waitUntil gets the refreshes that the call starts", async () => {
+test("each call's background refreshes go to its own waitUntil", async () => {
   const { clock, client } = world();
   const calls: string[] = [];
   const pending: Promise<unknown>[] = [];
@@ -193,7 +193,7 @@ test("each call's waitUntil gets the refreshes that the call starts", async () =
   assert.deepEqual(calls, ["first", "first", "second", "second"]);
 });
 
-test("each discover uses its own fetch, function or binding, and all share the instances and ejections", async () => {
+test("discover calls with different transports share the instances and ejections", async () => {
   const { consul, client } = world();
   const binding = {
     reply: "binding",
@@ -210,7 +210,7 @@ test("each discover uses its own fetch, function or binding, and all share the i
   assert.deepEqual([other.ejected, consul.requests], [["node-a/a"], 1]);
 });
 
-test("a closed registration is forgotten, and a tree's prefix may have extra slashes", async () => {
+test("the client releases a closed registration, and accepts extra slashes in a tree's prefix", async () => {
   const { consul, client } = world();
   const registration = await client.register({ Name: "web" }, onDemand);
   await registration.close();

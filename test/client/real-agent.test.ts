@@ -83,7 +83,7 @@ test("the error names the missing rights if ACLs hide the instances, but not for
   await assert.rejects(client.kv.follow("flag", text, { background: false }).ready(), /key:read/);
 });
 
-test("answers that hold a lock go through JSON.stringify, and keep their exact flags", async () => {
+test("answers with a lock can be passed to JSON.stringify, and keep their exact flags", async () => {
   await using agent = await startTestAgent();
   const { client } = agent;
   await using lock = await client.lock("jobs/lock", { value: "me" });

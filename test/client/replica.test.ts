@@ -290,7 +290,7 @@ test("a waiting lookup ends on its signal or its timeout, and says why", async (
   await client.close();
 });
 
-test("without a background watch: a value's age decides if it is served, refreshed or awaited", async () => {
+test("without a background watch: a cached value is served, refreshed or replaced, depending on age", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   const pending: Promise<unknown>[] = [];

@@ -67,7 +67,7 @@ test("remote datacenters and gateway: invalid settings are refused with the reas
   assert.match(client.warnings.join("\n"), /no effect on a client/);
 });
 
-test("remote datacenters and gateway: the agent's own description shows no token", () => {
+test("remote datacenters and gateway: the displayed configuration shows no token", () => {
   const built = build({ remote_datacenters: [edge], ports: { gateway: 8304 }, gateway_token: TOKEN });
   assert.ok("config" in built);
   const shown = sanitise(built.config, {

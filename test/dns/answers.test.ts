@@ -60,7 +60,7 @@ test("instances in the warning state are returned with their warning weight, unl
   assert.deepEqual(lines(ask(strict, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.1"]);
 });
 
-test("an address, or a node and port, that several instances share is returned once", () => {
+test("instances that share an address, or a node and port, produce one record", () => {
   const source = sourceOf(
     web("a", "10.0.0.1", { ID: "w1" }),
     web("a", "10.0.0.1", { ID: "w2" }),
@@ -232,7 +232,7 @@ test("a service whose address is its own DNS name resolves to its node's address
   assert.deepEqual(lines(reply.answers), ["A WEB.service.consul 0 10.0.0.1"]);
 });
 
-test("names that are invalid in DNS are left out, and such nodes are named by their address", () => {
+test("invalid DNS names are left out of answers, and nodes with such names use their address", () => {
   const source = sourceOf(
     web("n".repeat(64), "10.0.0.1"),
     web("ok", "10.0.0.2"),

@@ -134,7 +134,7 @@ test("a reverse lookup of an unknown address goes to the recursors", async () =>
   assert.equal(asked.length, 1);
 });
 
-test("a recursor resolves a service's host name, limited by family and to five records without EDNS", async () => {
+test("a recursor resolves a service's host name, with at most five records if there is no EDNS", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [

@@ -28,7 +28,7 @@ const counts = (config: Partial<DnsConfig>, type: string, options: Ask, source =
   };
 };
 
-test("UDP without EDNS gives udp_answer_limit answers, never more than 8, never none", () => {
+test("UDP without EDNS returns udp_answer_limit answers, between 1 and 8", () => {
   const rows: [limit: number, answers: number][] = [
     [3, 3],
     [1, 1],

@@ -63,7 +63,7 @@ test("remaining suspicion: it falls logarithmically from the maximum to the mini
   }
 });
 
-test("suspicion timer: each new confirmer shortens it, but not the first accuser or a repeat", () => {
+test("suspicion timer: only confirmations from new members shorten it", () => {
   const rows: [string[], number][] = [
     [[], 2000],
     [["me", "foo"], 1250],

@@ -34,7 +34,7 @@ test("counts follow every change of state", () => {
   assert.deepEqual([table.size, table.reachable, table.suspects], [3, 2, 0]);
 });
 
-test("status: a suspect is alive, a dead member has failed, and both may be leaving", () => {
+test("status: a suspect counts as alive, a dead member as failed, and both may be leaving", () => {
   const table = tableOf("alive", "suspect", "dead", "left");
   assert.deepEqual(table.all.map(statusOf), ["alive", "alive", "failed", "left"]);
   for (const member of table.all) member.leaving = true;
@@ -59,7 +59,7 @@ test("pick: it chooses distinct matching members uniformly, up to the number ava
   assert.equal(table.pick(2, random, () => false).length, 0);
 });
 
-test("ring: each round probes every member once in a new order, except the dead, leaves and itself", () => {
+test("ring: each round probes every live, callable peer once, in a new order", () => {
   const table = tableOf(...Array.from({ length: 12 }, () => "alive" as const), "dead", "left", "suspect");
   const leaf = table.add({ ...recordOf("leaf"), address: "", anchor: "m1" }, 0);
   table.setState(leaf, "alive", 0);

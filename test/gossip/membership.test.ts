@@ -157,7 +157,7 @@ test("force-leave: a member that is alive across a partition stays when the part
   );
 });
 
-test("reap: failed members go after the reconnect timeout or their tag's, left ones after the tombstone", () => {
+test("reap: failed and left members are removed after their respective timeouts", () => {
   const timings = { reconnectTimeoutMs: 600_000, tombstoneTimeoutMs: 300_000 };
   const network = new Pool({ seed: 1, timings });
   const change: Partial<GossipOptions> = { reconnectTimeoutTag: "rc_tm" };
@@ -192,7 +192,7 @@ test("reap: failed members go after the reconnect timeout or their tag's, left o
   assert.equal(a.gossip.deadline, null, "alone again");
 });
 
-test("reconnect: a failed member that runs again without joining is found", () => {
+test("reconnect: a failed member that restarts without joining is found again", () => {
   const network = settled(3);
   network.kill(network.host("m2"));
   until(network, 60_000, () => network.host("m0").gossip.counts.failed === 1, "failed");
@@ -202,7 +202,7 @@ test("reconnect: a failed member that runs again without joining is found", () =
   until(network, 120_000, () => isConverged(network, 3), "found");
 });
 
-test("a member restarted on another address gets its name once it has been dead for a while", () => {
+test("a member that restarts on another address reclaims its name after being dead for a while", () => {
   const network = settled(3);
   const m0 = network.host("m0");
   network.kill(network.host("m2"));
@@ -634,7 +634,7 @@ test("a leaf stays alive if it shows signs of life other than calls", () => {
   assert.equal(status(network.host("m0"), "leaf"), "alive");
 });
 
-test("coordinates: round trips measured by probes place members in space", () => {
+test("coordinates: they are learned from the round-trip times of probes", () => {
   const network = settled(4, { latencyMs: 5 });
   network.run(60_000);
   const m0 = network.host("m0");

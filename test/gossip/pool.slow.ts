@@ -99,7 +99,7 @@ test("no other member is declared dead when eight of 128 stall for 5 s", () => {
   assert.ok(unhealthy > 0, "they noticed");
 });
 
-test("with 16 or 32 of 128 stalling: at most 2% of plain SWIM's false positives and 111% of its messages", () => {
+test("with 16 or 32 of 128 stalling, Lifeguard has at most 2% of SWIM's false positives", () => {
   const [swim, lifeguard] = ["SWIM", "Lifeguard"].map((name) => {
     const outcomes = [16, 32].map((blocked) =>
       play(

@@ -37,7 +37,7 @@ withAgent("peers, sameness groups and segments never yield other data", {}, asyn
 });
 
 withAgent(
-  "null checks turn a session's default check off, and its lock delay is shown as given",
+  "null checks disable a session's default check, and the lock delay is shown as given",
   {},
   async ({ fetch }) => {
     for (const field of ["Checks", "NodeChecks"]) {

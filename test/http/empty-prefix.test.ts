@@ -30,7 +30,7 @@ for (const form of ["recurse", "keys"])
     assert.equal(await indexOf(`${path}&index=${before}`), await indexOf("/v1/kv/elsewhere"));
   });
 
-test("a waiting query on an empty prefix wakes for its own keys and its folder's, but for no others", async () => {
+test("a blocking query on an empty prefix wakes only for writes under it or in its parent folder", async () => {
   const top = await park(["/v1/kv/empty/?recurse"]);
   const inFolder = await park(["/v1/kv/config/app,prod/?recurse"]);
   await put("elsewhere");

@@ -79,7 +79,7 @@ test("the gateway obeys its own limits on sizes, not the sender's", async (t) =>
   );
 });
 
-test("a field that the endpoint ignores does not hide a blocked name", () => {
+test("a decoy in an ignored field does not bypass block_endpoints", () => {
   const guard = gatewayGuard(
     testConfig({ settings: { http_config: { block_endpoints: ["/v1/kv/secret"] } } }),
     features,

@@ -44,7 +44,7 @@ describe("a transaction with large trees", () => {
         }
   });
 
-  test("shows each tree as it was at its operation, and only the visible keys", async () => {
+  test("shows each tree as of its operation, with only the visible keys", async () => {
     const { agent, limited } = agents[1];
     const keysOf = async (...given) => JSON.parse((await run(agent, ...given)).text).Results.map(({ KV }) => KV.Key);
     const all = JSON.parse((await agent.fetch("GET", "/v1/kv/k/?keys", undefined, as(ROOT))).text);

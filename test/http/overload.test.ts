@@ -22,7 +22,7 @@ const open = (agent: TestAgent, separator: number, token = ""): Promise<Response
 const times = <T>(length: number, make: (at: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, at) => make(at)));
 
-test("work beyond the limit waits, and starts in rotation between askers", () => {
+test("work beyond the limit is queued, and askers take turns", () => {
   const places = new WorkPlaces({ running: [1, 1], held: [4, 3], refusal: "full" });
   const started: string[] = [];
   const take = (work: string) => places.take(work, { asker: work[0]!, start: () => started.push(work) });
@@ -78,7 +78,7 @@ test("watchers that share an answer are never refused", () =>
     await Promise.all(replies.map(({ body }) => body!.cancel()));
   }));
 
-test("a slow request is counted, and logged by its route, but not every time", () =>
+test("every slow request is counted, and its log line is rate limited and names only the route", () =>
   withKeys(async (agent) => {
     const { platform } = agent;
     const { state } = agent.agent.server;

@@ -25,7 +25,7 @@ test("a filter has at most 131,072 characters", async () => {
   assert.match(await filtered(text(131_073)), /^400 The filter has 131073 characters, and the limit is 131072/);
 });
 
-test("a transaction reads a key through at most four trees, whether it writes or not", async () => {
+test("a key may be covered by at most four tree reads in one transaction", async () => {
   const trees = (prefixes) => prefixes.map((Key) => ({ KV: { Verb: "get-tree", Key } }));
   for (const more of [[], [{ KV: { Verb: "set", Key: "x" } }]]) {
     const txn = (prefixes) => said("PUT", "/v1/txn", [...more, ...trees(prefixes)]);

@@ -72,7 +72,7 @@ test("an alias check reads with its own token, not with the agent's", () =>
     assert.match((await manage(agent, "GET", "agent/checks")).text, /private/);
   }));
 
-test("an alias of a local service follows its status, but quotes only what its token may read", () =>
+test("an alias of a local service shows its status, but only the output that its token may read", () =>
   withServer(async (agent) => {
     const token = await newToken(agent, writes("web"));
     await agent.fetch(

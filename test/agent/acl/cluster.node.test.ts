@@ -92,7 +92,7 @@ for (const [downPolicy, used, unseen] of [
     await cluster.stop();
   });
 
-test("cached HTTP and DNS answers of a client agent obey a changed and a deleted token", async () => {
+test("a client agent's cached HTTP and DNS answers reflect a changed or deleted token", async () => {
   const { cluster, server, client } = await serverAndClient();
   await manage(api(server), "PUT", "catalog/register", { Node: "m", Address: "10.9.9.9", Service: { Service: "web" } });
   await manage(api(server), "POST", "query", { Name: "q", Service: { Service: "web" } });
@@ -172,7 +172,7 @@ test("a secondary datacenter asks the primary, but gets no local token (CVE-2020
   await cluster.stop();
 });
 
-test("ACLs are turned on in a running datacenter, off, and on again", async () => {
+test("ACLs can be turned on, off and on again in a running datacenter", async () => {
   const enabled = new Set<string>();
   const cluster = await Cluster.start(3, { configOf: ({ name }) => ({ acl: aclOn({ enabled: enabled.has(name) }) }) });
   const leader = await cluster.untilLeader();

@@ -210,7 +210,7 @@ const remote = (Status: CheckStatus): AliasedCheck => ({
   Status,
 });
 
-test("alias: another node's checks are followed by blocking queries", async () => {
+test("alias: another node's checks are watched with blocking queries", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web" }), "", "remote");

@@ -479,7 +479,7 @@ test("health: lookups by ID and by name include the node's checks, in Consul's f
   );
 });
 
-test("configured: a reload removes what the file no longer has, and leaves what the API registered", () => {
+test("configured: a reload drops removed definitions, and keeps those registered through the API", () => {
   const local = newState();
   const web = service({ Name: "web", Checks: [{ CheckID: "a", TTL: "1s" }, { TTL: "1s" }] }, "local");
   const mem = { ...check({ Name: "mem", TTL: "1s" }), token: "secret" };

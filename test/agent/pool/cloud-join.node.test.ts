@@ -50,7 +50,7 @@ for (const [flag, port] of [
     assert.deepEqual([...seen.called], [`10.0.0.2:${port}`]);
   });
 
-test("an empty list fails the join, the last list outlives an outage, and no secret is shown", async (t) => {
+test("an empty list fails the join, the last list is used in an outage, and no secret is shown", async (t) => {
   const lists = [[], ["10.0.0.2:9000"]];
   const { agent, seen } = await start(t, [`-retry-join=${ENTRY}`], async () => lists.shift() ?? assert.fail("outage"));
   await agent.advance(70_000);

@@ -234,7 +234,7 @@ test("a late timer makes one long interval, and the next starts at the current t
   assert.equal(summary().Timestamp, "2026-01-02 16:04:10 +0000 UTC");
 });
 
-test("a full family drops its idle series, and their old incrementers still count", () => {
+test("a full metric family evicts idle series, and increments through old handles still count", () => {
   const { metrics, advance } = metricsAt();
   const family = metrics.family("queries", "Counts queries", ["service"]);
   const incrementer = (name: string) => family.incrementer([name], 2);

@@ -31,7 +31,7 @@ test("statsd gets labels and the host inside names, each count once, and a final
   assert.deepEqual(sent("query.web"), ["consul.health.service.query.web:2|c", "consul.health.service.query.web:1|c"]);
 });
 
-test("DogStatsD gets tags, and a busy timer keeps its count, mean and extremes in 100 lines", async (t) => {
+test("DogStatsD gets tags, and a busy timer is reduced to 100 lines with the same statistics", async (t) => {
   const { server, metrics, sent } = await start(t, { dogstatsd_addr: "[::1]:8125", dogstatsd_tags: ["env:prod"] });
   const sample = metrics.sample("busy", "");
   for (let value = 1; value <= 12_345; value++) sample.add(value);

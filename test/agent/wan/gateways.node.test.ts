@@ -178,7 +178,7 @@ test("gateway: a sleeping datacenter is polled every five minutes, and otherwise
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY = "ICEiIyQlJicoKSorLC0uLw==";
 
-test("gateway: datacenters with different gossip keys or none work together, and so does the keyring", async () => {
+test("gateway: calls and keyring changes work across different gossip keys, or without one", async () => {
   for (const keys of [
     [KEY, KEY],
     [KEY, OTHER_KEY],

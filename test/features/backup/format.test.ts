@@ -54,7 +54,7 @@ test("archive: verify names any object in which one bit has changed", async () =
     }
 });
 
-test("archive: a missing object is found, and never makes a restore silently older", async () => {
+test("archive: a missing object is detected, so a restore never silently returns older data", async () => {
   const { storage, store, newest } = await sample();
   for (const name of storage.names(/runs|log|snapshot/).filter((each) => each !== newest)) {
     const rest = new MemoryObjects([...storage.objects].filter(([each]) => each !== name));
@@ -116,7 +116,7 @@ for (const isNoted of [true, false])
     await assert.rejects(replay(archive, { at: { atMs: 40 } }), /begins later/);
   });
 
-test("archive: the log after a lost snapshot counts as newer, even if that snapshot held nothing new", async () => {
+test("archive: a replay fails if the log continues after a lost snapshot, even an unchanged one", async () => {
   const { storage, archive, newest } = await sample();
   const { end } = (await archive.require<PieceHeader>(newest.slice(4))).header;
   const run = { timeline: "sample", origin: "", term: 1, start: end, parent: null };

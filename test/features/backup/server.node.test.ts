@@ -110,7 +110,7 @@ test("backup: a rebuilt datacenter neither overwrites, hides nor expires the old
   assert.equal((await rebuilt.fetch("PUT", `/v1/kv/a?cas=${index}`, "x")).text, "true");
 });
 
-test("backup: a rebuild that was abandoned does not compete with the next one", async (t) => {
+test("backup: an abandoned rebuild does not affect the next restore", async (t) => {
   const storage = new MemoryObjects();
   await (await serve(t, storage)).put("a", "old");
   await serve(t, storage, {}, { seed: 2, startMs: START_MS + 10_000 });
@@ -356,7 +356,7 @@ test("backup: a leader does not continue the log across a restore that its prede
   assert.equal(keysOf(await replay(storage.archive())), "b=1");
 });
 
-test("backup: after a quorum recovery the archive follows the survivor, and keeps the writes that it lost", async (t) => {
+test("backup: after a quorum recovery the archive follows the survivor, and keeps the lost writes", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, put, leader } = await group(t, storage);
   const survivor = cluster.nodes.find((node) => node !== leader) as Node;

@@ -125,7 +125,7 @@ test("CVE-2021-41803: an intro token enrols its own node only, whatever the name
   assert.equal(JSON.stringify([Local, NodeIdentities]), '[true,[{"NodeName":"a","Datacenter":"dc1"}]]');
 });
 
-test("auto_config takes node names with underscores and dots, and a dot is no wildcard", async (t) => {
+test("auto_config accepts node names with underscores and dots, and a dot is not a wildcard", async (t) => {
   for (const assertion of ['value.node == "${node}"', 'value.node matches "^${node}$"']) {
     const server = await startServer(t, { acl, auto_config: authorizing(assertion) });
     const ask = async (node: string, sub: string): Promise<Welcome> => {

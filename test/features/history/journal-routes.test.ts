@@ -22,7 +22,7 @@ const register = (agent: TestAgent, Service: string, check: object = {}) =>
     Check: { CheckID: "c", Name: "c", ServiceID: "i", Status: "critical", ...check },
   });
 
-test("the journal has old and new values, follows changes and resumes", () =>
+test("the journal shows old and new values, streams changes, and can be resumed", () =>
   withServer(async (agent) => {
     const backup = await manage(agent, "GET", "snapshot");
     for (const value of ["1", "2"]) await put(agent, "a", value);
@@ -132,7 +132,7 @@ test("with the list policy, the journal names only keys that may be listed", () 
     { config: { acl: aclOn({ enableKeyListPolicy: true }) } },
   ));
 
-test("watches share a stream and its ID; one that is refused or blocked fails alone", () =>
+test("watches share one stream and ID, and a refused or blocked one does not affect the others", () =>
   withServer(
     async (agent) => {
       const { secret } = await newToken(agent, readKeys("a"));

@@ -89,7 +89,7 @@ test("searches take turns between askers, and a read with ?at= does not wait for
     assert.deepEqual(answered, ["past", "flood", "other"]);
   }));
 
-test("a search stops when its client is gone, and one that waits never starts", () =>
+test("a search stops when its client disconnects, or never starts if it is still queued", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "kv/a", "1");
     const held = holdReads(agent);

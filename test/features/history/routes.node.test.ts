@@ -110,7 +110,7 @@ test("every route that accepts ?at= gives its past answer, and every other route
     assert.equal(await statusOf(agent, "kv/web?at=1s", ROOT), 404);
   }));
 
-test("history is never guessed for excluded keys, check output, query tokens or a missing journal", () =>
+test("history is refused or marked as not kept where the journal lacks the data", () =>
   withServer(
     async (agent) => {
       await put(agent, "beat/1");
@@ -195,7 +195,7 @@ test("a token with random rules sees the history of exactly the data that it may
     await assert.rejects(client.catalog.nodes({ at }), { status: 403 });
   }));
 
-test("a service's history has the checks of its nodes only while it ran there", () =>
+test("a service's history includes a node's checks only while the service ran on that node", () =>
   withServer(async (agent) => {
     const nodeCheck = (Status: string) => register(agent, "m", "db", { CheckID: "disk", ServiceID: "", Status });
     await nodeCheck("passing");

@@ -840,7 +840,7 @@ test("a service's protocol cannot change while a listener uses it, however the n
   for (const Name of ["w", "W"]) assert.throws(() => entries.set(defaults({ Name, Protocol: "grpc" })), /listener/);
 });
 
-test("the service of a TCP listener may move to HTTP, but may not be routed then", () => {
+test("a TCP listener's service may switch to HTTP, but may not get a router", () => {
   const entries = new Entries();
   entries.set(offering("tcp"));
   entries.set(defaults({ Protocol: "http" }));

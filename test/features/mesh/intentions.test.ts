@@ -69,7 +69,7 @@ agentTest(
   { settings: { default_intention_policy: "deny" } },
 );
 
-agentTest("sources keep their written order, also when one changes, and matches are sorted", async (agent) => {
+agentTest("an entry keeps its sources in the written order, and match results are sorted", async (agent) => {
   const Sources = ["web", "api", "cron"].map((Name) => ({ Name, Action: "allow" }));
   await store(agent, { Kind: "service-intentions", Name: "db", Sources });
   for (const source of ["web", "batch"]) await agent.fetch("PUT", exact(source, "db"), { Action: "deny" });

@@ -37,7 +37,7 @@ test("page: it is served under its content path, with a strict CSP and within 50
   assert.equal((await fetch("PUT", view)).status, 405);
 });
 
-test("page: ui_config.dir serves its files, and reads nothing outside it or hidden", async (t) => {
+test("page: ui_config.dir serves its files, but no hidden files and nothing outside it", async (t) => {
   const readFile = async (path: string) => (path.includes("absent") ? null : new TextEncoder().encode(path));
   const fetch = await start(t, { settings: { ui_config: { dir: "site" } }, platform: { readFile } });
   const script = await fetch("GET", "/ui/js/a%20b.js");
@@ -93,7 +93,7 @@ test("page: ?once ends when every watch has caught up, even if a state has sever
   ]);
 });
 
-test("page: gets the counts, locks and expiry times that its token may see", () =>
+test("page: key counts, locks and session expiry times are filtered by the token", () =>
   FilledDatacenter.use(async (dc) => {
     const read = async (token: string, name: string) => (await dc.ask(token, `GET internal/ui/${name}`)).json();
     await dc.must("DELETE kv/?recurse");

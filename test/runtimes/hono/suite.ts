@@ -165,7 +165,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(arrivals("/next"), 0);
     });
 
-    test("a body that the service compresses unasked is never mislabelled", async () => {
+    test("a body that the service compresses unasked keeps a correct Content-Encoding", async () => {
       assert.equal(
         (await echo("/api/", { headers: { "accept-encoding": "gzip" } })).headers["accept-encoding"],
         "identity",

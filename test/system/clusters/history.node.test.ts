@@ -62,7 +62,7 @@ test("clients find nothing wrong with a store that answers with the newest value
   );
 });
 
-test("clients notice a store that now and then reads an older value", async () => {
+test("clients detect a store that sometimes returns a stale value", async () => {
   let reads = 0;
   const read = (versions: Versions): Kept | null | undefined => versions.at(++reads % 8 === 0 ? -2 : -1);
   assert.notDeepEqual(await faultsOf(read, () => false), []);

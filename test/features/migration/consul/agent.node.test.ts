@@ -131,7 +131,7 @@ test("migrate check compares the settings that change answers, and mentions the 
   assert.match(denied.out, /Not checked: Consul's settings \(.*denied/);
 });
 
-test("a dry run says which checks to ignore, and accepts those that are ignored", async () => {
+test("a dry run names the -ignore flags that it needs, and passes with them", async () => {
   const body = { Phase: "done", Obstacles: ["one", "two"], Checks: ["machines", "records"] };
   const routes = { "PUT /v1/operator/migration/switch": { body } };
   const some = await run("migrate switch -dry-run -ignore=machines", routes);
