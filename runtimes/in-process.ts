@@ -6,6 +6,7 @@ import type { RunningAgent } from "../src/http/running-agent.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import { SERF_HEALTH } from "../src/server/leader/reconcile.ts";
 import { OperationalError } from "../src/types/error.ts";
+import { deferred } from "../src/util/deferred.ts";
 
 /** An agent inside this program. */
 export interface InProcessAgent extends AsyncDisposable {
@@ -38,7 +39,7 @@ export function inProcess(running: RunningAgent, stop: () => Promise<void>): InP
     const signal = init?.signal ?? (input instanceof Request ? input : given).signal;
     signal.throwIfAborted();
     const gone = new AbortController();
-    const { promise: ended, reject } = Promise.withResolvers<never>();
+    const { promise: ended, reject } = deferred<never>();
     let stream: TransformStreamDefaultController | undefined;
     const forget = (): void => {
       open.delete(end);

@@ -6,6 +6,7 @@ import { joinLists } from "../../src/config/cloud-join.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { deferred } from "../../src/util/deferred.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { readConfig } from "./config-files.ts";
@@ -100,7 +101,7 @@ export async function embed(options: EmbedOptions, runtime: Runtime): Promise<Em
     await free();
     throw error;
   }
-  const { promise: closed, resolve } = Promise.withResolvers<number>();
+  const { promise: closed, resolve } = deferred<number>();
   agent = inProcess(running, async () => {
     try {
       // As on SIGTERM. A lone server has nothing to leave.

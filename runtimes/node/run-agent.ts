@@ -5,6 +5,7 @@ import { refusalAdvice } from "../../src/config/start-advice.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { deferred } from "../../src/util/deferred.ts";
 import { whenShellEnds } from "../script-shell.ts";
 import { blameRuntime } from "../start-failure.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
@@ -31,7 +32,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     for (const line of refusalAdvice(read.errors, flags, interfaceAddresses())) console.error(`    ${line}`);
     return 1;
   }
-  const { promise: ended, resolve: end } = Promise.withResolvers<number>();
+  const { promise: ended, resolve: end } = deferred<number>();
   const starting = (config: AgentConfig, advice: string | null): void => {
     if (backupStore === undefined) print(`==> Starting Proconsul agent...\n${banner(config, runtime.name)}\n`);
     if (advice !== null) print(`==> ${advice}\n`);
