@@ -2,7 +2,7 @@
 //
 //   node bench/consul-snapshot.ts [keys]
 import { RowSet } from "../src/features/migration/consul/row-set.ts";
-import { readConsulArchive, writeConsulArchive } from "../src/features/migration/consul/snapshot-file.ts";
+import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../src/features/migration/consul/snapshot-file.ts";
 import { utf8 } from "../src/util/bytes.ts";
 
 const keys = Number(process.argv[2] ?? 50_000);
@@ -25,7 +25,7 @@ async function timed<T>(what: string, work: () => Promise<T>): Promise<T> {
 
 for (let round = 0; round < 3; round++) {
   const { file } = await timed("write", () =>
-    writeConsulArchive({ index: keys, records: () => records }, { wallMs: 0 }),
+    writeConsulSnapshotFile({ index: keys, records: () => records }, { wallMs: 0 }),
   );
-  await timed("read", () => readConsulArchive(file));
+  await timed("read", () => readConsulSnapshotFile(file));
 }

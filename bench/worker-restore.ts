@@ -8,8 +8,8 @@ import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { recordsOf } from "../src/cli/snapshot-file.ts";
-import { writeConsulArchive } from "../src/features/migration/consul/snapshot-file.ts";
-import { unpackArchive } from "../src/server/snapshots/saved-file.ts";
+import { writeConsulSnapshotFile } from "../src/features/migration/consul/snapshot-file.ts";
+import { unpackSnapshotFile } from "../src/server/snapshots/saved-file.ts";
 import type { StateStore } from "../src/state/store.ts";
 import { bundle, HARNESS } from "../test/runtimes/cloudflare/local-worker.ts";
 import { check, Log, register, service } from "../test/state/fixtures.ts";
@@ -55,8 +55,8 @@ const code = await bundle(HARNESS);
 for (const name of flags.cases.split(",")) {
   const store = CASES[name]!();
   const source = { index: store.lastIndex, records: () => store.snapshot().records() };
-  const file = name === "consul" ? (await writeConsulArchive(source, { wallMs: 0 })).file : fileOf(stateOf(store));
-  const { length } = (await unpackArchive(file)).state;
+  const file = name === "consul" ? (await writeConsulSnapshotFile(source, { wallMs: 0 })).file : fileOf(stateOf(store));
+  const { length } = (await unpackSnapshotFile(file)).state;
   console.log(`${name}: a state of ${megabytes(length)} in a file of ${megabytes(file.length)}`);
   const { worker, pid } = await start({ code, isInspected: true });
   try {
@@ -89,7 +89,7 @@ for (const name of flags.cases.split(",")) {
       await sleep(2000);
       for await (const chunk of reply.body!) saved.push(chunk);
     });
-    const keys = [...recordsOf((await unpackArchive(Buffer.concat(saved))).state)].flatMap((record) =>
+    const keys = [...recordsOf((await unpackSnapshotFile(Buffer.concat(saved))).state)].flatMap((record) =>
       record.table === "kv" ? [record.record] : [],
     );
     assert.equal(keys.length, store.usage().value.kvEntries);

@@ -5,7 +5,7 @@ import type { Platform } from "../platform.ts";
 import type { ActionEndpoint } from "../rpc/action.ts";
 import { CallDrain } from "../rpc/call-drain.ts";
 import { serveAction } from "../rpc/call-server.ts";
-import { BACKUP_PART_PATH } from "../rpc/call.ts";
+import { SNAPSHOT_PART_PATH } from "../rpc/call.ts";
 import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-door.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
@@ -30,7 +30,7 @@ export interface PeerNetworkOptions {
 
 /** The paths that a gateway serves, besides forwarded requests and pings. */
 const GATEWAY_PATHS = [
-  BACKUP_PART_PATH,
+  SNAPSHOT_PART_PATH,
   ...LEGACY_CALLS.flatMap(({ path, isAtGateway }) => (isAtGateway ? [path] : [])),
 ];
 

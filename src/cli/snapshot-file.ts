@@ -1,4 +1,4 @@
-// Reads the files that `snapshot save` writes. Each is a gzipped archive (util/snapshot-tar.ts) of the store's
+// Reads the files that `snapshot save` writes. Each is a gzipped tar (util/snapshot-tar.ts) of the store's
 // records, framed as in server/snapshots/snapshot-store.ts.
 import type { Client } from "../client/client.ts";
 import { ClientError } from "../client/transport.ts";
@@ -7,7 +7,7 @@ import { decode } from "../codec/value.ts";
 import type { LeftOut } from "../types/left-out.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
 import { leftOutLines } from "../util/left-out.ts";
-import { SnapshotArchiveReader, type SnapshotMeta } from "../util/snapshot-tar.ts";
+import { SnapshotTarReader, type SnapshotMeta } from "../util/snapshot-tar.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
 import { isPlace, localPath, readPlace } from "./snapshot-place.ts";
@@ -17,7 +17,7 @@ export function verifying(verified: (meta: SnapshotMeta) => void): TransformStre
   // The types of compression streams and byte streams disagree about shared memory.
   const gunzip = new DecompressionStream("gzip") as unknown as TransformStream<Uint8Array, Uint8Array>;
   const input = gunzip.writable.getWriter();
-  const meta = readArchive(gunzip.readable);
+  const meta = readTar(gunzip.readable);
   // `flush` awaits this. An earlier failure must not become an unhandled rejection.
   meta.catch(() => {});
   return new TransformStream({
@@ -73,9 +73,9 @@ export function warnLeftOut(call: Invocation, leftOut: readonly LeftOut[]): void
   if (leftOut.length > 0) call.warn(["Left out:", ...leftOutLines(leftOut)].join("\n  "));
 }
 
-/** @throws OperationalError if the archive is incomplete, or CliError if it is not gzip. */
-async function readArchive(input: ReadableStream<Uint8Array>): Promise<SnapshotMeta> {
-  const archive = new SnapshotArchiveReader();
+/** @throws OperationalError if the tar is incomplete, or CliError if it is not gzip. */
+async function readTar(input: ReadableStream<Uint8Array>): Promise<SnapshotMeta> {
+  const tar = new SnapshotTarReader();
   const reader = input.getReader();
   for (;;) {
     const { done, value } = await reader.read().catch((error: unknown) => {
@@ -83,7 +83,7 @@ async function readArchive(input: ReadableStream<Uint8Array>): Promise<SnapshotM
         cause: error,
       });
     });
-    if (done) return archive.finish();
-    archive.push(value);
+    if (done) return tar.finish();
+    tar.push(value);
   }
 }

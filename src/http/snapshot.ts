@@ -1,11 +1,11 @@
-// /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped archive, in the format
+// /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped tar, in the format
 // of util/snapshot-tar.ts.
 import { snapshotUpload, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
 import { ownTurn } from "../host/pacer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
-import { openArchive } from "../server/snapshots/saved-file.ts";
+import { openSnapshotFile } from "../server/snapshots/saved-file.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat, hex } from "../util/bytes.ts";
 import type { Chunks } from "../util/chunks.ts";
@@ -30,29 +30,29 @@ export const snapshotRoutes: readonly RouteRow[] = [
   },
 ];
 
-/** The size limit for a compressed archive. */
-const ARCHIVE_BYTES_MAX = 1024 * 1024 * 1024;
+/** The size limit for a compressed snapshot file. */
+const FILE_BYTES_MAX = 1024 * 1024 * 1024;
 /** The size limit for a state that a server on table storage holds in memory, to send it to another datacenter. */
 const FORWARDED_MIB_MAX = 32;
 /** A larger state goes to the leader in parts of about this size. */
 const PART_BYTES = 1024 * 1024;
 
 async function save(c: Context): Promise<Reply> {
-  const backup = await c.act(snapshotSave, { stale: c.query.has("stale") });
+  const snapshot = await c.act(snapshotSave, { stale: c.query.has("stale") });
   const headers = [
     "Content-Type",
     "application/x-gzip",
     "X-Consul-Index",
-    String(backup.index),
+    String(snapshot.index),
     "X-Consul-Knownleader",
-    String(backup.knownLeader),
+    String(snapshot.knownLeader),
     "X-Consul-Lastcontact",
-    String(Math.round(backup.lastContactMs)),
+    String(Math.round(snapshot.lastContactMs)),
   ];
-  const archive = readable(gzipChunks(backup.archive()), () => {
-    backup.discard().catch((error: unknown) => c.agent.log.error("failed to delete a staged backup", { error }));
+  const tar = readable(gzipChunks(snapshot.tar()), () => {
+    snapshot.discard().catch((error: unknown) => c.agent.log.error("failed to delete a staged backup", { error }));
   });
-  return reply(200, headers, archive);
+  return reply(200, headers, tar);
 }
 
 async function restore(c: Context): Promise<Reply> {
@@ -69,8 +69,8 @@ async function restore(c: Context): Promise<Reply> {
       throw new OperationalError("refused", `failed to restore from snapshot: ${error.message}`, { cause: error });
     }
   };
-  const upload = c.chunks(ARCHIVE_BYTES_MAX);
-  if (upload === undefined) return restoreFile(await c.body(ARCHIVE_BYTES_MAX));
+  const upload = c.chunks(FILE_BYTES_MAX);
+  if (upload === undefined) return restoreFile(await c.body(FILE_BYTES_MAX));
   try {
     // Hides `return`, so that the upload stays open after an error.
     const file = { [Symbol.asyncIterator]: () => ({ next: () => upload.next() }) };
@@ -88,7 +88,7 @@ async function drain(upload: AsyncIterator<Uint8Array>): Promise<void> {
 
 /** A server on table storage has little memory. It streams the state if it can, and else limits its size. */
 async function stateForTables(c: Context, file: Chunks): Promise<Chunks> {
-  const { size, isConsul, state, whole } = await openArchive(file);
+  const { size, isConsul, state, whole } = await openSnapshotFile(file);
   if (isHere(c) && !isConsul) return state;
   if (isHere(c)) checkConsulSize(size);
   else if (size > FORWARDED_MIB_MAX * 1024 * 1024)
@@ -103,7 +103,7 @@ const isHere = (c: Context): boolean => c.datacenter === "" || c.datacenter === 
 
 /** Sends a large state to the leader in parts, if it is ours and the leader takes them. */
 async function restoreOnMachine(c: Context, file: Chunks): Promise<object | void> {
-  const { size, isConsul, state, whole } = await openArchive(file, () => ownTurn(c.agent.timers));
+  const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(c.agent.timers));
   const inOneCall = async (): Promise<object | void> => c.act(snapshotRestore, (await whole()).state);
   // Another datacenter's gateway may lead each part to a server of another version.
   if (size <= PART_BYTES || isConsul || !isHere(c)) return inOneCall();
@@ -132,7 +132,7 @@ async function restoreOnMachine(c: Context, file: Chunks): Promise<object | void
   return send("restore");
 }
 
-/** Refuses an asker before its archive is read and unpacked. The restore itself is authorized again. */
+/** Refuses an asker before its file is read and unpacked. The restore itself is authorized again. */
 async function checkMayRestore(c: Context): Promise<void> {
   try {
     await c.act(snapshotMayRestore, null);

@@ -250,5 +250,5 @@ function send({ client, peer }: CallTarget, call: WireRequest, timeoutMs: number
   return client.call(peer, FORWARD_PATH, encode(call), timeoutMs);
 }
 
-/** The path on which agents pull the next part of a backup. */
-export const BACKUP_PART_PATH = "/rpc/1/backup-part";
+/** The path on which agents pull the next part of a snapshot. */
+export const SNAPSHOT_PART_PATH = "/rpc/1/backup-part";

@@ -40,7 +40,7 @@ const BYTES: Form = {
   read: (body) => ({ args: body.slice(), datacenter: "" }),
 };
 const VALUE: Form = { write: ({ args }) => encode(args), read: (body) => ({ args: decode(body), datacenter: "" }) };
-const BACKUP: Form = {
+const SNAPSHOT_SAVE: Form = {
   write: ({ args, datacenter }) => encode({ ...(args as object), datacenter }),
   read(body) {
     const { stale, datacenter } = (decode(body) ?? {}) as Record<string, unknown>;
@@ -68,7 +68,7 @@ const withDatacenter = (inner: Form): Form => ({
 export const LEGACY_CALLS: readonly LegacyCall[] = [
   { path: "/rpc/1/datacenters", name: "datacenter.list", ...EMPTY },
   { path: "/rpc/1/event", name: "event.fire", isAtGateway: true, ...withDatacenter(VALUE) },
-  { path: "/rpc/1/backup", name: "snapshot.save", isAtGateway: true, ...BACKUP },
+  { path: "/rpc/1/backup", name: "snapshot.save", isAtGateway: true, ...SNAPSHOT_SAVE },
   { path: "/rpc/1/forward-restore", name: "snapshot.restore", isAtGateway: true, ...withDatacenter(BYTES) },
   { path: "/rpc/1/restore", name: "snapshot.restore", leaderOnly: true, ...BYTES },
   { path: "/rpc/1/keyring", name: "keyring.all-pools", ...VALUE },

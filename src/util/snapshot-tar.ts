@@ -1,4 +1,4 @@
-// The archive format of /v1/snapshot and `snapshot save`: a gzipped tar of `meta.json`, `state.bin` and `SHA256SUMS`.
+// The file format of /v1/snapshot and `snapshot save`: a gzipped tar of `meta.json`, `state.bin` and `SHA256SUMS`.
 // The last has a "<sha256>  <name>" line for each of the others. This file handles the tar; the transport handles gzip.
 // https://developer.hashicorp.com/consul/api-docs/snapshot
 import { sha256 } from "@noble/hashes/sha2.js";
@@ -20,7 +20,7 @@ export interface SnapshotMeta {
 const META = "meta.json";
 const STATE = "state.bin";
 const SUMS = "SHA256SUMS";
-/** The size limit for files other than the state, which are small in a valid archive. */
+/** The size limit for files other than the state, which are small in a valid tar. */
 const SIDE_FILE_MAX = 1024 * 1024;
 
 /** True if Consul wrote this `state.bin`. Its state starts with a MessagePack map that holds `LastIndex`. */
@@ -29,10 +29,10 @@ export function isConsulState(state: Uint8Array): boolean {
 }
 
 /**
- * Returns the uncompressed archive as a list of chunks, without copying `state`. Fills in `Size`.
+ * Returns the uncompressed tar as a list of chunks, without copying `state`. Fills in `Size`.
  * @param mtime the files' modification time, in seconds since the epoch.
  */
-export function packSnapshotArchive(
+export function packSnapshotTar(
   meta: Omit<SnapshotMeta, "Size">,
   state: readonly Uint8Array[],
   mtime: number,
@@ -40,7 +40,7 @@ export function packSnapshotArchive(
   const Size = state.reduce((sum, piece) => sum + piece.length, 0);
   const stateHash = sha256.create();
   for (const piece of state) stateHash.update(piece);
-  const { head, tail } = snapshotArchiveEnds({ ...meta, Size } as SnapshotMeta, stateHash.digest(), mtime);
+  const { head, tail } = snapshotTarEnds({ ...meta, Size } as SnapshotMeta, stateHash.digest(), mtime);
   return [...head, ...state, ...tail];
 }
 
@@ -48,7 +48,7 @@ export function packSnapshotArchive(
  * Returns the bytes before and after the content of `state.bin`, so that a large state can be streamed. The state must
  * be `meta.Size` bytes long, with `stateHash` as its SHA-256.
  */
-export function snapshotArchiveEnds(
+export function snapshotTarEnds(
   meta: SnapshotMeta,
   stateHash: Uint8Array,
   mtime: number,
@@ -66,8 +66,8 @@ export function snapshotArchiveEnds(
   };
 }
 
-/** Reads and verifies an archive incrementally, without buffering the state. */
-export class SnapshotArchiveReader {
+/** Reads and verifies a tar incrementally, without buffering the state. */
+export class SnapshotTarReader {
   readonly #tar = new TarReader();
   readonly #sums = new Map<string, string>();
   readonly #side = new Map<string, Uint8Array>();
@@ -83,7 +83,7 @@ export class SnapshotArchiveReader {
 
   /**
    * Consumes a chunk and returns the parts that belong to `state.bin`.
-   * @throws OperationalError `invalid-request` if the input is not a snapshot archive.
+   * @throws OperationalError `invalid-request` if the input is not a snapshot.
    */
   push(chunk: Uint8Array): Uint8Array[] {
     const state: Uint8Array[] = [];
@@ -100,7 +100,7 @@ export class SnapshotArchiveReader {
   }
 
   /**
-   * Verifies the archive. Call it at the end of the input.
+   * Verifies the tar. Call it at the end of the input.
    * @throws OperationalError `invalid-request` if a file is missing or a checksum is wrong.
    */
   finish(): SnapshotMeta {

@@ -7,7 +7,7 @@ import { RuleCache } from "../../src/acl/rule-cache.ts";
 import { ruleSources } from "../../src/acl/rule-sources.ts";
 import { Packer } from "../../src/features/migration/consul/msgpack.ts";
 import { TYPE } from "../../src/features/migration/consul/records.ts";
-import { packArchive } from "../../src/server/snapshots/saved-file.ts";
+import { packSnapshotFile } from "../../src/server/snapshots/saved-file.ts";
 import { startTestAgent } from "../support/agent.ts";
 
 /** The highest access to the name "a". It must not depend on the order of the policies. */
@@ -89,7 +89,7 @@ test("a policy from a restored snapshot keeps its text, and grants no more than 
   const Rules = 'operator = "write" operator = "Read" acl = "deny" acl = "read"';
   state.byte(TYPE.ACLPolicy).value({ ID, Name: "p", Rules });
   state.byte(TYPE.ACLToken).value({ AccessorID: ID, SecretID, Policies: [{ ID }] });
-  const file = await packArchive(state.bytes, 9, 0);
+  const file = await packSnapshotFile(state.bytes, 9, 0);
   assert.equal((await agent.fetch("PUT", "/v1/snapshot", file, { "X-Consul-Token": root })).status, 200);
   const get = (path: string) => agent.fetch("GET", path, undefined, { "X-Consul-Token": SecretID });
   assert.equal((await get(`/v1/acl/policy/${ID}`)).json().Rules, Rules);

@@ -336,7 +336,7 @@ test("datacenter: an abandoned snapshot download leaves nothing on the server", 
     const { route } = client.running.agent;
     const save = async () => route.act(newRequest(snapshotSave, { stale: false }, askedBy("")));
 
-    const givenUp = (await cluster.run(save())).archive();
+    const givenUp = (await cluster.run(save())).tar();
     await cluster.run(givenUp.next());
     assert.equal(open, 1);
     await givenUp.return(undefined);
@@ -344,7 +344,7 @@ test("datacenter: an abandoned snapshot download leaves nothing on the server", 
     assert.equal(open, 0, "given up by the client");
 
     isFaulty = true;
-    const failed = (await cluster.run(save())).archive();
+    const failed = (await cluster.run(save())).tar();
     await assert.rejects(cluster.run(failed.next()), /EIO/);
     assert.equal(open, 0, "failed at the server");
   });

@@ -4,7 +4,7 @@ import { FrameWriter } from "../../src/codec/frame.ts";
 import { encode } from "../../src/codec/value.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
 import { concat, equal, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../src/util/snapshot-tar.ts";
+import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
 import type { FakeIo } from "./fake-io.ts";
 import { run } from "./fake-io.ts";
 
@@ -31,7 +31,7 @@ async function gzip(bytes: Uint8Array): Promise<Uint8Array> {
   const stream = new Blob([bytes as BlobPart]).stream().pipeThrough(new CompressionStream("gzip"));
   return new Uint8Array(await new Response(stream).arrayBuffer());
 }
-const snapshotOf = (state: Uint8Array[]): Promise<Uint8Array> => gzip(concat(packSnapshotArchive(meta, state, 0)));
+const snapshotOf = (state: Uint8Array[]): Promise<Uint8Array> => gzip(concat(packSnapshotTar(meta, state, 0)));
 const good = await snapshotOf(frames());
 const answer = (body: unknown, status = 200) => ({ "GET /v1/snapshot": { status, body } });
 

@@ -4,10 +4,10 @@ import { afterEach, beforeEach, test } from "node:test";
 import { recordsOf } from "../../src/cli/snapshot-file.ts";
 import { FrameReader, FrameWriter } from "../../src/codec/frame.ts";
 import { decode, encode } from "../../src/codec/value.ts";
-import { unpackArchive } from "../../src/server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../src/server/snapshots/saved-file.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../src/util/snapshot-tar.ts";
+import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
 import { unpackTar } from "../../src/util/tar.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 
@@ -33,7 +33,7 @@ test("a snapshot is an archive in Consul's format, which the CLI can read", asyn
   assert.equal(reply.header("x-consul-knownleader"), "true");
   const files = unpackTar(gunzipSync(reply.bytes));
   assert.deepEqual([...files.keys()], ["meta.json", "state.bin", "SHA256SUMS"]);
-  const { meta, state } = await unpackArchive(reply.bytes);
+  const { meta, state } = await unpackSnapshotFile(reply.bytes);
   const keys = [...recordsOf(state)].flatMap((record) => (record.table === "kv" ? [record.record.Key] : []));
   assert.deepEqual([keys, meta.Size], [["a"], state.length]);
   assert.equal(String(meta.Index), reply.header("x-consul-index"));
@@ -98,7 +98,7 @@ test("a restore survives a restart", async () => {
 });
 
 const archive = (state: Uint8Array): Uint8Array =>
-  gzipSync(concat(packSnapshotArchive({ Version: 1, ID: "x", Index: 5, Term: 1 }, [state], 0)));
+  gzipSync(concat(packSnapshotTar({ Version: 1, ID: "x", Index: 5, Term: 1 }, [state], 0)));
 
 /**
  * Forges an archive's state with a record that no command could create. Restoring it would stop every server
@@ -172,7 +172,7 @@ test("writes during a save are not in the snapshot", async () => {
   for (let i = 0; i < 50; i++) await agent.fetch("PUT", `/v1/kv/k/${i}`, "1");
   const saving = agent.fetch("GET", "/v1/snapshot");
   await agent.fetch("PUT", "/v1/kv/late", "1");
-  const { state } = await unpackArchive((await saving).bytes);
+  const { state } = await unpackSnapshotFile((await saving).bytes);
   const keys = [...recordsOf(state)].filter(({ table }) => table === "kv");
   assert.equal(keys.length, 50);
 });

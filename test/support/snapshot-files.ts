@@ -4,7 +4,7 @@ import { gzipSync } from "node:zlib";
 import { stateToRestore } from "../../src/features/backup/archive/restore.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { concat } from "../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../src/util/snapshot-tar.ts";
+import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
 import { Log } from "../state/fixtures.ts";
 
 /** Returns a source of bytes that do not compress, and are the same in every run. */
@@ -25,4 +25,4 @@ export const stateOf = (store: StateStore): Uint8Array => stateToRestore(store.s
 
 /** The file that holds a `state.bin`. */
 export const fileOf = (state: Uint8Array): Uint8Array<ArrayBuffer> =>
-  new Uint8Array(gzipSync(concat(packSnapshotArchive({ Version: 1, ID: "x", Index: 5, Term: 1 }, [state], 0))));
+  new Uint8Array(gzipSync(concat(packSnapshotTar({ Version: 1, ID: "x", Index: 5, Term: 1 }, [state], 0))));

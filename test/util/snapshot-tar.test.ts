@@ -3,15 +3,15 @@ import { test } from "node:test";
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, equal, hex, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotArchive, SnapshotArchiveReader } from "../../src/util/snapshot-tar.ts";
+import { packSnapshotTar, SnapshotTarReader } from "../../src/util/snapshot-tar.ts";
 import { packTar, unpackTar } from "../../src/util/tar.ts";
 
 const meta = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };
 const state = [utf8("first "), new Uint8Array(3000).fill(5), utf8("last")];
-const archive = concat(packSnapshotArchive(meta, state, 1_700_000_000));
+const archive = concat(packSnapshotTar(meta, state, 1_700_000_000));
 
 const readAll = (bytes: Uint8Array, step = bytes.length): { meta: unknown; state: Uint8Array } => {
-  const reader = new SnapshotArchiveReader();
+  const reader = new SnapshotTarReader();
   const pieces: Uint8Array[] = [];
   for (let at = 0; at < bytes.length; at += step) pieces.push(...reader.push(bytes.subarray(at, at + step)));
   return { meta: reader.finish(), state: concat(pieces) };

@@ -4,26 +4,31 @@ import { toWrite } from "../../acl/rights.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import type { LeftOut } from "../../types/left-out.ts";
 import type { Chunks } from "../../util/chunks.ts";
-import { BACKUP_TIMEOUT_MS, type BackupOffer, type OpenBackup, pulledBackup } from "../serving/snapshot-downloads.ts";
+import {
+  DOWNLOAD_TIMEOUT_MS,
+  type DownloadOffer,
+  type SnapshotDownload,
+  pulledSnapshot,
+} from "../serving/snapshot-downloads.ts";
 import type { AgentAction } from "./action.ts";
 
 /** How long a forwarded restore may take. */
 export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
 
-/** Stages a backup on a server. With `stale`, that server's store need not be current. */
-export const snapshotSave: AgentAction<{ stale: boolean }, OpenBackup> = {
+/** Stages a snapshot on a server. With `stale`, that server's store need not be current. */
+export const snapshotSave: AgentAction<{ stale: boolean }, SnapshotDownload> = {
   kind: "action",
   at: "server",
   isWrite: false,
   readsStore: true,
   name: "snapshot.save",
   needs: () => [toWrite("acl")],
-  timeoutMs: BACKUP_TIMEOUT_MS,
+  timeoutMs: DOWNLOAD_TIMEOUT_MS,
   wire: {
-    pack: (backup, { serverRole }) => serverRole.backups.offer(backup),
-    unpack: (offer, from) => pulledBackup(offer as BackupOffer, from),
+    pack: (snapshot, { serverRole }) => serverRole.downloads.offer(snapshot),
+    unpack: (offer, from) => pulledSnapshot(offer as DownloadOffer, from),
   },
-  run: ({ serverRole }, { stale }) => serverRole.backups.open(stale === true),
+  run: ({ serverRole }, { stale }) => serverRole.downloads.open(stale === true),
 };
 
 /**

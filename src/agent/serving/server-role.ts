@@ -10,7 +10,7 @@ import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { ServerPart } from "../../server/part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
-import { discardStaleBackups } from "../../server/snapshots/staged-snapshot.ts";
+import { discardStagedSnapshots } from "../../server/snapshots/staged-snapshot.ts";
 import type { LeftOut } from "../../types/left-out.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
@@ -31,7 +31,7 @@ import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { GroupForming } from "./group-forming.ts";
 import { failoverOf } from "./prepared-queries.ts";
 import { serverSettings } from "./server-settings.ts";
-import { Backups } from "./snapshot-downloads.ts";
+import { SnapshotDownloads } from "./snapshot-downloads.ts";
 
 /** The parts of the agent that the role uses. `route` and `local` are built after it. */
 export interface ServingAgent extends CalledAgent {
@@ -59,7 +59,7 @@ export class ServerRole implements Role {
   readonly server: Server;
   readonly wan: Wan;
   readonly forming: GroupForming;
-  readonly backups: Backups;
+  readonly downloads: SnapshotDownloads;
   readonly failover: Failover;
   /** Set by a feature. Restores a snapshot in another format, and says what was left out. Null if it is not one. */
   restoreForeign: ((snapshot: Uint8Array, origin: Origin) => Promise<{ LeftOut: LeftOut[] }> | null) | null = null;
@@ -109,8 +109,14 @@ export class ServerRole implements Role {
     });
     this.failover = failoverOf({ router: this.wan.router, route: () => agent.route, timers, logger });
     const failed = (error: unknown): void => logger.error("failed to delete a staged backup", { error });
-    this.backups = new Backups({ server, platform, timers, holdMs: config.performance.rpcHoldTimeoutMs, failed });
-    const parts = [forming, this.#reconciler, this.#leaderNews(), forming.witness, forming.directory, this.backups];
+    this.downloads = new SnapshotDownloads({
+      server,
+      platform,
+      timers,
+      holdMs: config.performance.rpcHoldTimeoutMs,
+      failed,
+    });
+    const parts = [forming, this.#reconciler, this.#leaderNews(), forming.witness, forming.directory, this.downloads];
     for (const part of parts) server.add(part);
   }
 
@@ -132,7 +138,7 @@ export class ServerRole implements Role {
   }
 
   load(): Promise<void> {
-    return discardStaleBackups(this.#agent.platform.blobs);
+    return discardStagedSnapshots(this.#agent.platform.blobs);
   }
 
   async loadTags(): Promise<Tags> {
@@ -142,7 +148,7 @@ export class ServerRole implements Role {
 
   async open(): Promise<void> {
     serveForwarded(this.#agent, this.server);
-    for (const door of Object.values(this.#agent.network.behindGateway)) this.backups.serve(door);
+    for (const door of Object.values(this.#agent.network.behindGateway)) this.downloads.serve(door);
     await this.server.start();
     await this.wan.start(this.#tags);
   }

@@ -1,7 +1,7 @@
 // `snapshot inspect`: summarises a snapshot file without contacting a cluster.
 import { startsAsFrames } from "../../codec/frame.ts";
 import { encode } from "../../codec/value.ts";
-import { unpackArchive } from "../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../server/snapshots/saved-file.ts";
 import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
@@ -80,7 +80,7 @@ async function measure(
   file: Uint8Array,
   count: (type: string, bytes: number, key: unknown) => void,
 ): Promise<SnapshotContent> {
-  const { meta, state } = await unpackArchive(file);
+  const { meta, state } = await unpackSnapshotFile(file);
   const content = { meta, stateBytes: state.length, readable: true };
   if (isConsulState(state)) {
     await (await call.features.consulSnapshots()).measure(state, count);

@@ -1,6 +1,6 @@
 // `snapshot`: saves, restores and inspects snapshot files.
 import type { Client } from "../../client/client.ts";
-import { unpackArchive } from "../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../server/snapshots/saved-file.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Command, Invocation } from "../command.ts";
@@ -125,7 +125,7 @@ are base64. A snapshot of Consul is shown as it would be restored here.`,
   async run(call) {
     const bytes = await openSnapshot(call, call.operand("FILE"));
     try {
-      const { state } = await unpackArchive(bytes);
+      const { state } = await unpackSnapshotFile(bytes);
       const consul = isConsulState(state) ? await (await call.features.consulSnapshots()).read(state) : null;
       for (const record of consul?.records ?? recordsOf(state)) call.print(stringifyJson(record));
       warnLeftOut(call, consul?.leftOut ?? []);

@@ -1,14 +1,9 @@
-// Packs and unpacks a snapshot file: the archive of util/snapshot-tar.ts, compressed by gzip.
+// Packs and unpacks a snapshot file: the tar of util/snapshot-tar.ts, compressed by gzip.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
-import {
-  isConsulState,
-  snapshotArchiveEnds,
-  SnapshotArchiveReader,
-  type SnapshotMeta,
-} from "../../util/snapshot-tar.ts";
+import { isConsulState, snapshotTarEnds, SnapshotTarReader, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Pause } from "../../util/work.ts";
 import { gunzipChunks, gzipChunks } from "./gzip-chunks.ts";
 
@@ -20,7 +15,7 @@ const SLICE_BYTES = 256 * 1024;
 const HEAD_BYTES = 16;
 
 /** A file of which only the start has been read. */
-export interface OpenArchive {
+export interface OpenSnapshotFile {
   /** The size of `state.bin`. */
   readonly size: number;
   readonly isConsul: boolean;
@@ -31,8 +26,8 @@ export interface OpenArchive {
 }
 
 /** Starts to read a file. @throws OperationalError, now or later, if it is incomplete or corrupt. */
-export async function openArchive(file: Chunks, pause?: Pause): Promise<OpenArchive> {
-  const reader = new SnapshotArchiveReader();
+export async function openSnapshotFile(file: Chunks, pause?: Pause): Promise<OpenSnapshotFile> {
+  const reader = new SnapshotTarReader();
   const rest = stateChunks(file, reader, pause);
   let head: Uint8Array = new Uint8Array(0);
   while (head.length < HEAD_BYTES) {
@@ -45,7 +40,7 @@ export async function openArchive(file: Chunks, pause?: Pause): Promise<OpenArch
     yield* rest;
   })();
   const size = reader.stateSize;
-  const whole: OpenArchive["whole"] = async () => {
+  const whole: OpenSnapshotFile["whole"] = async () => {
     const bytes = new Uint8Array(size);
     let at = 0;
     for await (const chunk of state) {
@@ -58,11 +53,14 @@ export async function openArchive(file: Chunks, pause?: Pause): Promise<OpenArch
 }
 
 /** Verifies a file and extracts `state.bin`. @throws OperationalError if it is incomplete or corrupt. */
-export async function unpackArchive(file: Chunks, pause?: Pause): Promise<{ meta: SnapshotMeta; state: Uint8Array }> {
-  return (await openArchive(file, pause)).whole();
+export async function unpackSnapshotFile(
+  file: Chunks,
+  pause?: Pause,
+): Promise<{ meta: SnapshotMeta; state: Uint8Array }> {
+  return (await openSnapshotFile(file, pause)).whole();
 }
 
-async function* stateChunks(file: Chunks, reader: SnapshotArchiveReader, pause?: Pause): AsyncGenerator<Uint8Array> {
+async function* stateChunks(file: Chunks, reader: SnapshotTarReader, pause?: Pause): AsyncGenerator<Uint8Array> {
   let sincePause = 0;
   try {
     for await (const slice of slicesOf(gunzipChunks(file), SLICE_BYTES)) {
@@ -85,7 +83,7 @@ async function* stateChunks(file: Chunks, reader: SnapshotArchiveReader, pause?:
 }
 
 /** Builds the file for a state. */
-export async function packArchive(
+export async function packSnapshotFile(
   state: Uint8Array,
   index: number,
   wallMs: number,
@@ -101,11 +99,11 @@ export async function packArchive(
   const hash = sha256.create();
   for await (const slice of slices()) hash.update(slice);
   const meta = { Version: 1, ID: `1-${index}-${Math.floor(wallMs)}`, Index: index, Term: 1, Size: state.length };
-  const { head, tail } = snapshotArchiveEnds(meta, hash.digest(), Math.floor(wallMs / 1000));
-  async function* archive(): AsyncGenerator<Uint8Array> {
+  const { head, tail } = snapshotTarEnds(meta, hash.digest(), Math.floor(wallMs / 1000));
+  async function* tar(): AsyncGenerator<Uint8Array> {
     yield concat(head);
     yield* slices();
     yield concat(tail);
   }
-  return gathered(gzipChunks(archive()));
+  return gathered(gzipChunks(tar()));
 }

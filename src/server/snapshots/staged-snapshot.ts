@@ -1,36 +1,36 @@
-// Builds a backup in the archive format of util/snapshot-tar.ts. The archive needs each file's length up front, so
+// Builds a snapshot in the file format of util/snapshot-tar.ts. The tar needs each file's length up front, so
 // an immutable view of the state is encoded twice: once for the length and checksum, and again while streaming. This
 // works even on a full disk. If the state lives in table storage, it is staged in a blob and streamed from there.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { OperationalError } from "../../types/error.ts";
-import { snapshotArchiveEnds } from "../../util/snapshot-tar.ts";
+import { snapshotTarEnds } from "../../util/snapshot-tar.ts";
 
 /** Blobs that one request needs. They are deleted at each start. */
 export const STAGED_PREFIX = "backups/";
 
-export interface Backup {
+export interface StagedSnapshot {
   readonly point: SnapshotPoint;
-  /** Streams the uncompressed archive. Read it only once. */
-  archive(): AsyncGenerator<Uint8Array>;
+  /** Streams the uncompressed tar. Read it only once. */
+  tar(): AsyncGenerator<Uint8Array>;
   /** Deletes the staged blob. Always call it, even if reading fails. */
   discard(): Promise<void>;
 }
 
-export interface BackupOptions {
-  /** Where to stage the backup, or null to skip staging. */
+export interface StagingOptions {
+  /** Where to stage the snapshot, or null to skip staging. */
   blobs: Blobs | null;
   /** A unique name for the staged blob. */
   id: string;
   wallMs: number;
   point: SnapshotPoint;
-  /** The encoded state, from `Server.backup`. Every call must yield the same bytes. */
+  /** The encoded state, from `Server.snapshot`. Every call must yield the same bytes. */
   chunks(): AsyncIterable<Uint8Array>;
 }
 
-/** Creates a backup. @throws OperationalError from blob storage, such as `disk-full`. */
-export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOptions): Promise<Backup> {
+/** Creates a snapshot. @throws OperationalError from blob storage, such as `disk-full`. */
+export async function stageSnapshot({ blobs, id, wallMs, point, chunks }: StagingOptions): Promise<StagedSnapshot> {
   const name = `${STAGED_PREFIX}${id}`;
   const file = blobs === null ? null : await blobs.create(name);
   const hash = sha256.create();
@@ -47,10 +47,10 @@ export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOp
     throw error;
   }
   const meta = { Version: 1, ID: `${point.term}-${point.index}-${wallMs}`, Index: point.index, Term: point.term, Size };
-  const { head, tail } = snapshotArchiveEnds(meta, hash.digest(), Math.floor(wallMs / 1000));
+  const { head, tail } = snapshotTarEnds(meta, hash.digest(), Math.floor(wallMs / 1000));
   return {
     point,
-    async *archive() {
+    async *tar() {
       yield* head;
       const state = blobs === null ? chunks() : await blobs.open(name);
       if (state === null) throw new OperationalError("storage-failed", `the staged backup ${name} is gone`);
@@ -61,7 +61,7 @@ export async function stageBackup({ blobs, id, wallMs, point, chunks }: BackupOp
   };
 }
 
-/** Deletes staged backups left behind by a crash or power loss. */
-export async function discardStaleBackups(blobs: Blobs): Promise<void> {
+/** Deletes staged snapshots left behind by a crash or power loss. */
+export async function discardStagedSnapshots(blobs: Blobs): Promise<void> {
   for (const name of await blobs.list(STAGED_PREFIX)) await blobs.delete(name);
 }

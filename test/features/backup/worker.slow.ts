@@ -6,7 +6,7 @@ import { Archive } from "../../../src/features/backup/archive/archive.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { replay } from "../../../src/features/backup/archive/replay.ts";
 import { indexAfterRestore, stateToRestore } from "../../../src/features/backup/archive/restore.ts";
-import { packArchive } from "../../../src/server/snapshots/saved-file.ts";
+import { packSnapshotFile } from "../../../src/server/snapshots/saved-file.ts";
 import type { BackupStatus } from "../../../src/types/backup.ts";
 import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -57,7 +57,7 @@ test("Worker: the log is backed up to R2 while idle, and a wake-up continues the
   assert.equal(survey.records.length, 1);
 
   const index = await indexAfterRestore(archive, survey, 0);
-  const file = await packArchive(stateToRestore(first.store.snapshot(), index), index, 0);
+  const file = await packSnapshotFile(stateToRestore(first.store.snapshot(), index), index, 0);
   assert.equal(await worker.text("/v1/snapshot", { method: "PUT", body: file as BodyInit }), "");
   await worker.put("/v1/kv/c", "1");
   assert.ok((await stored("a=40 c=1")).store.lastIndex > index);

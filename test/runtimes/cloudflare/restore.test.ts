@@ -6,7 +6,7 @@ import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
 import { createTables, first } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
-import { writeConsulArchive } from "../../../src/features/migration/consul/snapshot-file.ts";
+import { writeConsulSnapshotFile } from "../../../src/features/migration/consul/snapshot-file.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
@@ -120,7 +120,7 @@ test("a Consul snapshot can be restored", async () => {
   const { agent } = await withOldKey();
   const small = storeOfKeys(2, () => utf8("x"));
   const source = { index: small.lastIndex, records: () => small.snapshot().records() };
-  assert.match(await upload(agent, (await writeConsulArchive(source, { wallMs: 0 })).file), /^200/);
+  assert.match(await upload(agent, (await writeConsulSnapshotFile(source, { wallMs: 0 })).file), /^200/);
   assert.deepEqual(keysOf(agent), ["key/0", "key/1"]);
 });
 

@@ -5,13 +5,13 @@ import { after, before, beforeEach, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { openStorage } from "../../../runtimes/storage/unstorage.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
-import { packSnapshotArchive } from "../../../src/util/snapshot-tar.ts";
+import { packSnapshotTar } from "../../../src/util/snapshot-tar.ts";
 import { type Ran, run } from "../../cli/fake-io.ts";
 import { freePorts } from "../../system/conformance/agent-process.ts";
 import { FakeBucket, KEYS } from "./fake-bucket.ts";
 
 const META = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };
-const SNAPSHOT = gzipSync(concat(packSnapshotArchive(META, [utf8("records of another program")], 0)));
+const SNAPSHOT = gzipSync(concat(packSnapshotTar(META, [utf8("records of another program")], 0)));
 const AGENT = {
   "GET /v1/snapshot": { body: new Uint8Array(SNAPSHOT) },
   "PUT /v1/snapshot": "",

@@ -4,7 +4,7 @@ import { decode, encode } from "../../../src/codec/value.ts";
 import { type ConsulState, readConsulState } from "../../../src/features/migration/consul/read.ts";
 import { visitRecords } from "../../../src/features/migration/consul/records.ts";
 import { writeConsulState } from "../../../src/features/migration/consul/write.ts";
-import { unpackArchive } from "../../../src/server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../../src/server/snapshots/saved-file.ts";
 import { checkSnapshotRecord } from "../../../src/state/record-form.ts";
 import type { SnapshotRecord } from "../../../src/state/snapshot.ts";
 import { StateStore } from "../../../src/state/store.ts";
@@ -63,7 +63,7 @@ async function use(state: ConsulState): Promise<void> {
 
 export async function snapshotTrial(seed: number, inputs: number): Promise<{ findings: Finding[]; refused: number }> {
   const all: [number, unknown][] = [];
-  await visitRecords((await unpackArchive(recordedFile)).state, ({ type, value }) => all.push([type, value]));
+  await visitRecords((await unpackSnapshotFile(recordedFile)).state, ({ type, value }) => all.push([type, value]));
   const random = new Random(seed);
   const findings: Finding[] = [];
   let refused = 0;

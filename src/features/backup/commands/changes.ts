@@ -2,7 +2,7 @@
 import type { Invocation } from "../../../cli/command.ts";
 import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/client.ts";
-import { unpackArchive } from "../../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import { StateHash } from "../../../state/state-hash.ts";
 import { quote } from "../../../util/quote.ts";
@@ -19,7 +19,7 @@ export async function printChanges(call: Invocation, client: Client, backup: Sta
   }
   const removed: Named[] = [];
   const reverted: Named[] = [];
-  const { state } = await unpackArchive(await fetchSnapshot(call, client));
+  const { state } = await unpackSnapshotFile(await fetchSnapshot(call, client));
   for (const record of recordsOf(state)) {
     const named = nameOf(record);
     if (named === null) continue;

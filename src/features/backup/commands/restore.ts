@@ -6,7 +6,7 @@ import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warn
 import { fetchSnapshot, recordsOf, restoreErrorText } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/client.ts";
 import { ClientError } from "../../../client/transport.ts";
-import { packArchive, unpackArchive } from "../../../server/snapshots/saved-file.ts";
+import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
 import type { Claim } from "../archive/path.ts";
 import { indexAfterRestore, stateToRestore } from "../archive/restore.ts";
 import { openArchive } from "./archive-flags.ts";
@@ -34,7 +34,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
     throw new CliError("Nothing was restored. Pass -yes to restore without being asked.");
 
   const index = await indexAfterRestore(archive, replayed.survey, view.index);
-  const file = await packArchive(stateToRestore(view, index), index, call.io.wall());
+  const file = await packSnapshotFile(stateToRestore(view, index), index, call.io.wall());
   await send(call, client, file);
   call.print(`Restored ${archive.datacenter} to ${reached}. New writes get indexes above ${index}.`);
   await adviseAfterRestore(call, client, shared);
@@ -43,7 +43,7 @@ export async function restoreBackup(call: Invocation): Promise<number> {
 
 /** The datacenter's timeline, for a token that may not read the status, or a leader whose backups are off. */
 async function claimInState(call: Invocation, client: Client): Promise<Claim | undefined> {
-  const { state } = await unpackArchive(await fetchSnapshot(call, client));
+  const { state } = await unpackSnapshotFile(await fetchSnapshot(call, client));
   for (const row of recordsOf(state)) if (row.table === "timeline") return { timeline: row.record.ID, storedIndex: 0 };
   return undefined;
 }

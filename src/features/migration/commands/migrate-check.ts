@@ -78,10 +78,10 @@ files in -config. Check one server and one client agent of each kind.
   async run(call) {
     const format = call.flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
-    const { readConsulArchive } = await import("../consul/snapshot-file.ts");
+    const { readConsulSnapshotFile } = await import("../consul/snapshot-file.ts");
     const config = await configOf(call);
     const startMs = call.io.now();
-    const state = await readConsulArchive(await snapshotOf(call)).catch((error: unknown) => {
+    const state = await readConsulSnapshotFile(await snapshotOf(call)).catch((error: unknown) => {
       throw new CliError(`Error reading the snapshot: ${errorText(error)}`, { cause: error });
     });
     const survey = surveyOf(state);

@@ -2,11 +2,11 @@
 import { CliError, type ConsulSnapshots, type Invocation } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot, recordsOf, warnLeftOut } from "../../../cli/snapshot-file.ts";
-import { unpackArchive } from "../../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
 import { isConsulState } from "../../../util/snapshot-tar.ts";
 import { readConsulState } from "../consul/read.ts";
 import { TYPE, typeName, visitRecords } from "../consul/records.ts";
-import { readConsulArchive, writeConsulArchive } from "../consul/snapshot-file.ts";
+import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../consul/snapshot-file.ts";
 
 /** Handed to the command line by features/commands.ts. */
 export const consulSnapshots: ConsulSnapshots = {
@@ -26,18 +26,18 @@ export const consulSnapshots: ConsulSnapshots = {
 async function save(call: Invocation): Promise<Uint8Array> {
   const basePath = call.flags.string("base");
   const readBase = async () =>
-    readConsulArchive(await openSnapshot(call, basePath)).catch((error: unknown) => {
+    readConsulSnapshotFile(await openSnapshot(call, basePath)).catch((error: unknown) => {
       throw new CliError(`-base: ${errorText(error)}`, { cause: error });
     });
   const base = basePath === "" ? undefined : await readBase();
   const fetched = await fetchSnapshot(call, await call.client());
-  const { state } = await unpackArchive(fetched);
+  const { state } = await unpackSnapshotFile(fetched);
   if (isConsulState(state)) return fetched;
   const records = [...recordsOf(state)];
   // After a restore, the store's index can be ahead of the log's index in meta.json.
   const { index } = records.find((record) => record.table === "header")!;
   const source = { index, records: () => records };
-  const { file, leftOut, oldestConsul } = await writeConsulArchive(source, { wallMs: call.io.wall(), base });
+  const { file, leftOut, oldestConsul } = await writeConsulSnapshotFile(source, { wallMs: call.io.wall(), base });
   warnLeftOut(call, leftOut);
   if (base === undefined)
     call.warn(`This file needs Consul ${oldestConsul} or later. Restoring it can crash an older one: see -base.`);

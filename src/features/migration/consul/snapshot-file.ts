@@ -1,7 +1,7 @@
 // Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need this folder.
 import { ownTurn } from "../../../host/pacer.ts";
 import type { Timers } from "../../../host/timers.ts";
-import { packArchive, unpackArchive } from "../../../server/snapshots/saved-file.ts";
+import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
 import { encodeSnapshot } from "../../../server/snapshots/snapshot-store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { LeftOut } from "../../../types/left-out.ts";
@@ -11,20 +11,20 @@ import { type ConsulState, readConsulState } from "./read.ts";
 import { type RowSource, writeConsulState, type WriteReport } from "./write.ts";
 
 /** @throws OperationalError if the file is damaged or is not Consul's. */
-export async function readConsulArchive(file: Uint8Array, pause?: Pause): Promise<ConsulState> {
-  const { meta, state } = await unpackArchive(file, pause);
+export async function readConsulSnapshotFile(file: Uint8Array, pause?: Pause): Promise<ConsulState> {
+  const { meta, state } = await unpackSnapshotFile(file, pause);
   if (!isConsulState(state)) throw new OperationalError("refused", "the snapshot was not written by Consul");
   const read = await readConsulState(state, pause);
   return { ...read, index: Math.max(read.index, meta.Index) };
 }
 
 /** Builds a file for `consul snapshot restore`. See `writeConsulState` for `base`. */
-export async function writeConsulArchive(
+export async function writeConsulSnapshotFile(
   source: RowSource,
   { wallMs, base, pause }: { wallMs: number; base?: ConsulState | undefined; pause?: Pause },
 ): Promise<WriteReport & { file: Uint8Array }> {
   const { state, ...report } = await writeConsulState(source, base, pause);
-  return { file: await packArchive(state, source.index, wallMs, pause), ...report };
+  return { file: await packSnapshotFile(state, source.index, wallMs, pause), ...report };
 }
 
 /** Converts Consul's `state.bin` to ours. @throws OperationalError `invalid-request` if it is malformed. */

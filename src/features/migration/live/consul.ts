@@ -5,7 +5,7 @@ import { text, utf8 } from "../../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../../util/json.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
 import type { ConsulState } from "../consul/read.ts";
-import { readConsulArchive } from "../consul/snapshot-file.ts";
+import { readConsulSnapshotFile } from "../consul/snapshot-file.ts";
 import type { ConsulCall, ConsulReply } from "../link.ts";
 import { pauseWork } from "./waiting.ts";
 
@@ -125,7 +125,7 @@ export class ConsulAdmin {
   /** Reads a snapshot that holds every write that Consul has acknowledged. */
   async snapshot(): Promise<ConsulState> {
     const reply = await this.send({ method: "GET", target: "/v1/snapshot" }, SNAPSHOT_TIMEOUT_MS);
-    return readConsulArchive(bodyOf(reply), () => pauseWork(this.#agent.timers));
+    return readConsulSnapshotFile(bodyOf(reply), () => pauseWork(this.#agent.timers));
   }
 
   /** Replaces Consul's state. It waits for the reply even after the signal has aborted. */

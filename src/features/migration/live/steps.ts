@@ -9,7 +9,7 @@ import { leftOutLines } from "../../../util/left-out.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
 import { migrationRestoring } from "../actions.ts";
 import { differenceText, type SettingDifference, usesMesh } from "../consul/settings.ts";
-import { writeConsulArchive } from "../consul/snapshot-file.ts";
+import { writeConsulSnapshotFile } from "../consul/snapshot-file.ts";
 import type { StepArgs } from "../link.ts";
 import type { AclCopy } from "./acl-copy.ts";
 import { copyAutopilot } from "./autopilot.ts";
@@ -226,7 +226,11 @@ export class Step {
       const index = Math.max(server.state.lastIndex, base.index) + 1;
       const rows = exported(await rowsOf(server.state, pause), base.rows);
       const view = { index, records: () => recordsOf(rows) };
-      const { file, leftOut } = await writeConsulArchive(view, { wallMs: platform.wall(), base: base.state, pause });
+      const { file, leftOut } = await writeConsulSnapshotFile(view, {
+        wallMs: platform.wall(),
+        base: base.state,
+        pause,
+      });
       const lost = listed("records", "this Consul cannot hold some records", leftOutLines(leftOut));
       return this.#mayProceed([...obstacles, ...lost]) ? { index, rows, file, isComplete: lost.length === 0 } : null;
     };

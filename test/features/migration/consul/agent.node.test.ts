@@ -5,10 +5,10 @@ import { test } from "node:test";
 import { ConsulDataDir } from "../../../../runtimes/node/storage/consul-data-dir.ts";
 import { nodeServiceShape } from "../../../../src/endpoint/shape.ts";
 import { TYPE } from "../../../../src/features/migration/consul/records.ts";
-import { readConsulArchive } from "../../../../src/features/migration/consul/snapshot-file.ts";
+import { readConsulSnapshotFile } from "../../../../src/features/migration/consul/snapshot-file.ts";
 import { takeOver } from "../../../../src/features/migration/take-over.ts";
 import { MemoryBlobs } from "../../../../src/host/memory-store.ts";
-import { packArchive, unpackArchive } from "../../../../src/server/snapshots/saved-file.ts";
+import { packSnapshotFile, unpackSnapshotFile } from "../../../../src/server/snapshots/saved-file.ts";
 import { text, utf8 } from "../../../../src/util/bytes.ts";
 import { type FakeIo, run } from "../../../cli/fake-io.ts";
 import { temporaryDir } from "../../../support/eventually.ts";
@@ -38,7 +38,7 @@ test("a restored Consul snapshot gives Consul's answers, and can be saved for Co
 
   const ours = { "GET /v1/snapshot": { body: (await send("GET", "/v1/snapshot")).bytes } };
   const saved = await run("snapshot save -format=consul -base=c.snap back.snap", ours, withFile);
-  const back = await readConsulArchive(saved.io.files.get("back.snap")!);
+  const back = await readConsulSnapshotFile(saved.io.files.get("back.snap")!);
   assert.deepEqual([saved.err, saved.out], ["", `Saved and verified snapshot to index ${back.index}\n`]);
   assert.deepEqual([text(back.rows.of("kv").get("app/color")!.Value), back.leftOut], ["new", LeftOut]);
   assert.match((await run("snapshot save -format=consul b", ours)).err, /needs Consul 1\.9 or later/);
@@ -49,12 +49,12 @@ test("a damaged Consul snapshot changes nothing", async (t) => {
   const { agent, send } = await agentAtRecording();
   t.after(() => agent.stop());
   await send("PUT", "/v1/kv/mine", "1");
-  const { state } = await unpackArchive(recordedFile);
-  const fileOf = (...records: [number, unknown][]) => packArchive(stateOf(records), 9, 0);
+  const { state } = await unpackSnapshotFile(recordedFile);
+  const fileOf = (...records: [number, unknown][]) => packSnapshotFile(stateOf(records), 9, 0);
   const cases: [Uint8Array, RegExp][] = [
     [recordedFile.subarray(0, -30), /failed to read snapshot file/],
     [recordedFile.with(2000, recordedFile[2000]! ^ 1), /failed to read snapshot file/],
-    [await packArchive(state.subarray(0, -3), 9, 0), /ChunkingState record at byte \d+ .* ends too early/],
+    [await packSnapshotFile(state.subarray(0, -3), 9, 0), /ChunkingState record at byte \d+ .* ends too early/],
     [await fileOf([TYPE.KVS, { Key: "a" }], [TYPE.KVS, { Key: "a" }]), /appears twice/],
     [await fileOf([TYPE.KVS, { Key: "a", ModifyIndex: 2 ** 53 - 1 }]), /ModifyIndex is out of range/],
     [await fileOf([TYPE.Session, { ID: "s", TTL: "soon" }]), /invalid duration/],
@@ -148,8 +148,8 @@ test("a service with named ports has its default port, also if it was stored wit
     { Name: "http", Port: 81, Default: true },
   ];
   const Service = { ID: "web", Service: "web", Port: 0, Ports };
-  const file = await packArchive(stateOf([[TYPE.Register, { Node: "n", Address: "192.0.2.1", Service }]]), 9, 0);
-  const [row] = (await readConsulArchive(file)).rows.of("services").values();
+  const file = await packSnapshotFile(stateOf([[TYPE.Register, { Node: "n", Address: "192.0.2.1", Service }]]), 9, 0);
+  const [row] = (await readConsulSnapshotFile(file)).rows.of("services").values();
   assert.deepEqual([row!.Port, nodeServiceShape({ ...row!, Port: 0 })["Port"]], [81, 81]);
   assert.equal((await send("PUT", "/v1/snapshot", file)).status, 200);
   assert.equal((await ask("GET", "/v1/health/service/web"))[0].Service.Port, 81);

@@ -4,7 +4,10 @@ import { packEntry, unpackEntry } from "../../../../src/features/migration/consu
 import { Packer, Unpacker } from "../../../../src/features/migration/consul/msgpack.ts";
 import { type ConsulState, readConsulState } from "../../../../src/features/migration/consul/read.ts";
 import { TYPE, visitRecords } from "../../../../src/features/migration/consul/records.ts";
-import { readConsulArchive, writeConsulArchive } from "../../../../src/features/migration/consul/snapshot-file.ts";
+import {
+  readConsulSnapshotFile,
+  writeConsulSnapshotFile,
+} from "../../../../src/features/migration/consul/snapshot-file.ts";
 import { writeConsulState } from "../../../../src/features/migration/consul/write.ts";
 import { hex } from "../../../../src/util/bytes.ts";
 import { leftOutLines } from "../../../../src/util/left-out.ts";
@@ -48,10 +51,10 @@ test("MessagePack: values at the limits of each encoding", () => {
 });
 
 test("a recorded snapshot keeps its rows when it is written again, with or without a base", async () => {
-  const first = await readConsulArchive(recordedFile);
+  const first = await readConsulSnapshotFile(recordedFile);
   for (const base of [first, undefined]) {
-    const { file, leftOut, oldestConsul } = await writeConsulArchive(sourceOf(first), { wallMs: 0, base });
-    const second = await readConsulArchive(file);
+    const { file, leftOut, oldestConsul } = await writeConsulSnapshotFile(sourceOf(first), { wallMs: 0, base });
+    const second = await readConsulSnapshotFile(file);
     assert.deepEqual([...sourceOf(second).records()], [...sourceOf(first).records()]);
     assert.deepEqual([leftOut, oldestConsul], [[], base ? "1.7" : "1.9"]);
     assert.deepEqual(second.leftOut, base?.leftOut ?? []);
@@ -120,7 +123,7 @@ test("a snapshot for an old Consul has nothing that would crash it, and widens n
       ],
     }),
   );
-  const written = await writeConsulState(sourceOf(state), await readConsulArchive(recordedFile));
+  const written = await writeConsulState(sourceOf(state), await readConsulSnapshotFile(recordedFile));
   assert.deepEqual(
     written.leftOut.flatMap(({ Names }) => Names),
     ["r", "mesh", "a => web", "b => web"],

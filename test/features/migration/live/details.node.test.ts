@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { packEntry } from "../../../../src/features/migration/consul/config-entries.ts";
 import { TYPE } from "../../../../src/features/migration/consul/records.ts";
 import { register } from "../../../../src/features/migration/live/catalog-json.ts";
-import { packArchive } from "../../../../src/server/snapshots/saved-file.ts";
+import { packSnapshotFile } from "../../../../src/server/snapshots/saved-file.ts";
 import { text, utf8 } from "../../../../src/util/bytes.ts";
 import { stateOf } from "../consul/recorded.ts";
 import { World } from "./world.ts";
@@ -138,7 +138,7 @@ test("a stray CA configuration, peering or restore is detected", async (t) => {
     [TYPE.Index, { Key: "peering", Value: 900 }],
     [TYPE.ServiceVirtualIP, { ManualIPs: null, ...newer }],
   ]);
-  const body = await packArchive(state, 900, 0);
+  const body = await packSnapshotFile(state, 900, 0);
   w.override = (line) => (line === "GET /v1/snapshot" ? { status: 200, headers: {}, body } : null);
   const { StrayWrites } = (await w.step("finish?dry-run")).json();
   assert.deepEqual(
@@ -203,7 +203,7 @@ test("intentions that would stop working block the switch, but a derived gateway
   const w = await World.start(t, { hasMesh: false });
   const indexes = { CreateIndex: 900, ModifyIndex: 900 };
   const checksWith = async (Kind: string) => {
-    const body = await packArchive(
+    const body = await packSnapshotFile(
       stateOf([
         [TYPE.KVS, { Key: "a", ...indexes }],
         [TYPE.ConfigEntry, packEntry({ Kind, Name: "x", ...indexes })],

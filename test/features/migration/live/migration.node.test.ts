@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "dns-packet";
 import { migrationRead, migrationWrite } from "../../../../src/features/migration/actions.ts";
-import { writeConsulArchive } from "../../../../src/features/migration/consul/snapshot-file.ts";
+import { writeConsulSnapshotFile } from "../../../../src/features/migration/consul/snapshot-file.ts";
 import { askedBy, newRequest } from "../../../../src/rpc/request.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
 import { utf8 } from "../../../../src/util/bytes.ts";
@@ -169,7 +169,7 @@ test("a restore that is slow or has no effect does not move the source of truth"
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   w.override = (line) => (line === "PUT /v1/snapshot" ? { status: 200, headers: {}, body: utf8("") } : null);
   await w.refused("back", /did not restore/);
-  const { file } = await writeConsulArchive({ index: 2_000_000, records: () => [] }, { wallMs: 0 });
+  const { file } = await writeConsulSnapshotFile({ index: 2_000_000, records: () => [] }, { wallMs: 0 });
   w.override = (line) =>
     w.phase === "returning" && line.endsWith("/snapshot") ? { status: 200, headers: {}, body: file } : null;
   await w.refused("back", /differs after the restore: kv a/);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { writeConsulArchive } from "../../../../src/features/migration/consul/snapshot-file.ts";
+import { writeConsulSnapshotFile } from "../../../../src/features/migration/consul/snapshot-file.ts";
 import type { ConsulCall, ConsulReply } from "../../../../src/features/migration/link.ts";
 import { startMigration } from "../../../../src/features/migration/live/index.ts";
 import { unlessAborted } from "../../../../src/host/unless-aborted.ts";
@@ -160,7 +160,7 @@ export class World {
 
   async #serve({ method, target, body }: ConsulCall, token: string): Promise<ConsulReply> {
     if (method === "GET" && target === "/v1/snapshot") {
-      const { file } = await writeConsulArchive(this.consul.server.state.snapshot(), { wallMs: 0 });
+      const { file } = await writeConsulSnapshotFile(this.consul.server.state.snapshot(), { wallMs: 0 });
       return { status: 200, headers: {}, body: file };
     }
     const reply = await this.send(this.consul, method, target, body, token);
