@@ -6,12 +6,12 @@
 // *.test.ts runs on all three runtimes. A test that ran on Node but not on the others counts as failed, so a file that ends
 // early cannot pass. With --slow, the files named *.slow.ts run instead, on Node.
 //
-// Bun and Deno take turns on one processor, and Node's files use the rest. Files that mostly wait run beside them, two at a time.
+// Each processor takes one job after the other. Files that mostly wait run beside them. No test gets a second attempt.
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { alone, type Batch, batchesOf } from "./support/batches.ts";
+import { alone, type Batch, batchesOf, startsPrograms, topFolder } from "./support/batches.ts";
 import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
@@ -53,7 +53,7 @@ const scratch = mkdtempSync(join(tmpdir(), "proconsul-test-"));
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "proconsul-test-compile-cache");
 process.chdir(root);
 
-const batches = batchesOf(shared, scratch);
+const batches = batchesOf(shared, scratch, "portable");
 const startMs = performance.now();
 await buildForAll(join(scratch, "built"));
 /** The reports by runtime, in display order. A file filter may leave Bun and Deno with nothing to run. */
@@ -65,35 +65,29 @@ const reports = new Map<string, FileReport[]>(
 const times: { ms: number; title: string }[] = [];
 const failed: string[] = [];
 
-const underNode = (wanted: readonly Batch[], tries = 1): Job[] =>
+const underNode = (wanted: readonly Batch[]): Job[] =>
   (runtimes.includes("node") ? wanted : []).map(({ title, path }) => async () => {
-    let run = await runUnderNode(path, title);
-    for (let left = tries - 1; left > 0 && sumsOf(run.reports).failed > 0; left -= 1) {
-      const why = run.reports.flatMap(({ failures }) => failures.map(({ name, message }) => `${name}\n${message}`));
-      console.log(`once more node ${title}, which failed after ${seconds(run.tookMs)}:\n${indent(why.join("\n"))}`);
-      run = await runUnderNode(path, title);
-    }
-    note("node", title, run);
+    note("node", title, await runUnderNode(path, title));
   });
-const others: Job[] = (shared.length > 0 ? [...OTHERS.keys()] : [])
-  .filter((name) => runtimes.includes(name))
-  .map((name) => async () => {
-    // Bun shares modules between files by itself.
-    const paths = name === "bun" ? shared : batches.map(({ path }) => path);
-    note(name, `${shared.length} files`, await runUnder(name, paths, join(scratch, `${name}.xml`)));
-  });
-// These get two attempts. On a busy machine, workerd never evicts about one idle object in ten. A bug in our code fails
-// both attempts.
-const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone), 2);
-// Files that start programs take longest. They go first, so that no processor sits idle at the end.
-const busy = underNode([
-  ...files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name)).map(alone),
-  ...batches,
-]);
+const under = (name: string, title: string, paths: readonly string[]): Job[] =>
+  runtimes.includes(name) && paths.length > 0
+    ? [async () => note(name, title, await runUnder(name, paths, join(mkdtempSync(join(scratch, name)), "junit.xml")))]
+    : [];
+const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone));
+const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name));
+const joinable = onlyNode.filter((name) => !flags.slow && !startsPrograms(name));
+// Bun shares modules between files by itself. The tests of the runtimes often wait, so they get a process of their own.
+const forBun = Map.groupBy(shared, (name) => (topFolder(name) === "test/runtimes" ? "test/runtimes" : "the rest"));
+// The long jobs go first, so that no processor sits idle at the end.
+const busy = [
+  ...[...forBun].flatMap(([title, paths]) => under("bun", title, paths)),
+  ...underNode(batchesOf(joinable, scratch, "Node-only")),
+  ...batches.flatMap((batch) => [...underNode([batch]), ...under("deno", batch.title, [batch.path])]),
+  ...underNode(onlyNode.filter((name) => !joinable.includes(name)).map(alone)),
+];
 const processors = Math.min(4, Math.max(2, availableParallelism()));
 await Promise.all([
-  work(others, busy),
-  ...Array.from({ length: processors - 1 }, () => work(busy, others)),
+  ...Array.from({ length: processors }, () => work(busy)),
   work(waiting),
   // Tests of whole programs leave the processors idle now and then.
   work(waiting, busy),
@@ -130,7 +124,9 @@ function noteMissing(runtime: string): void {
   const ran = reports.get(runtime) as FileReport[];
   const times = (of: readonly FileReport[], name: string): number =>
     of.reduce((sum, { names }) => sum + (names.get(name) ?? 0), 0);
-  const expected = (reports.get("node") as FileReport[]).filter(({ file }) => !ONLY_NODE.test(file));
+  const expected = (reports.get("node") as FileReport[]).filter(({ file }) =>
+    batches.some(({ title }) => title === file),
+  );
   const lines: string[] = [];
   for (const name of new Set(expected.flatMap(({ names }) => [...names.keys()]))) {
     const missing = times(expected, name) - times(ran, name);

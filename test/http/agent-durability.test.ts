@@ -1,9 +1,10 @@
 // Registrations on a failing disk. A refused one must leave no trace in memory or on disk.
 import assert from "node:assert/strict";
-import { after, before, beforeEach, test } from "node:test";
+import { after, before } from "node:test";
 import { MemoryBlobs } from "../../src/host/memory-store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 class FailingBlobs extends MemoryBlobs {
   failure: Error | null = null;
@@ -25,8 +26,10 @@ before(async () => {
   );
 });
 after(() => agent.stop());
-beforeEach(() => {
-  blobs.failure = null;
+const test = testWith({
+  before: () => {
+    blobs.failure = null;
+  },
 });
 
 const state = async (): Promise<unknown> => [

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { gunzipSync } from "node:zlib";
-import { afterEach, test } from "node:test";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent | null = null;
-afterEach(async () => {
-  await agent?.stop();
-  agent = null;
+const test = testWith({
+  after: async () => {
+    await agent?.stop();
+    agent = null;
+  },
 });
 
 async function start(options: TestAgentOptions = {}): Promise<TestAgent> {

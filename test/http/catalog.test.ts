@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
 import { startTestAgent, type TestAgent, type TestReply } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-});
-afterEach(async () => {
-  await agent.stop();
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+  },
+  after: () => agent.stop(),
 });
 
 const register = (Definition: object): Promise<TestReply> =>

@@ -1,14 +1,16 @@
 // Blocking queries on prefixes without keys, which Spring Cloud Consul makes in turn with the one that has its settings.
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-  await put("config/app/a");
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+    await put("config/app/a");
+  },
+  after: () => agent.stop(),
 });
-afterEach(() => agent.stop());
 
 const put = (key: string) => agent.fetch("PUT", `/v1/kv/${key}`, "x");
 const indexOf = async (path: string) => Number((await agent.fetch("GET", path)).header("x-consul-index"));

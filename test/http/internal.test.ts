@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
 import { CONSUL_VERSION, VERSION } from "../../src/version.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-});
-afterEach(async () => {
-  await agent.stop();
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+  },
+  after: () => agent.stop(),
 });
 
 const ui = async (path: string): Promise<ReturnType<Awaited<ReturnType<TestAgent["fetch"]>>["json"]>> => {

@@ -1,24 +1,24 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
 import { queryUpdate } from "../../src/endpoint/query.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { decode, queryPacket } from "../dns/ask.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-  for (const [Node, Address, x] of [
-    ["home", "10.0.0.1", 0],
-    ["a", "10.0.0.2", 0.1],
-    ["b", "10.0.0.3", 0.2],
-  ] as const) {
-    await agent.fetch("PUT", "/v1/catalog/register", { Node, Address, Service: { Service: "web" } });
-    await place(Node, x);
-  }
-});
-afterEach(async () => {
-  await agent.stop();
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+    for (const [Node, Address, x] of [
+      ["home", "10.0.0.1", 0],
+      ["a", "10.0.0.2", 0.1],
+      ["b", "10.0.0.3", 0.2],
+    ] as const) {
+      await agent.fetch("PUT", "/v1/catalog/register", { Node, Address, Service: { Service: "web" } });
+      await place(Node, x);
+    }
+  },
+  after: () => agent.stop(),
 });
 
 const place = (Node: string, x: number): Promise<unknown> =>

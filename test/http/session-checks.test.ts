@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-  await agent.fetch("PUT", "/v1/catalog/register", {
-    Node: "n1",
-    SkipNodeUpdate: true,
-    Check: { CheckID: "hb", Name: "hb", Status: "passing" },
-  });
-});
-afterEach(async () => {
-  await agent.stop();
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+    await agent.fetch("PUT", "/v1/catalog/register", {
+      Node: "n1",
+      SkipNodeUpdate: true,
+      Check: { CheckID: "hb", Name: "hb", Status: "passing" },
+    });
+  },
+  after: () => agent.stop(),
 });
 
 interface Made {

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { afterEach, beforeEach, test } from "node:test";
 import { recordsOf } from "../../src/cli/snapshot-file.ts";
 import { FrameReader, FrameWriter } from "../../src/codec/frame.ts";
 import { decode, encode } from "../../src/codec/value.ts";
@@ -10,13 +9,14 @@ import { concat, utf8 } from "../../src/util/bytes.ts";
 import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
 import { unpackTar } from "../../src/util/tar.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-});
-afterEach(async () => {
-  await agent.stop();
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+  },
+  after: () => agent.stop(),
 });
 
 const save = async (query = ""): Promise<Uint8Array> => {

@@ -1,14 +1,14 @@
 // /v1/watch sends the current state and then each change. It can resume, and buffers at most one message per reader.
 import assert from "node:assert/strict";
-import { afterEach, beforeEach, test } from "node:test";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
+import { testWith } from "../support/each-test.ts";
 
 let agent: TestAgent;
-beforeEach(async () => {
-  agent = await startTestAgent();
-});
-afterEach(async () => {
-  await agent.stop();
+const test = testWith({
+  before: async () => {
+    agent = await startTestAgent();
+  },
+  after: () => agent.stop(),
 });
 
 interface Change {

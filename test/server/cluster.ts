@@ -85,7 +85,7 @@ export class Cluster {
   expect = 0;
   /** Calls delivered so far. */
   calls = 0;
-  readonly #events = new Heap<() => void>();
+  readonly #events = new Heap<{ run: () => void; isWanted: (() => boolean) | undefined }>();
   /** Blocked links between hosts, as `from>to`. */
   readonly #cut = new Set<string>();
 
@@ -141,9 +141,12 @@ export class Cluster {
     return node;
   }
 
-  /** Schedules `event`. Events with the same time run in the order in which they were scheduled. */
-  at(ms: number, event: () => void): void {
-    this.#events.push(Math.max(ms, this.nowMs), event);
+  /**
+   * Schedules `run`. Events with the same time run in the order in which they were scheduled.
+   * @param isWanted lets a timer that was cancelled pass without a turn of the event loop
+   */
+  at(ms: number, run: () => void, isWanted?: () => boolean): void {
+    this.#events.push(Math.max(ms, this.nowMs), { run, isWanted });
   }
 
   async advance(ms: number): Promise<void> {
@@ -286,9 +289,11 @@ export class Cluster {
       const alive = (then: () => void) => (): void => {
         if (sender.life === life) then();
       };
+      let isAnswered = false;
       this.at(
         this.nowMs + timeoutMs,
         alive(() => reject(new OperationalError("timeout", `${address}: no answer in time`))),
+        () => !isAnswered,
       );
       if (this.#isLost(from, to)) return;
       this.at(this.nowMs + this.#delay(from, to) + bytes.length / this.bytesPerMs, () => {
@@ -313,7 +318,10 @@ export class Cluster {
           if (this.#node(to)?.running !== target || this.#isLost(to, from)) return;
           this.at(
             this.nowMs + this.#delay(to, from),
-            alive(() => resolve(reply.slice())),
+            alive(() => {
+              isAnswered = true;
+              resolve(reply.slice());
+            }),
           );
         });
       });
@@ -376,7 +384,8 @@ export class Cluster {
       if (next === undefined || next.at > untilMs) break;
       this.#events.pop();
       this.nowMs = next.at;
-      next.value();
+      if (next.value.isWanted?.() === false) continue;
+      next.value.run();
       // Let promises settle before time advances.
       await setImmediate();
     }
@@ -567,11 +576,11 @@ class LifePlatform implements Platform {
   wakeAt(at: number | null): void {
     this.#wakeAt = at;
     if (at === null) return;
-    this.#node.cluster.at(at, () => {
-      if (this.#wakeAt !== at) return;
+    const goOff = (): void => {
       this.#wakeAt = null;
       this.wake();
-    });
+    };
+    this.#node.cluster.at(at, goOff, () => this.#wakeAt === at);
   }
 
   random(length: number): Uint8Array<ArrayBuffer> {

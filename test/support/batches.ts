@@ -1,5 +1,5 @@
-// Joins the portable test files of each folder into one module. Node and Deno load the sources again for every file,
-// which takes longer than most files' tests.
+// Joins the test files of each top folder into one module. Otherwise Node and Deno load and compile the sources again for
+// every file, which takes longer than most files' tests.
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -10,18 +10,37 @@ export interface Batch {
   path: string;
 }
 
-/** A hook at the top of a file would also run for the tests of the other files. */
-const HAS_HOOK = /^(?:before|after)(?:Each)?\(/m;
-
 export const alone = (file: string): Batch => ({ title: file, path: file });
 
-/** Writes the joined modules into `scratch`. */
-export function batchesOf(files: readonly string[], scratch: string): Batch[] {
-  const groups = Map.groupBy(files, (file) => (HAS_HOOK.test(readFileSync(file, "utf8")) ? file : dirname(file)));
-  return [...groups].map(([folder, group]) => {
+/** The first folder below test/. */
+export const topFolder = (file: string): string => dirname(file).split("/").slice(0, 2).join("/");
+
+/** Node starts tests while modules still load, and runs the `after` hooks as soon as it has no test left. */
+const HOLD = `import { before } from "node:test";
+export const loaded = Promise.withResolvers();
+before(() => loaded.promise);
+`;
+
+/** Writes the joined modules into `scratch`. @param kind says in their titles what the files are */
+export function batchesOf(files: readonly string[], scratch: string, kind: string): Batch[] {
+  writeFileSync(join(scratch, "hold.mjs"), HOLD);
+  return [...Map.groupBy(files, topFolder)].map(([folder, group]) => {
     if (group.length === 1) return alone(group[0]!);
-    const path = join(scratch, `${folder.replaceAll("/", "-")}.mjs`);
-    writeFileSync(path, group.map((file) => `import ${JSON.stringify(pathToFileURL(file))};\n`).join(""));
-    return { title: `${folder} (${group.length} files)`, path };
+    const path = join(scratch, `${folder.replaceAll("/", "-")}-${kind}.mjs`);
+    const imports = group.map((file) => `import ${JSON.stringify(pathToFileURL(file))};\n`).join("");
+    writeFileSync(path, `import { loaded } from "./hold.mjs";\n${imports}loaded.resolve();\n`);
+    return { title: `${folder} (${group.length} ${kind} files)`, path };
   });
+}
+
+/** True if a test file, or a helper that it imports, can start another program. */
+export function startsPrograms(file: string, seen: Set<string> = new Set()): boolean {
+  if (seen.has(file) || !file.startsWith("test")) return false;
+  seen.add(file);
+  const imported = readFileSync(file, "utf8").matchAll(/^import (?!type )[^";]*"([^"]+)"/gm);
+  return [...imported].some(([, name = ""]) =>
+    name.startsWith(".")
+      ? startsPrograms(join(dirname(file), name), seen)
+      : /^(?:node:child_process|miniflare|esbuild)$/.test(name),
+  );
 }

@@ -2,7 +2,7 @@
 // have the same format for all three.
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { join, resolve as resolvePath } from "node:path";
+import { join, relative, resolve as resolvePath } from "node:path";
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
 import { inspect } from "node:util";
@@ -14,6 +14,9 @@ export const root: string = fileURLToPath(new URL("../../", import.meta.url));
 const PROCESS_LIMIT_MS = 20 * 60_000;
 /** The time limit for one test, on runtimes that enforce one. */
 const TEST_LIMIT_MS = 300_000;
+/** Agents make much short-lived garbage, which a larger young generation collects less often. */
+const YOUNG_GENERATION = "--min-semi-space-size=32";
+const NODE_FLAGS = [YOUNG_GENERATION, `--import=${new URL("untracked-promises.ts", import.meta.url).href}`];
 
 /** The result of running some files. */
 export interface Run {
@@ -30,9 +33,12 @@ export async function runUnderNode(file: string, title: string = file): Promise<
   const startMs = performance.now();
   let output = "";
   let hasTests = false;
-  for await (const { type, data } of run({ files: [path], timeout: PROCESS_LIMIT_MS })) {
+  for await (const { type, data } of run({ files: [path], execArgv: NODE_FLAGS, timeout: PROCESS_LIMIT_MS })) {
     if (type === "test:stdout" || type === "test:stderr") {
       output += data.message;
+    } else if (type === "test:diagnostic") {
+      // An uncaught error is reported in this way.
+      if (data.message.startsWith("Error: ")) output += `${data.message}\n`;
     } else if (type === "test:pass" || type === "test:fail") {
       // A file that crashed is reported as a test named by its path.
       const isFile = data.name === path;
@@ -40,7 +46,8 @@ export async function runUnderNode(file: string, title: string = file): Promise<
       if (type === "test:pass" || data.details.error.failureType === "subtestsFailed") continue;
       const { cause, message } = data.details.error;
       const said = cause === undefined ? message : typeof cause === "string" ? cause : inspect(cause);
-      report.failures.push({ name: isFile ? "the file itself" : data.name, message: said });
+      const where = data.file === undefined || data.file === path ? "" : ` (${relative(root, data.file)})`;
+      report.failures.push({ name: isFile ? "the file itself" : data.name + where, message: said });
     } else if (type === "test:summary" && data.file !== undefined) {
       const { counts } = data;
       hasTests = counts.tests > 0;
@@ -56,7 +63,10 @@ export async function runUnderNode(file: string, title: string = file): Promise<
 
 /** The other runtimes' commands that run test files and write a report. */
 export const OTHERS: ReadonlyMap<string, (report: string) => string[]> = new Map([
-  ["deno", (report) => ["deno", "test", "-A", "--no-check", `--junit-path=${report}`]],
+  [
+    "deno",
+    (report) => ["deno", "test", "-A", "--no-check", `--v8-flags=${YOUNG_GENERATION}`, `--junit-path=${report}`],
+  ],
   [
     "bun",
     (report) => ["bun", "test", `--timeout=${TEST_LIMIT_MS}`, "--reporter=junit", `--reporter-outfile=${report}`],

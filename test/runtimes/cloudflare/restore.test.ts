@@ -1,6 +1,5 @@
 // A restore into an object's SQLite streams, and is atomic. bench/worker-restore.ts measures its memory in workerd.
 import assert from "node:assert/strict";
-import { afterEach, test } from "node:test";
 import type { ObjectStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
 import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
@@ -10,6 +9,7 @@ import { writeConsulSnapshotFile } from "../../../src/features/migration/consul/
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
+import { testWith } from "../../support/each-test.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
 import { FakeStorage } from "./fake-storage.ts";
 
@@ -19,8 +19,10 @@ const file = fileOf(stateOf(store));
 const CHUNK_BYTES = 64 * 1024;
 
 const started: TestAgent[] = [];
-afterEach(async () => {
-  for (const agent of started.splice(0)) await agent.stop();
+const test = testWith({
+  after: async () => {
+    for (const agent of started.splice(0)) await agent.stop();
+  },
 });
 
 async function start(storage: Pick<ObjectStorage, "sql" | "transactionSync">): Promise<TestAgent> {

@@ -1,13 +1,14 @@
 // The snapshot commands with an object store: object names, all kinds of keys, and the names that an earlier version
 // used.
 import assert from "node:assert/strict";
-import { after, before, beforeEach, test } from "node:test";
+import { after, before } from "node:test";
 import { gzipSync } from "node:zlib";
 import { openStorage } from "../../../runtimes/storage/unstorage.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import { packSnapshotTar } from "../../../src/util/snapshot-tar.ts";
 import { type Ran, run } from "../../cli/fake-io.ts";
 import { freePorts } from "../../system/conformance/agent-process.ts";
+import { testWith } from "../../support/each-test.ts";
 import { FakeBucket, KEYS } from "./fake-bucket.ts";
 
 const META = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };
@@ -21,9 +22,11 @@ const AGENT = {
 const bucket = new FakeBucket();
 before(() => bucket.start());
 after(() => bucket.stop());
-beforeEach(() => {
-  bucket.objects.clear();
-  bucket.hidesWhatIsMissing = false;
+const test = testWith({
+  before: () => {
+    bucket.objects.clear();
+    bucket.hidesWhatIsMissing = false;
+  },
 });
 
 function snapshot(words: string[], env: Record<string, string> = {}): Promise<Ran> {
