@@ -1,11 +1,8 @@
 // A merged stream with the journal lets a Worker's datacenter sleep, and gets the write that wakes it.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { createClient, type JournalRow } from "../../../src/client/admin.ts";
 import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
-
-const ASLEEP_MS = 14_000;
 
 test("Worker: the journal streams new writes after a sleep, and keeps its earlier history", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
@@ -14,7 +11,7 @@ test("Worker: the journal streams new writes after a sleep, and keeps its earlie
     fetch: (url, init) => worker.fetch(url.slice(url.indexOf("/v1/")), init),
   });
   const stream = changes.watch(["changes?kind=kv", "kv/"]);
-  for (let round = 0; ; round++) {
+  for (const round of [0, 1]) {
     const key = `k${round}`;
     await worker.put(`/v1/kv/${key}`, "1");
     for (const heard = new Set(); heard.size < 2;) {
@@ -22,9 +19,8 @@ test("Worker: the journal streams new writes after a sleep, and keeps its earlie
       if (value?.Changes?.some(({ Value }) => (Value as JournalRow).Key === key)) heard.add(value.Of);
     }
     assert.equal((await changes.recent({ kinds: ["kv"] })).length, round + 1);
-    if ((await worker.json<number>("/test/instances")) > 1) break;
-    assert.ok(round < 4, "the datacenter never slept");
-    await sleep(ASLEEP_MS);
+    assert.equal(await worker.json<number>("/test/instances"), round + 1);
+    await worker.letSleep();
   }
   await stream.return();
 

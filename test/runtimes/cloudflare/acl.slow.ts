@@ -7,7 +7,7 @@ import { describe, test, type TestContext } from "node:test";
 import { releasedWorker } from "../../system/upgrades/released-worker.ts";
 import { ACL_ON, AclWorker, readKeys, SECRET } from "./acl-worker.ts";
 import { Leaf, until } from "./leaf-process.ts";
-import { bundle, HARNESS, sleptThrough } from "./local-worker.ts";
+import { bundle, HARNESS } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
 async function start(t: TestContext, ...given: Parameters<typeof AclWorker.start>): Promise<AclWorker> {
@@ -40,7 +40,7 @@ async function assertEnded({ polls, stream, event }: Awaited<ReturnType<typeof f
   for (const text of [...(await polls), await stream, await event("end")]) assert.match(text, /ACL not found/);
 }
 
-const sleep = ({ worker }: AclWorker): Promise<void> => sleptThrough(() => worker.json("/test/instances"));
+const sleep = ({ worker }: AclWorker): Promise<void> => worker.sleepThrough();
 
 // The timeout is shorter than the wait of a blocking query.
 describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {

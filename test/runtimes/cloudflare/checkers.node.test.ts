@@ -8,7 +8,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bundle, HARNESS, LocalWorker, sleptThrough, type WorkerCode } from "./local-worker.ts";
+import { checkerName } from "../../../runtimes/cloudflare/checker/checkers.ts";
+import { Random } from "../../../src/util/random.ts";
+import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 let code: WorkerCode;
 before(async () => {
@@ -123,13 +125,14 @@ test("a flapping service ends with the right status despite random evictions", a
   t.after(() => web.close());
   const world = await World.start(t, "weur");
   await world.register("web", { CheckID: "h", HTTP, Interval: "1s" });
+  const random = new Random(1);
   for (let round = 0; round < 6; round++) {
     isUp = round % 2 === 1;
     const until = asked + 1;
     for (let at = 0; at < 12; at++) {
-      await sleep(Math.random() * 150);
-      if (Math.random() < 0.4) await world.checker("evict");
-      if (Math.random() < 0.4) await world.worker.evict();
+      await sleep(random.float() * 150);
+      if (random.float() < 0.4) await world.checker("evict");
+      if (random.float() < 0.4) await world.worker.evict();
     }
     while (runs() < until) await sleep(50);
     if (round > 3) await world.until("web", isUp ? "passing" : "critical");
@@ -173,7 +176,7 @@ test("the datacenter sleeps while its checkers run checks", async (t) => {
   await world.register("web", { CheckID: "h", HTTP, Interval: "2s" });
   await world.until("web", "passing");
   const before = asked;
-  await sleptThrough(() => world.worker.json<number>("/test/instances"));
+  await world.worker.sleepThrough();
   assert.ok(asked - before >= 5, `${asked - before} runs`);
   const { at } = await world.worker.json<{ at: number | null }>("/test/alarm");
   assert.ok(
@@ -185,7 +188,9 @@ test("the datacenter sleeps while its checkers run checks", async (t) => {
   await world.worker.put("/v1/agent/service/deregister/web");
   await world.until("slow", "passing");
   while ((await world.tasks("weur", 0)).length > 1) await sleep(100);
-  await sleptThrough(async () => Number(await world.checker("instances")));
+  const made = Number(await world.checker("instances"));
+  await world.worker.letSleep(checkerName({ datacenter: "dc1", region: "weur", shard: 0 }), "CheckerObject");
+  assert.equal(Number(await world.checker("instances")), made + 1);
 });
 
 test("a check that a Worker cannot run is refused at registration", async (t) => {

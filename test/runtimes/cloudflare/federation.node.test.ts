@@ -14,7 +14,7 @@ import {
   toolCommand,
 } from "../../system/conformance/agent-process.ts";
 import { until } from "./leaf-process.ts";
-import { bundle, HARNESS, LocalWorker, sleptThrough } from "./local-worker.ts";
+import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
 const GATEWAY_TOKEN = "a-token-of-the-gateway";
@@ -99,7 +99,6 @@ test("a Worker's gateway obeys http_config, and its own datacenters still write 
 test("a federated Worker datacenter still sleeps, and reports its replication lag", async (t) => {
   const { worker, agent } = await edgeAndHome(t, { primary_datacenter: "home" }, { sleeps: true });
   const headers = { "X-Consul-Token": TOKEN };
-  const instances = (): Promise<number> => worker.json<number>("/test/instances", { headers });
   interface Link {
     Kind: string;
     State: string;
@@ -120,7 +119,7 @@ test("a federated Worker datacenter still sleeps, and reports its replication la
 
   await sleep(2000);
   const idleMs = 14_000;
-  await sleptThrough(instances);
+  await worker.sleepThrough({ name: "edge", ms: idleMs, headers });
   const [first] = (await links()).map(({ LagMs }) => LagMs ?? 0);
   assert.ok((first as number) >= idleMs, `${first} ms: what happened since it asked is not known`);
   const { at } = await worker.json<{ at: number | null }>("/test/alarm", { headers });

@@ -41,6 +41,8 @@ export class DatacenterObject extends Product {
         return new Response();
       case "/test/instances":
         return Response.json(this.#made);
+      case "/test/sockets":
+        return Response.json(this.#state.getWebSockets().length);
       case "/test/alarm":
         return Response.json({ at: await this.#state.storage.getAlarm(), rung: rung.get(String(this.#state.id)) ?? 0 });
       case "/test/ring":

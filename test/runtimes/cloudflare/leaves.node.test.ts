@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentMember, HealthCheck } from "../../../src/client/types.ts";
 import { freePorts } from "../../system/conformance/agent-process.ts";
 import { Leaf, type LeafOptions, until } from "./leaf-process.ts";
-import { bundle, HARNESS, LocalWorker, sleptThrough, type WorkerCode } from "./local-worker.ts";
+import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const TOKEN = "a-token-of-the-worker";
 const HEADERS = { "X-Consul-Token": TOKEN };
@@ -158,13 +158,12 @@ test("connected agents and their pings let the object sleep, and still get later
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
   await until("it is in", async () => (await statusOf(worker, "m1")) === "passing");
-  const instances = (): Promise<number> => ask(worker, "/test/instances");
   const alarms = (): Promise<{ rung: number }> => ask(worker, "/test/alarm");
   // Let the leaf finish its start-up traffic.
   await sleep(5000);
   const { rung } = await alarms();
-  // Long enough that the object would have slept twice if a ping had woken it.
-  await sleptThrough(instances, () => sleep(25_000));
+  // Long enough for the leaf to send pings.
+  await worker.sleepThrough({ name: "edge", ms: 25_000, headers: HEADERS });
   assert.equal(await leaf.text("/v1/kv/x?raw"), "");
   assert.equal((await alarms()).rung, rung);
   await worker.fetch("/v1/event/fire/deploy?dc=edge", { method: "PUT", headers: HEADERS });

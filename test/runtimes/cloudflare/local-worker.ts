@@ -94,6 +94,11 @@ function workerOf(
   };
 }
 
+/** An object that is still busy this long after its last request has left a timer or a connection open. */
+const IDLE_WITHIN_MS = 4000;
+/** Longer than the ten seconds after which the platform lets an object sleep. */
+const SLEEP_MS = 14_000;
+
 /** A running Worker. */
 export class LocalWorker {
   readonly base: string;
@@ -171,6 +176,35 @@ export class LocalWorker {
     await this.text("/test/evict", { method: "POST" }).catch(() => "");
   }
 
+  /**
+   * Lets an idle object sleep now: its memory goes, and its WebSockets stay. On a busy machine, workerd may never do so
+   * by itself.
+   * @throws if something keeps the object awake
+   */
+  async letSleep(name = "dc1", className: string = CLASSES.DATACENTER): Promise<void> {
+    const evict = (which: string): Promise<void> =>
+      this.#miniflare
+        .unsafeEvictDurableObject("worker", className, { name: which, webSockets: "hibernate" })
+        .catch((error: Error) => assert.match(error.message, /is not currently running/));
+    // Miniflare sets itself up during the first call, which must not count.
+    await evict("no such object");
+    const startMs = performance.now();
+    await evict(name);
+    const tookMs = performance.now() - startMs;
+    assert.ok(tookMs < IDLE_WITHIN_MS, `${name} stayed awake for ${Math.round(tookMs)} ms`);
+  }
+
+  /** Lets a datacenter sleep, and checks that nothing wakes it for `ms`. It needs the harness. */
+  async sleepThrough({ name = "dc1", ms = SLEEP_MS, headers = {} } = {}): Promise<void> {
+    const instances = (): Promise<number> => this.json("/test/instances", { headers });
+    const before = await instances();
+    await this.letSleep(name);
+    await sleep(ms);
+    // If it was woken meanwhile, this ends that instance, and the count rises by two.
+    await this.letSleep(name);
+    assert.equal(await instances(), before + 1, "it slept once, and was not woken");
+  }
+
   /** Stops workerd. It is safe to call this twice. */
   async stop(): Promise<void> {
     if (this.#isStopped) return;
@@ -178,28 +212,4 @@ export class LocalWorker {
     await this.#miniflare.dispose();
     if (this.#ownDir !== null) rmSync(this.#ownDir, { recursive: true, force: true });
   }
-}
-
-/** An idle object is evicted after ten seconds, or later on a busy machine. */
-const ASLEEP_MS = 14_000;
-const LOOKS = 5;
-
-/**
- * Waits until an object has slept and only this check has woken it. Each check keeps it awake, so they are far apart.
- * @param instances asks the object for its instance count
- * @param between runs between checks
- */
-export async function sleptThrough(
-  instances: () => Promise<number>,
-  between: () => Promise<unknown> = () => sleep(ASLEEP_MS),
-): Promise<void> {
-  const before = await instances();
-  for (let look = 0; look < LOOKS; look++) {
-    await between();
-    const now = await instances();
-    if (now === before) continue;
-    assert.equal(now, before + 1, "it slept, once and through");
-    return;
-  }
-  assert.fail("it was never asleep");
 }

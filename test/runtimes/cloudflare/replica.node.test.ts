@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bundle, HARNESS, LocalWorker, sleptThrough } from "./local-worker.ts";
+import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 let worker: LocalWorker;
 before(async () => {
@@ -140,7 +140,7 @@ test("a replica answers without waking an evicted datacenter, and sees the next 
       await sleep(500);
     }
   })();
-  await sleptThrough(() => worker.json<number>("/test/instances"));
+  await worker.sleepThrough();
   over.abort();
   await asking;
   await worker.put("/v1/kv/kept", "after");

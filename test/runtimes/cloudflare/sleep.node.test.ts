@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "./leaf-process.ts";
-import { bundle, HARNESS, LocalWorker, sleptThrough, type WorkerCode } from "./local-worker.ts";
+import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const CONFIG = JSON.stringify({ session_ttl_min: "1s" });
 let code: WorkerCode;
@@ -16,10 +16,10 @@ before(async () => {
 
 /** One datacenter, in a Worker of its own. */
 class Datacenter {
-  readonly #worker: LocalWorker;
+  readonly worker: LocalWorker;
 
   private constructor(worker: LocalWorker) {
-    this.#worker = worker;
+    this.worker = worker;
   }
 
   static async start(t: TestContext): Promise<Datacenter> {
@@ -29,7 +29,7 @@ class Datacenter {
   }
 
   async json<T>(path: string, method = "GET", body?: unknown): Promise<T> {
-    const response = await this.#worker.fetch(path, {
+    const response = await this.worker.fetch(path, {
       method,
       ...(body === undefined ? {} : { body: typeof body === "string" ? body : JSON.stringify(body) }),
     });
@@ -39,7 +39,7 @@ class Datacenter {
   }
 
   async evict(): Promise<void> {
-    await this.#worker.evict();
+    await this.worker.evict();
   }
 
   alarm(): Promise<{ at: number | null; rung: number }> {
@@ -139,7 +139,7 @@ test("the alarm runs an HTTP check, whose first result survives an eviction", as
 test("an idle object sleeps, and sets no alarm if nothing is due", async (t) => {
   const dc = await Datacenter.start(t);
   await dc.json("/v1/kv/a", "PUT", "kept");
-  await sleptThrough(() => dc.json<number>("/test/instances"));
+  await dc.worker.sleepThrough();
   assert.equal((await dc.alarm()).at, null);
   const [{ Value }] = await dc.json<[{ Value: string }]>("/v1/kv/a");
   assert.equal(Buffer.from(Value, "base64").toString(), "kept");

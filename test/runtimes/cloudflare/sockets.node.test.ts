@@ -1,7 +1,6 @@
 // After an object sleeps, it finds its WebSockets by purpose, with their attached state.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
@@ -14,7 +13,6 @@ test("a socket and its attachment survive hibernation, and messages wake the obj
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const base = worker.base.replace("http", "ws");
-  // Open them in sequence. If two open at once, workerd never evicts the object, whatever the Worker does.
   const a = new TestSocket(`${base}/test/echo?room=r`);
   assert.equal(await a.next(), "opened");
   const b = new TestSocket(`${base}/test/echo?room=r`);
@@ -22,22 +20,16 @@ test("a socket and its attachment survive hibernation, and messages wake the obj
   a.send("hello");
   assert.equal(await a.next(), "hello 1 of 2, false");
   const made = await worker.json<number>("/test/instances");
-  let heard = 1;
-  for (let said = ""; said !== "woken";) {
-    if (heard > 1) assert.equal(said, `again ${heard} of 2, true`);
-    // The platform's sleep timing is approximate, so wait longer on each attempt.
-    assert.ok(heard <= 4, "it was never asleep");
-    for (let second = 0; second < 13 * heard; second++) {
-      await sleep(1000);
-      a.send("ping");
-      assert.equal(await a.next(), "pong");
-    }
-    a.send("again");
-    heard += 1;
-    said = await a.next();
+  await worker.letSleep();
+  for (let ping = 0; ping < 13; ping++) {
+    a.send("ping");
+    assert.equal(await a.next(), "pong");
   }
+  await worker.letSleep();
+  a.send("again");
   // Only this message could have woken it. It notifies both sockets, and still has its message count.
-  assert.equal(await a.next(), `again ${heard} of 2, true`);
+  assert.equal(await a.next(), "woken");
+  assert.equal(await a.next(), "again 2 of 2, true");
   assert.equal(await b.next(), "woken");
   assert.equal(await worker.json<number>("/test/instances"), made + 1);
   a.close();

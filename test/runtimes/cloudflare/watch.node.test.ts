@@ -2,11 +2,9 @@
 import assert from "node:assert/strict";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { bundle, HARNESS, LocalWorker, sleptThrough, type WorkerCode } from "./local-worker.ts";
+import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
-/** The platform puts an object to sleep after this long without a request. */
-const ASLEEP_MS = 14_000;
 let code: WorkerCode;
 before(async () => {
   code = await bundle(HARNESS);
@@ -64,6 +62,11 @@ class Events {
   }
 }
 
+/** The Worker holds a socket to the object for each client that waits. */
+async function untilSockets(worker: LocalWorker, count: number): Promise<void> {
+  while ((await worker.json<number>("/test/sockets")) < count) await sleep(20);
+}
+
 test("a write wakes the object and reaches a stream, a WebSocket and a blocking query once each", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/app/a", "1");
@@ -77,12 +80,10 @@ test("a write wakes the object and reaches a stream, a WebSocket and a blocking 
   // A query on an empty prefix must outlast the writes to other keys, and the wake-ups.
   const emptyIndex = (await worker.fetch("/v1/kv/empty/?recurse")).headers.get("x-consul-index");
   const empty = worker.fetch(`/v1/kv/empty/?recurse&index=${emptyIndex}&wait=120s`);
+  await untilSockets(worker, 4);
   const made = await worker.json<number>("/test/instances");
-  let slept = 0;
-  // The platform's sleep timing is approximate.
-  for (let round = 1; slept < 2; round++) {
-    assert.ok(round <= 5, `asleep in ${slept} of ${round - 1} times`);
-    await sleep(ASLEEP_MS);
+  for (const round of [1, 2]) {
+    await worker.letSleep();
     await worker.put("/v1/kv/app/a", `after ${round}`);
     assert.equal(await events.next(), `change put app/a after ${round}`);
     assert.equal(shown(JSON.parse(await socket.next())), `change put app/a after ${round}`);
@@ -92,7 +93,7 @@ test("a write wakes the object and reaches a stream, a WebSocket and a blocking 
       assert.equal(Buffer.from(Value, "base64").toString(), "after 1");
     }
     // Each sleep creates exactly one new instance.
-    slept = (await worker.json<number>("/test/instances")) - made;
+    assert.equal(await worker.json<number>("/test/instances"), made + round);
   }
   await worker.put("/v1/kv/empty/first", "1");
   assert.equal((await empty).status, 200);
@@ -107,16 +108,16 @@ test("an object sleeps during a blocking query, which still returns on time", as
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const index = (await worker.fetch("/v1/kv/a")).headers.get("x-consul-index");
-  await sleptThrough(
-    () => worker.json<number>("/test/instances"),
-    async () => {
-      const startMs = Date.now();
-      const answer = await worker.fetch(`/v1/kv/a?index=${index}&wait=14s`);
-      assert.ok(Date.now() - startMs >= 14_000);
-      assert.equal(answer.headers.get("x-consul-index"), index);
-      assert.equal(((await answer.json()) as { LockIndex: number }[]).length, 1);
-    },
-  );
+  const startMs = Date.now();
+  const poll = worker.fetch(`/v1/kv/a?index=${index}&wait=14s`);
+  await untilSockets(worker, 1);
+  const made = await worker.json<number>("/test/instances");
+  await worker.letSleep();
+  const answer = await poll;
+  assert.ok(Date.now() - startMs >= 14_000);
+  assert.equal(answer.headers.get("x-consul-index"), index);
+  assert.equal(((await answer.json()) as { LockIndex: number }[]).length, 1);
+  assert.equal(await worker.json<number>("/test/instances"), made + 1);
 });
 
 test("a consistent blocking query makes the object confirm that it is still the datacenter", async (t) => {
@@ -141,7 +142,7 @@ test("a service watch survives a sleep, and can resume from its ID", async (t) =
   const again = new Events(worker, "/v1/watch/health/service/web?passing", { "last-event-id": events.id });
   assert.equal(await again.next(), "progress");
   again.close();
-  await sleep(ASLEEP_MS);
+  await worker.letSleep();
   await worker.put("/v1/kv/other", "wakes it, and is nothing to this watch");
   await register("b");
   assert.equal(await events.next(), "change put b/web");
