@@ -303,6 +303,25 @@ test("tests: those that start agents in processes of their own run once, under N
   assert.deepEqual(thrice, [], "name them *.node.test.ts");
 });
 
+test("tests: folders mirror the sources, or are suites that test/README.md lists", () => {
+  const guide = read("test/README.md");
+  const folders = new Set(sourcesIn("test").map((path) => dirname(path).slice("test/".length)));
+  const lost = [...folders].filter((folder) => {
+    const suite = /^(?:sim|support|system\/[^/]+)(?=\/|$)/.exec(folder)?.[0];
+    if (suite !== undefined) return !guide.includes(`\`${suite}/\``);
+    return !existsSync(join(root, /^(?:runtimes|page)(?:\/|$)/.test(folder) ? "" : "src", folder));
+  });
+  assert.deepEqual(lost, []);
+});
+
+test("tests: files share a process, so none has a hook for each test at its top", () => {
+  assert.deepEqual(
+    sourcesIn("test").filter((path) => /^(?:before|after)Each\(/m.test(read(path))),
+    [],
+    "use testWith from test/support/each-test.ts",
+  );
+});
+
 test("comments: exports have one", () => {
   const counts: Record<string, string[]> = {};
   for (const path of product) {
