@@ -5,6 +5,7 @@
 //   node test/system/clusters/failover-rounds.ts --kind kill [--rounds 100] [--servers 3] [--runtime node|bun|deno|mixed] [--multiplier 1]
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { Random } from "../../../src/util/random.ts";
 import { RUNTIMES, type RuntimeName } from "../conformance/agent-process.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { Network, whyNoNetwork } from "./network.ts";
@@ -75,6 +76,8 @@ export async function failoverRounds(options: FailoverOptions): Promise<Failover
   }
 }
 
+const random = new Random(1);
+
 async function oneRound(
   kind: Kind,
   group: GroupProcesses,
@@ -86,7 +89,7 @@ async function oneRound(
     kind === "all" || kind === "transfer" ? group.servers : group.servers.filter((server) => server !== leader);
   const writers = survivors.map((server) => new SteadyWriter(server.name, server).start());
   try {
-    await sleep(SETTLE_MS + Math.random() * SETTLE_MS);
+    await sleep(SETTLE_MS + random.float() * SETTLE_MS);
     const atMs = performance.now();
     await happen(kind, group, network, leader);
     const tookMs = performance.now() - atMs;

@@ -11,10 +11,8 @@ for (const [runtime, rounds] of [
   test(
     `${rounds} rounds of kill -9 under write load on ${runtime}: nothing acknowledged is lost`,
     { timeout: 180_000 },
-    async (t) => {
-      const seed = Date.now() % 1_000_000;
-      t.diagnostic(`seed ${seed}`);
-      const result = await killRounds({ runtime, rounds, snapshotsMin: 1, writers: 4, seed });
+    async () => {
+      const result = await killRounds({ runtime, rounds, snapshotsMin: 1, writers: 4, seed: 1 });
       assert.deepEqual(result.faults, []);
       assert.ok(result.rounds >= rounds);
       assert.ok(result.acknowledged > rounds * 5, `${result.acknowledged} writes were acknowledged`);

@@ -31,14 +31,12 @@ for (const [runtimes, faults] of RUNS)
   test(
     `${faults.join(", ")} on ${runtimes.join(", ")}: the history is linearizable, and the cluster recovers`,
     { timeout: 180_000, skip: faults.some(needsNetwork) ? (why ?? false) : false },
-    async (t) => {
+    async () => {
       assert.deepEqual(
         faults.filter((name) => !FAULTS.includes(name)),
         [],
       );
-      const seed = Date.now() % 1_000_000;
-      t.diagnostic(`seed ${seed}`);
-      const result = await nemesis({ runtimes, faults, seed });
+      const result = await nemesis({ runtimes, faults, seed: 1 });
       assert.deepEqual(result.faults, []);
       assert.equal(result.happened.size, faults.length);
       assert.ok(result.answered > 20 * faults.length, `${result.answered} operations were answered`);

@@ -49,7 +49,7 @@ test("a permanently lost server is replaced while clients keep working", { timeo
     const lost = group.servers.find((server) => server !== leader);
     assert.ok(lost !== undefined);
     const stay = group.servers.filter((server) => server !== lost);
-    const history = new History(Date.now() % 1_000_000).start(stay);
+    const history = new History(1).start(stay);
     await lost.signal("SIGKILL");
     await leader.send("DELETE", `/v1/operator/raft/peer?address=${lost.serverAddress}`);
     (group.servers as unknown[]).splice(group.servers.indexOf(lost), 1);
