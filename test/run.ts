@@ -11,7 +11,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { alone, type Batch, batchesOf, startsPrograms, topFolder } from "./support/batches.ts";
+import { alone, type Batch, batchesOf, needsOwnProcess, topFolder } from "./support/batches.ts";
 import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
@@ -75,7 +75,7 @@ const under = (name: string, title: string, paths: readonly string[]): Job[] =>
     : [];
 const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone));
 const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name));
-const joinable = onlyNode.filter((name) => !flags.slow && !startsPrograms(name));
+const joinable = onlyNode.filter((name) => !flags.slow && !needsOwnProcess(name));
 // Bun shares modules between files by itself. The tests of the runtimes often wait, so they get a process of their own.
 const forBun = Map.groupBy(shared, (name) => (topFolder(name) === "test/runtimes" ? "test/runtimes" : "the rest"));
 // The long jobs go first, so that no processor sits idle at the end.

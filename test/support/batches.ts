@@ -33,14 +33,16 @@ export function batchesOf(files: readonly string[], scratch: string, kind: strin
   });
 }
 
-/** True if a test file, or a helper that it imports, can start another program. */
-export function startsPrograms(file: string, seen: Set<string> = new Set()): boolean {
+/** True if a test file says so in a comment, or if it or a helper that it imports can start another program. */
+export function needsOwnProcess(file: string, seen: Set<string> = new Set()): boolean {
   if (seen.has(file) || !file.startsWith("test")) return false;
   seen.add(file);
-  const imported = readFileSync(file, "utf8").matchAll(/^import (?!type )[^";]*"([^"]+)"/gm);
+  const text = readFileSync(file, "utf8");
+  if (text.includes("// It needs a process of its own.")) return true;
+  const imported = text.matchAll(/^import (?!type )[^";]*"([^"]+)"/gm);
   return [...imported].some(([, name = ""]) =>
     name.startsWith(".")
-      ? startsPrograms(join(dirname(file), name), seen)
+      ? needsOwnProcess(join(dirname(file), name), seen)
       : /^(?:node:child_process|miniflare|esbuild)$/.test(name),
   );
 }
