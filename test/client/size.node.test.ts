@@ -6,6 +6,7 @@ import { gzipSync } from "node:zlib";
 import { buildSync } from "esbuild";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
+/** With a little app code, the client still fits in the 14 KiB of a new connection's first round trip. It only goes down. */
 const MAX = 10.1 * 1024;
 
 /** The size of this program in bytes, after bundling, minifying and gzip. */

@@ -5,6 +5,9 @@ import { pageProxy } from "../../../src/features/page/commands/page-proxy.ts";
 import { FilledDatacenter, ROOT } from "../../acl/filled-datacenter.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../../support/agent.ts";
 
+/** An operator on a bad link of 400 kbit/s gets the files in about a second. It only goes down. */
+const BYTES_MAX = 50 * 1024;
+
 before(buildPage);
 
 async function start(t: TestContext, options: TestAgentOptions): Promise<TestAgent["fetch"]> {
@@ -31,7 +34,7 @@ test("page: it is served under its content path, with a strict CSP and within 50
     assert.match(file.header("cache-control") ?? "", /immutable/);
     bytes += file.bytes.length;
   }
-  assert.ok(bytes > 10_000 && bytes <= 50 * 1024, `${bytes} bytes`);
+  assert.ok(bytes > 10_000 && bytes <= BYTES_MAX, `${bytes} bytes`);
   for (const path of ["/ui/", "/ops/pages", "/ops/page/page-0.js"])
     assert.equal((await fetch("GET", path)).status, 404);
   assert.equal((await fetch("PUT", view)).status, 405);

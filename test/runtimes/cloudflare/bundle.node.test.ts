@@ -13,11 +13,19 @@ import { childEnvironment } from "../../system/conformance/agent-process.ts";
 import { codeIn, type WorkerCode } from "./local-worker.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
-/**
- * Size limits in gzipped KiB, including static imports. They are just above the current sizes, so that growth is
- * noticed. `whole` is the entire upload.
- */
-const KIB_MAX = { whole: 590, index: 9, "checker-object": 12, "replica-object": 84, "witness-object": 46 };
+/** Size limits in gzipped KiB, including static imports. They only go down. */
+const KIB_MAX = {
+  // An app with a datacenter inside keeps four fifths of the 3 MB that Cloudflare's free plan allows.
+  whole: 590,
+  // Every cold start compiles this before it answers, at each of Cloudflare's locations.
+  index: 9,
+  // A checker may start cold for each round of checks, and its start delays them.
+  "checker-object": 12,
+  // A stale read waits for this when its replica starts cold.
+  "replica-object": 84,
+  // An election waits for this when the witness starts cold.
+  "witness-object": 46,
+};
 
 const dir = mkdtempSync(join(tmpdir(), "proconsul-bundle-"));
 after(() => rmSync(dir, { recursive: true, force: true }));

@@ -13,7 +13,7 @@ import { workerProjectTests } from "./worker-project.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
-/** A package that grows past this has something in it that nobody meant to ship. */
+/** Each `npx proconsul` and CI job installs all of it, also for an app that uses only the client. It only goes down. */
 const UNPACKED_BYTES_MAX = 9_000_000;
 
 /** The first program on a page. */

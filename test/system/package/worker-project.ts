@@ -14,7 +14,7 @@ import { plain, root, section, tour, type } from "./console-examples.ts";
 import { type Terminal, terminal, wranglerVariables } from "./wrangler.ts";
 
 const PAGE = "docs/workers-app.md";
-/** Wrangler's bundle, gzipped. The limit is just above the current size, so that growth is noticed. */
+/** Wrangler's bundle, gzipped. It leaves over three quarters of the free plan's 3 MB to the app, and only goes down. */
 const KIB_MAX = 630;
 const blockOf = (text: string, language: string): string =>
   new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\`$`, "m").exec(text)?.[1] ?? "";
