@@ -32,15 +32,7 @@ import { toUserMap, userMap } from "../util/user-map.ts";
 import { indexes, noPeer, record, tenancy } from "./body.ts";
 
 /** A node in a request. CAS operations compare against `ModifyIndex`. */
-export interface NodeBody {
-  ID: string;
-  Node: string;
-  Address: string;
-  Datacenter: string;
-  TaggedAddresses: UserMap | null;
-  Meta: UserMap | null;
-  ModifyIndex: Uint64;
-}
+type NodeBody = Unindexed<Node> & { ModifyIndex: Uint64 };
 export const nodeBody: Decoder<NodeBody> = record(
   {
     ID: string,
@@ -185,23 +177,14 @@ export function serviceFault(body: ServiceBody, node: string, judge: typeof cata
 
 /** Converts a service to its stored form. */
 export function serviceOf(body: ServiceBody, node: string): Unindexed<NodeService> {
+  const { ModifyIndex: _index, ...given } = body;
   return {
     Node: node,
-    Kind: body.Kind,
-    ID: body.ID,
-    Service: body.Service,
-    Tags: body.Tags,
-    Address: body.Address,
-    TaggedAddresses: body.TaggedAddresses,
-    Meta: body.Meta,
+    ...given,
     Port: body.Ports?.find(({ Default }) => Default)?.Port ?? body.Port,
-    Ports: body.Ports,
-    SocketPath: body.SocketPath,
     Weights: weightsOf(body),
-    EnableTagOverride: body.EnableTagOverride,
     Proxy: body.Proxy === null ? userMap() : proxyRecord(body.Proxy),
     Connect: body.Connect ?? userMap(),
-    Locality: body.Locality,
     PeerName: "",
   };
 }
@@ -216,20 +199,12 @@ export function judgedServiceOf(body: ServiceBody, node: string): Unindexed<Node
 /** Converts a check to its stored form. As in Consul, its status may be any word, such as "maintenance". */
 export function checkOf(body: CheckBody, node: string): Unindexed<HealthCheck> {
   const { SessionName: _session, ...definition } = body.Definition;
+  const { ModifyIndex: _index, ...given } = body;
   return {
+    ...given,
     Node: node,
     CheckID: body.CheckID === "" ? body.Name : body.CheckID,
-    Name: body.Name,
     Status: (body.Status === "" ? "critical" : body.Status) as CheckStatus,
-    Notes: body.Notes,
-    Output: body.Output,
-    ServiceID: body.ServiceID,
-    ServiceName: body.ServiceName,
-    ServiceTags: body.ServiceTags,
     Type: body.Type || checkFields.http(definition, "Definition").type,
-    Interval: body.Interval,
-    Timeout: body.Timeout,
-    ExposedPort: body.ExposedPort,
-    Definition: body.Definition,
   };
 }
