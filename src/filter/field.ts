@@ -34,8 +34,8 @@ export function map(value: Field): Field {
   return { kind: "map", value };
 }
 
-export function object(fields: FieldSet): Field {
-  return { kind: "object", fields };
+export function object(fields: FieldSet | Readonly<Record<string, Field>>): Field {
+  return { kind: "object", fields: fields instanceof Map ? fields : new Map(Object.entries(fields)) };
 }
 
 export function fieldSet(fields: Readonly<Record<string, Field>>): FieldSet {

@@ -4,71 +4,55 @@
 
 import { bool, type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "./field.ts";
 
-const serviceAddress: Field = object(fieldSet({ Address: string, Port: int }));
-const weights: Field = object(fieldSet({ Passing: int, Warning: int }));
-const connect: Field = object(fieldSet({ Native: bool }));
-
 /** A proxy's `MeshGateway`. */
-export const meshGateway: Field = object(fieldSet({ Mode: string }));
+export const meshGateway: Field = object({ Mode: string });
 /** A proxy's `TransparentProxy`. */
-export const transparentProxy: Field = object(fieldSet({ OutboundListenerPort: int, DialedDirectly: bool }));
+export const transparentProxy: Field = object({ OutboundListenerPort: int, DialedDirectly: bool });
 /** A proxy's `Expose`. */
-export const expose: Field = object(
-  fieldSet({
-    Checks: bool,
-    Paths: list(
-      object(
-        fieldSet({ ListenerPort: int, Path: string, LocalPathPort: int, Protocol: string, ParsedFromCheck: bool }),
-      ),
-    ),
-  }),
-);
+export const expose: Field = object({
+  Checks: bool,
+  Paths: list(object({ ListenerPort: int, Path: string, LocalPathPort: int, Protocol: string, ParsedFromCheck: bool })),
+});
 /** A proxy's `EnvoyExtensions`. */
 export const envoyExtensions: Field = list(
-  object(fieldSet({ Name: string, Required: bool, ConsulVersion: string, EnvoyVersion: string })),
+  object({ Name: string, Required: bool, ConsulVersion: string, EnvoyVersion: string }),
 );
 
-const proxy: Field = object(
-  fieldSet({
-    EnvoyExtensions: envoyExtensions,
-    DestinationServiceName: string,
-    DestinationServiceID: string,
-    LocalServiceAddress: string,
-    LocalServicePort: int,
-    LocalServiceSocketPath: string,
-    Mode: string,
-    Upstreams: list(
-      object(
-        fieldSet({
-          DestinationType: string,
-          DestinationNamespace: string,
-          DestinationPartition: string,
-          DestinationPeer: string,
-          DestinationName: string,
-          Datacenter: string,
-          LocalBindAddress: string,
-          LocalBindPort: int,
-          LocalBindSocketPath: string,
-          LocalBindSocketMode: string,
-          MeshGateway: meshGateway,
-        }),
-      ),
-    ),
-    MeshGateway: meshGateway,
-    Expose: expose,
-    TransparentProxy: transparentProxy,
-    AccessLogs: object(
-      fieldSet({
-        Enabled: bool,
-        DisableListenerLogs: bool,
-        Type: string,
-        Path: string,
-        JSONFormat: string,
-        TextFormat: string,
-      }),
-    ),
+const proxy: Field = object({
+  EnvoyExtensions: envoyExtensions,
+  DestinationServiceName: string,
+  DestinationServiceID: string,
+  LocalServiceAddress: string,
+  LocalServicePort: int,
+  LocalServiceSocketPath: string,
+  Mode: string,
+  Upstreams: list(
+    object({
+      DestinationType: string,
+      DestinationNamespace: string,
+      DestinationPartition: string,
+      DestinationPeer: string,
+      DestinationName: string,
+      Datacenter: string,
+      LocalBindAddress: string,
+      LocalBindPort: int,
+      LocalBindSocketPath: string,
+      LocalBindSocketMode: string,
+      MeshGateway: meshGateway,
+    }),
+  ),
+  MeshGateway: meshGateway,
+  Expose: expose,
+  TransparentProxy: transparentProxy,
+  AccessLogs: object({
+    Enabled: bool,
+    DisableListenerLogs: bool,
+    Type: string,
+    Path: string,
+    JSONFormat: string,
+    TextFormat: string,
   }),
-);
+});
 
 /** `/v1/catalog/nodes`. */
 export const nodeFields: FieldSet = fieldSet({
@@ -82,6 +66,25 @@ export const nodeFields: FieldSet = fieldSet({
   Meta: map(string),
 });
 
+/** The fields of a service instance, besides its name. */
+const instance: Readonly<Record<string, Field>> = {
+  Kind: string,
+  ID: string,
+  Tags: list(string),
+  Address: string,
+  TaggedAddresses: map(object({ Address: string, Port: int })),
+  Meta: map(string),
+  Port: int,
+  SocketPath: string,
+  Weights: object({ Passing: int, Warning: int }),
+  EnableTagOverride: bool,
+  Proxy: proxy,
+  Connect: object({ Native: bool }),
+};
+
+/** The services of `/v1/catalog/node/:node`, `/v1/catalog/node-services/:node` and `/v1/agent/services`. */
+export const nodeServiceFields: FieldSet = fieldSet({ ...instance, Service: string, PeerName: string });
+
 /** `/v1/catalog/service/:name`, `/v1/catalog/connect/:name`, and the instances behind `/v1/catalog/services`. */
 export const serviceNodeFields: FieldSet = fieldSet({
   ID: string,
@@ -90,37 +93,8 @@ export const serviceNodeFields: FieldSet = fieldSet({
   Datacenter: string,
   TaggedAddresses: map(string),
   NodeMeta: map(string),
-  ServiceKind: string,
-  ServiceID: string,
+  ...Object.fromEntries(Object.entries(instance).map(([name, field]) => [`Service${name}`, field])),
   ServiceName: string,
-  ServiceTags: list(string),
-  ServiceAddress: string,
-  ServiceTaggedAddresses: map(serviceAddress),
-  ServiceWeights: weights,
-  ServiceMeta: map(string),
-  ServicePort: int,
-  ServiceSocketPath: string,
-  ServiceEnableTagOverride: bool,
-  ServiceProxy: proxy,
-  ServiceConnect: connect,
-  PeerName: string,
-});
-
-/** The services of `/v1/catalog/node/:node`, `/v1/catalog/node-services/:node` and `/v1/agent/services`. */
-export const nodeServiceFields: FieldSet = fieldSet({
-  Kind: string,
-  ID: string,
-  Service: string,
-  Tags: list(string),
-  Address: string,
-  TaggedAddresses: map(serviceAddress),
-  Meta: map(string),
-  Port: int,
-  SocketPath: string,
-  Weights: weights,
-  EnableTagOverride: bool,
-  Proxy: proxy,
-  Connect: connect,
   PeerName: string,
 });
 

@@ -37,7 +37,7 @@ type Variables = ReadonlyMap<string, string>;
 
 const FIELDS: Readonly<Record<MethodConfig["type"], FieldSet>> = {
   jwt: fieldSet({ value: map(string), list: map(list(string)) }),
-  kubernetes: fieldSet({ serviceaccount: object(fieldSet({ namespace: string, name: string, uid: string })) }),
+  kubernetes: fieldSet({ serviceaccount: object({ namespace: string, name: string, uid: string }) }),
 };
 
 const NAME_CHECKS = new Map([

@@ -2,28 +2,24 @@
 import { type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "../../../filter/field.ts";
 import { envoyExtensions, expose, meshGateway, transparentProxy } from "../../../filter/fields.ts";
 
-const upstream: Field = object(
-  fieldSet({
-    Name: string,
-    Peer: string,
-    EnvoyListenerJSON: string,
-    EnvoyClusterJSON: string,
-    Protocol: string,
-    ConnectTimeoutMs: int,
-    Limits: object(fieldSet({ MaxConnections: int, MaxPendingRequests: int, MaxConcurrentRequests: int })),
-    PassiveHealthCheck: object(
-      fieldSet({
-        Interval: int,
-        MaxFailures: uint(32),
-        EnforcingConsecutive5xx: uint(32),
-        MaxEjectionPercent: uint(32),
-        BaseEjectionTime: int,
-      }),
-    ),
-    MeshGateway: meshGateway,
-    BalanceOutboundConnections: string,
+const upstream: Field = object({
+  Name: string,
+  Peer: string,
+  EnvoyListenerJSON: string,
+  EnvoyClusterJSON: string,
+  Protocol: string,
+  ConnectTimeoutMs: int,
+  Limits: object({ MaxConnections: int, MaxPendingRequests: int, MaxConcurrentRequests: int }),
+  PassiveHealthCheck: object({
+    Interval: int,
+    MaxFailures: uint(32),
+    EnforcingConsecutive5xx: uint(32),
+    MaxEjectionPercent: uint(32),
+    BaseEjectionTime: int,
   }),
-);
+  MeshGateway: meshGateway,
+  BalanceOutboundConnections: string,
+});
 
 /** `/v1/config/service-defaults`, the only kind of entry that can be filtered. */
 export const serviceDefaultsFields: FieldSet = fieldSet({
@@ -36,33 +32,27 @@ export const serviceDefaultsFields: FieldSet = fieldSet({
   MeshGateway: meshGateway,
   Expose: expose,
   ExternalSNI: string,
-  UpstreamConfig: object(fieldSet({ Overrides: list(upstream), Defaults: upstream })),
-  Destination: object(fieldSet({ Addresses: list(string), Port: int })),
+  UpstreamConfig: object({ Overrides: list(upstream), Defaults: upstream }),
+  Destination: object({ Addresses: list(string), Port: int }),
   MaxInboundConnections: int,
   LocalConnectTimeoutMs: int,
   LocalRequestTimeoutMs: int,
   BalanceInboundConnections: string,
-  RateLimits: object(
-    fieldSet({
-      InstanceLevel: object(
-        fieldSet({
+  RateLimits: object({
+    InstanceLevel: object({
+      RequestsPerSecond: int,
+      RequestsMaxBurst: int,
+      Routes: list(
+        object({
+          PathExact: string,
+          PathPrefix: string,
+          PathRegex: string,
           RequestsPerSecond: int,
           RequestsMaxBurst: int,
-          Routes: list(
-            object(
-              fieldSet({
-                PathExact: string,
-                PathPrefix: string,
-                PathRegex: string,
-                RequestsPerSecond: int,
-                RequestsMaxBurst: int,
-              }),
-            ),
-          ),
         }),
       ),
     }),
-  ),
+  }),
   EnvoyExtensions: envoyExtensions,
   Meta: map(string),
   Hash: uint(64),
@@ -87,5 +77,5 @@ export const intentionFields: FieldSet = fieldSet({
 /** A row of /v1/exported-services. */
 export const exportedServiceFields: FieldSet = fieldSet({
   Service: string,
-  Consumers: object(fieldSet({ Peers: list(string) })),
+  Consumers: object({ Peers: list(string) }),
 });
