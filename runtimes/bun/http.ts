@@ -13,7 +13,8 @@ interface BunServer {
   /** Sets the idle timeout of the request's connection; 0 disables it. */
   timeout(request: Request, seconds: number): void;
 }
-interface BunGlobal {
+/** The part of `Bun` that the listeners use. */
+export interface BunGlobal {
   serve(options: {
     hostname: string;
     port: number;

@@ -7,21 +7,8 @@ import { openPeerSocket } from "../node/peer-sockets.ts";
 import { fetchPeers, servePeer } from "../node/peers-fetch.ts";
 import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
 import { StreamPeers } from "../peer-streams.ts";
+import type { BunGlobal } from "./http.ts";
 
-interface BunServer {
-  readonly port: number;
-  stop(closeActive: boolean): Promise<void>;
-  requestIP(request: Request): { address: string } | null;
-}
-interface BunGlobal {
-  serve(options: {
-    hostname: string;
-    port: number;
-    idleTimeout: number;
-    maxRequestBodySize: number;
-    fetch(request: Request, server: BunServer): Promise<Response>;
-  }): BunServer;
-}
 declare const Bun: BunGlobal;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */

@@ -3,7 +3,8 @@
 import { formatAddress } from "../../src/dns/address.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/dns/message.ts";
 import { isWireName, withoutFinalDot } from "../../src/dns/name.ts";
-import { CLASS_IN, type ResourceRecord, TYPE } from "../../src/dns/record.ts";
+import { type ResourceRecord, TYPE } from "../../src/dns/record.ts";
+import { question } from "../../src/dns/recursor.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import { decodeBase64Url } from "../../src/util/base64.ts";
 import { hex, text } from "../../src/util/bytes.ts";
@@ -70,22 +71,7 @@ function questionOf(search: URLSearchParams): Uint8Array | Response {
   if (!isWireName(name)) return refused("name: not a domain name");
   const type = typeOf(search.get("type") ?? "A");
   if (type === null) return refused("type: not a record type");
-  return encodeMessage({
-    id: 0,
-    response: false,
-    opcode: 0,
-    authoritative: false,
-    truncated: false,
-    recursionDesired: true,
-    recursionAvailable: false,
-    authenticData: false,
-    checkingDisabled: isSet(search.get("cd")),
-    rcode: 0,
-    questions: [{ name, type, class: CLASS_IN }],
-    answers: [],
-    authorities: [],
-    additionals: [],
-  });
+  return encodeMessage({ ...question(0, name, type), checkingDisabled: isSet(search.get("cd")) });
 }
 
 const isSet = (value: string | null): boolean => value === "1" || value === "true";

@@ -7,6 +7,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ConnectionIo, ConnectionSettings } from "../../src/cli/connection.ts";
 import { resolveConnection } from "../../src/cli/connection.ts";
+import { systemClock } from "../../src/client/clock.ts";
 import type { ClientOptions } from "../../src/client/edge.ts";
 import { checkedFetch, cliFetch } from "./cli-fetch.ts";
 import { readableError } from "./file-error.ts";
@@ -47,17 +48,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),
     now: () => performance.now(),
     wall: () => Date.now(),
-    sleep: (ms, signal) =>
-      new Promise((resolve) => {
-        const done = (): void => {
-          clearTimeout(timer);
-          signal?.removeEventListener("abort", done);
-          resolve();
-        };
-        const timer = setTimeout(done, ms);
-        if (signal?.aborted) done();
-        else signal?.addEventListener("abort", done, { once: true });
-      }),
+    sleep: systemClock.sleep,
     onSignal(listener) {
       const offs = SIGNALS.map((signal) => {
         const heard = (): void => listener(signal);

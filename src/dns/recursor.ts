@@ -100,7 +100,8 @@ function lower(byte: number): number {
   return byte >= 0x41 && byte <= 0x5a ? byte + 0x20 : byte;
 }
 
-function question(id: number, name: string, type: number): Message {
+/** A message that asks one question, with recursion. */
+export function question(id: number, name: string, type: number): Message {
   return {
     id,
     response: false,

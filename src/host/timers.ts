@@ -83,6 +83,14 @@ export class Timers {
     });
   }
 
+  /** Settles like `work`, but rejects with the error from `late` if that takes longer than `limitMs`. */
+  within<T>(limitMs: number, work: Promise<T>, late: () => Error): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const timer = this.after(limitMs, () => reject(late()));
+      void work.then(resolve, reject).then(() => this.cancel(timer));
+    });
+  }
+
   /**
    * Like `after(0)`, but lets waiting connections in first. Where a turn of the event loop accepts only one, they would
    * otherwise queue up behind long work, each for a whole turn of it.

@@ -1,5 +1,6 @@
 // A secondary index for small groups, such as the instances of a service. Each group is a list sorted by row key. A
 // lookup is one hash access and returns the list without copying it. An insert or delete shifts the rest of the list.
+import { lowerBound } from "./bplus-tree.ts";
 
 /** One group, as parallel arrays of keys and values. */
 interface Group<V> {
@@ -31,7 +32,7 @@ export class GroupIndex<V> implements Groups<V> {
       this.#groups.set(group, { keys: [key], values: [value] });
       return;
     }
-    const at = position(found.keys, key);
+    const at = lowerBound(found.keys, key);
     if (found.keys[at] === key) {
       found.values[at] = value;
       return;
@@ -43,7 +44,7 @@ export class GroupIndex<V> implements Groups<V> {
   delete(group: string, key: string): void {
     const found = this.#groups.get(group);
     if (found === undefined) return;
-    const at = position(found.keys, key);
+    const at = lowerBound(found.keys, key);
     if (found.keys[at] !== key) return;
     if (found.keys.length === 1) {
       this.#groups.delete(group);
@@ -65,16 +66,4 @@ export class GroupIndex<V> implements Groups<V> {
   groups(): Iterable<string> {
     return this.#groups.keys();
   }
-}
-
-/** The first position whose key is at or above `key`. */
-function position(keys: readonly string[], key: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (keys[middle]! < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }

@@ -128,3 +128,14 @@ test("a sleep ends when its time is over or its signal aborts, and leaves no tim
   await Promise.all([long, timers.sleep(20, stop.signal)]);
   assert.equal(timers.pending, 0);
 });
+
+test("within passes on timely results, rejects late ones, and leaves no timer", async () => {
+  const { clock, timers } = setUp();
+  const late = (): Error => new Error("late");
+  assert.equal(await timers.within(10, Promise.resolve(1), late), 1);
+  await assert.rejects(timers.within(10, Promise.reject(new Error("own")), late), /own/);
+  assert.equal(timers.pending, 0);
+  const never = timers.within(10, new Promise(() => {}), late);
+  clock.advance(10);
+  await assert.rejects(never, /late/);
+});

@@ -65,11 +65,7 @@ export function dnsSource(
     };
   };
   const inTime = <T>(answer: Promise<T>): Promise<T> =>
-    new Promise((resolve, reject) => {
-      const late = (): void => reject(new OperationalError("timeout", "DNS lookup timed out"));
-      const timer = timers.after(LOOKUP_TIMEOUT_MS, late);
-      answer.then(resolve, reject).finally(() => timers.cancel(timer));
-    });
+    timers.within(LOOKUP_TIMEOUT_MS, answer, () => new OperationalError("timeout", "DNS lookup timed out"));
   const ask: DnsQueries["ask"] = (endpoint, args, datacenter, make) => {
     const asker = tokens.dns;
     const made = (answer: Answer<Parameters<typeof make>[0]>): ReturnType<typeof make> =>

@@ -105,18 +105,13 @@ async function probeTcp(spec: CheckSpec & { kind: "tcp" }, { platform, timers }:
   if (platform.tcp === undefined) return tcpFailure("TCP checks cannot be run: this runtime has no sockets");
   const address = splitAddress(spec.address);
   if (typeof address === "string") return tcpFailure(`dial tcp: address ${spec.address}: ${address}`);
-  let timer = null;
+  const late = (): Error => new Error(`dial tcp ${spec.address}: i/o timeout`);
   try {
-    const late = new Promise<never>((_, reject) => {
-      timer = timers.after(spec.timeoutMs, () => reject(new Error(`dial tcp ${spec.address}: i/o timeout`)));
-    });
     const tls = spec.useTls ? spec : undefined;
-    await Promise.race([platform.tcp.connect(address.host, address.port, spec.timeoutMs, tls), late]);
+    await timers.within(spec.timeoutMs, platform.tcp.connect(address.host, address.port, spec.timeoutMs, tls), late);
     return tcpSuccess(spec.address, spec.useTls);
   } catch (error) {
     return tcpFailure(reasonOf(error));
-  } finally {
-    timers.cancel(timer);
   }
 }
 

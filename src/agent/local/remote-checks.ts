@@ -291,13 +291,11 @@ export class RemoteChecks {
 
   #call(region: string, shard: number, order: CheckerOrder): Promise<CheckerAnswer> {
     const { timers, checkers } = this.#options;
-    return new Promise((resolve, reject) => {
-      const timer = timers.after(CALL_TIMEOUT_MS, () => reject(new Error("checker call timed out")));
-      checkers
-        .call(region, shard, order)
-        .then(resolve, reject)
-        .finally(() => timers.cancel(timer));
-    });
+    return timers.within(
+      CALL_TIMEOUT_MS,
+      checkers.call(region, shard, order),
+      () => new Error("checker call timed out"),
+    );
   }
 
   #answered(region: string, shard: number, order: CheckerOrder, { tasks }: CheckerAnswer): void {

@@ -12,6 +12,7 @@ import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
+import { deferred, type Deferred } from "../../util/deferred.ts";
 import { type Blocking, confirmAfterWait } from "./blocking.ts";
 
 /** The path on which a follower asks the leader for a read index. */
@@ -134,21 +135,7 @@ export class FollowerReads {
 }
 
 /** The reads that share one call. It resolves to whether the store has reached the read index. */
-interface Batch {
-  readonly promise: Promise<boolean>;
-  resolve(isReached: boolean | Promise<boolean>): void;
-  reject(error: unknown): void;
-}
-
-function newBatch(): Batch {
-  let resolve: Batch["resolve"] = () => {};
-  let reject: Batch["reject"] = () => {};
-  const promise = new Promise<boolean>((onReached, onError) => {
-    resolve = onReached;
-    reject = onError;
-  });
-  return { promise, resolve, reject };
-}
+type Batch = Deferred<boolean>;
 
 /** Fetches read indexes, one call at a time. A read that arrives after a call was sent waits for the next call. */
 class ReadIndexes {
@@ -169,7 +156,7 @@ class ReadIndexes {
   /** See `FollowerReads.isCurrent`. */
   reached(): Promise<boolean> {
     if (this.#waiting !== null) return this.#waiting.promise;
-    const batch = newBatch();
+    const batch: Batch = deferred();
     this.#waiting = batch;
     if (this.#underWay === null) void Promise.resolve().then(() => this.#send());
     return batch.promise;

@@ -90,16 +90,10 @@ function loadedSize(record: SnapshotRecord): number {
 
 /** @throws OperationalError `timeout` if the next chunk does not come. */
 async function* unlessSilent(timers: Timers, chunks: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const stalled = (): Error =>
+    new OperationalError("timeout", "the upload of the snapshot stalled for a minute: try again");
   for (;;) {
-    const next = await new Promise<IteratorResult<Uint8Array>>((resolve, reject) => {
-      const timer = timers.after(SILENCE_MS, () =>
-        reject(new OperationalError("timeout", "the upload of the snapshot stalled for a minute: try again")),
-      );
-      void chunks
-        .next()
-        .then(resolve, reject)
-        .then(() => timers.cancel(timer));
-    });
+    const next = await timers.within(SILENCE_MS, chunks.next(), stalled);
     if (next.done === true) return;
     yield next.value;
   }
