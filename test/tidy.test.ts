@@ -63,8 +63,6 @@ const AGENT_ORDER: readonly string[] = [
 ];
 /** Files whose types refer to each other. This figure only goes down. */
 const IN_TYPE_CYCLES_MAX = 8;
-/** Imports from the core into a feature. This figure only goes down. */
-const FEATURE_IMPORTS_MAX = 70;
 /** The only packages that src uses, and where. */
 const PACKAGES: Record<string, readonly string[]> = {
   "@noble/hashes": ORDER,
@@ -154,10 +152,10 @@ test("imports: every folder of src has its place in the order", () => {
   assert.deepEqual(strangers, []);
 });
 
-test("imports: none climbs the order of the folders", () => {
+test("imports: none climbs the order of the folders, so the core imports no feature", () => {
   const climbing = imports.filter(({ from, to }) => {
     const [above, below] = [layerOf(from), layerOf(to)];
-    return below !== null && below !== "features" && above !== below && rankOf(below) <= rankOf(above);
+    return below !== null && above !== below && rankOf(below) <= rankOf(above);
   });
   assert.deepEqual(
     climbing.map(({ from, to }) => `${from} imports ${to}`),
@@ -165,11 +163,27 @@ test("imports: none climbs the order of the folders", () => {
   );
 });
 
-test("imports: the core imports no feature", () => {
-  const wrong = imports.filter(
-    ({ from, to }) => layerOf(to) === "features" && rankOf(layerOf(from)) > rankOf("features"),
+test("imports: a feature imports only the features before it in the list", () => {
+  const order = /features: .* = \[(.*)\]/.exec(read("src/features/all.ts"))![1]!.split(", ");
+  const rank = (path: string): number => order.indexOf(/^src\/features\/([\w-]+)\//.exec(path)?.[1] ?? "");
+  const folders = readdirSync(join(root, "src/features")).filter((name) => !name.includes("."));
+  assert.deepEqual(folders.toSorted(), order.toSorted());
+  const wrong = imports.filter(({ from, to }) => rank(from) !== -1 && rank(to) > rank(from));
+  assert.deepEqual(
+    wrong.map(({ from, to }) => `${from} imports ${to}`),
+    [],
   );
-  assert.ok(wrong.length <= FEATURE_IMPORTS_MAX, wrong.map(({ from, to }) => `${from} imports ${to}`).join("\n"));
+});
+
+test("names: the core names no feature, beyond the store, the settings and what users type and read", () => {
+  const named = /\b(?:journal|migration\b|continuous ?backup|discovery ?chain|authenticator|ca(?:Roots|Sign))/i;
+  const others = new Set(["features", "state", "config", "types", "client", "cli"]);
+  const core = product.filter((path) => path.startsWith("src/") && !others.has(layerOf(path)!));
+  assert.deepEqual(
+    core.filter((path) => named.test(read(path))),
+    // The name of a command, a released message, and a stored key.
+    ["src/agent/acl/unloaded-rights.ts", "src/rpc/errors.ts", "src/server/stored-state.ts"],
+  );
 });
 
 test("imports: none climbs the order of src/agent, types included", () => {

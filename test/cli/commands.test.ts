@@ -451,7 +451,7 @@ c1    127.0.0.1:8301  failed  build=1.2.3:abc,dc=dc1,role=node,vsn=2
     },
     "Level": {
         "Min": 1,
-        "Max": 2
+        "Max": 3
     }
 }
 `,

@@ -1,6 +1,6 @@
 // Finds the place in the log that a time selects: the last write that is not after it, as in the journal. If a leader's
 // clock has jumped, that write can lie behind writes with later times.
-import { keptChange } from "../../history/journal/kept-records.ts";
+import { isNoteworthy } from "../../../state/noteworthy.ts";
 import type { Archive } from "./archive.ts";
 import { asDamage, ArchiveDamaged, type PieceHeader, pieceName, type SetBack } from "./format.ts";
 import type { Stretch } from "./path.ts";
@@ -70,7 +70,7 @@ export async function placeOf(archive: Archive, path: readonly Stretch[], atMs: 
     const playback = await startOf(archive, run);
     await playback.play(pieces, {
       observe(entry) {
-        const isWrite = entry.command.forget !== undefined || entry.changes.some((each) => keptChange(each) !== null);
+        const isWrite = entry.command.forget !== undefined || entry.changes.some(isNoteworthy);
         if (isWrite && entry.atMs <= atMs) index = entry.index;
       },
     });

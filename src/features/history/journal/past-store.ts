@@ -1,13 +1,14 @@
 // A read-only store for an earlier index. It is built from the present records, which it shares, and from the journal.
 import type { KeyRange } from "../../../state/command.ts";
 import { fold, prefixEnd } from "../../../state/key.ts";
+import { PAST_TABLES } from "../../../state/noteworthy.ts";
 import { keysOf, type OrderedMapSnapshot } from "../../../state/ordered-map.ts";
 import type { Read } from "../../../state/read.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HealthCheck, KVEntry } from "../../../types/records.ts";
-import { isForgotten, keptRecord, PAST_TABLES } from "./kept-records.ts";
+import { isForgotten, keptRecord } from "./kept-records.ts";
 import { ARCHIVE_HINT, inRange, type JournalView, notKept } from "./rows.ts";
 
 const CHANGES_MAX = 200_000;

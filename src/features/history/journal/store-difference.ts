@@ -1,7 +1,7 @@
 // Compares two stores, so that the journal can record a restore as ordinary changes.
 import { sameData } from "../../../state/equal.ts";
+import { KEPT_TABLES } from "../../../state/noteworthy.ts";
 import type { StateStore } from "../../../state/store.ts";
-import { KEPT_TABLES } from "./kept-records.ts";
 import type { KeptChange } from "./rows.ts";
 
 type Rows = Iterable<readonly [key: string, row: object]>;

@@ -1,11 +1,11 @@
 // Makes room in a full journal by dropping the older changes of hot records, so that they do not push out the history
 // of all others. See "Hot records" in DESIGN.md.
+import { KEPT_TABLES } from "../../../state/noteworthy.ts";
 import type { TableName } from "../../../state/schema.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { type Block, copyRows, type PlacedHead, readHeads } from "./block.ts";
 import { bytesOf, type JournalFiles } from "./files.ts";
 import { type JournalHost, pause, SEGMENT_SHARE, segmentBytes } from "./host.ts";
-import { KEPT_TABLES } from "./kept-records.ts";
 import type { Thinned } from "./rows.ts";
 import { expand, type Segment, SEGMENT_PREFIX, type SegmentContent } from "./segment.ts";
 
