@@ -1,12 +1,28 @@
-// The configuration reference, from the schema and key-effects.ts.
+// The configuration reference, from the rows of the settings and their doc comments.
 import { configKeys, type KeySpec, type KeyType, type Support } from "../../src/config/schema.ts";
-import { keyEffects } from "./key-effects.ts";
+import { keyDocs } from "./key-docs.ts";
 import { code, codeList, page, table } from "./markdown.ts";
 
 const INTRODUCTION = `Write these keys in JSON or HCL files, and pass \`-config-file\` or \`-config-dir\`. A dot means nesting:
 \`ports.http\` is \`ports { http = 8500 }\`. Durations need a unit, as in \`"30s"\`. [Flags](commands.md#agent) override files.
 
 Keys marked under "reload" take effect on \`proconsul reload\`. The others need a restart.`;
+
+const SECTIONS = [
+  "Identity and addresses",
+  "Servers",
+  "Backups",
+  "Joining and gossip",
+  "Other datacenters",
+  "Services, checks and watches",
+  "DNS",
+  "HTTP and limits",
+  "Logs and metrics",
+  "Encryption and TLS",
+  "Certificate authority and intentions",
+  "Web page",
+  "Access control",
+];
 
 const TYPE_NAMES: Partial<Record<KeyType, string>> = {
   strings: "list of strings",
@@ -19,26 +35,26 @@ const TYPE_NAMES: Partial<Record<KeyType, string>> = {
   checks: "list of objects",
 };
 
-/** Renders the page. @throws Error unless exactly the supported keys have an effect. */
+/** Renders the page. @throws Error if a supported key has no text or no known section. */
 export function configurationPage(): string {
   const keys = [...configKeys.values()];
   const paths = (support: Support): string[] =>
     keys.filter((key) => key.support === support && key.replacedBy === undefined).map(({ path }) => path);
-  const described = Object.values(keyEffects).flatMap(Object.keys).flatMap(expand);
+  const docs = keyDocs();
   const supported = paths("supported");
-  const faults = [
-    ...supported.filter((path) => !described.includes(path)).map((path) => `add ${path}`),
-    ...described.filter((path) => !supported.includes(path)).map((path) => `remove ${path}`),
-  ];
-  if (faults.length > 0) throw new Error(`In scripts/reference/key-effects.ts, ${faults.join(", ")}`);
+  const lacking = supported.filter((path) => !SECTIONS.includes(docs.get(path)?.section ?? ""));
+  if (lacking.length > 0)
+    throw new Error(`In src/config/rows, give a doc comment and one of the known sections to ${lacking.join(", ")}`);
   return page(
     "Configuration",
     INTRODUCTION,
-    ...Object.entries(keyEffects).flatMap(([section, effects]) => [
+    ...SECTIONS.flatMap((section) => [
       `## ${section}`,
       table(
         ["key", "type", "default", "reload", "effect"],
-        Object.entries(effects).flatMap(([pattern, effect]) => expand(pattern).map((path) => row(path, effect))),
+        supported
+          .filter((path) => docs.get(path)!.section === section)
+          .map((path) => row(path, docs.get(path)!.effect)),
       ),
     ]),
     "## Deprecated keys",
@@ -53,11 +69,6 @@ export function configurationPage(): string {
     "These have fixed values, as in Consul:",
     codeList(paths("fixed").sort()),
   );
-}
-
-function expand(pattern: string): string[] {
-  const [braces, choices = ""] = /\{(.*?)\}/.exec(pattern) ?? [];
-  return braces === undefined ? [pattern] : choices.split(",").map((choice) => pattern.replace(braces, choice));
 }
 
 function row(path: string, effect: string): string[] {

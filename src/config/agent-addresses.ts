@@ -5,19 +5,29 @@ import { formatIp, type IpAddress, isUnspecified, joinHostPort, parseIp } from "
 import { quote } from "../util/quote.ts";
 import { AddressTemplateError, expandTemplate } from "./address-template/address-template.ts";
 import { type InterfaceAddress, privateIpv4, publicIpv6 } from "./address-template/network-interface.ts";
-import type { AgentConfig, ListenAddress } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
 
-export type AgentAddresses = Pick<
-  AgentConfig,
-  | "bindAddress"
-  | "advertiseAddress"
-  | "advertiseAddressWan"
-  | "taggedAddresses"
-  | "clientAddresses"
-  | "addresses"
-  | "recursors"
-> & { serfLanBind: string; serfWanBind: string };
+/** Where to listen: a TCP (and for DNS also UDP) address, or a Unix socket. */
+export type ListenAddress = { type: "tcp"; host: string; port: number } | { type: "unix"; path: string };
+
+type Listener = "dns" | "http" | "https" | "grpc" | "grpcTls" | "dnsTls";
+/** The ports that addresses depend on. -1 disables one. */
+export type Ports = Record<Listener | "server" | "serfLan" | "serfWan", number>;
+
+/** All addresses of an agent, with templates expanded. */
+export interface AgentAddresses {
+  ports: Ports;
+  bindAddress: string;
+  advertiseAddress: string;
+  advertiseAddressWan: string;
+  taggedAddresses: UserMap;
+  clientAddresses: string[];
+  addresses: Record<Listener, ListenAddress[]>;
+  recursors: string[];
+  serfLanBind: string;
+  serfWanBind: string;
+  retryJoin: string[];
+}
 
 /** An expanded address: an IP, or the path of a Unix socket. */
 type Expanded = { ip: IpAddress } | { unix: string };
@@ -35,7 +45,7 @@ export class AddressResolver {
     this.#interfaces = interfaces;
   }
 
-  resolve(ports: AgentConfig["ports"], warnings: string[]): AgentAddresses {
+  resolve(ports: Ports, warnings: string[]): AgentAddresses {
     for (const path of ["advertise_addr", "serf_lan", "serf_wan"]) {
       const text = this.#reader.string(path);
       if (text.includes("{{") && this.#isEmpty(text))
@@ -65,6 +75,7 @@ export class AddressResolver {
     this.#checkUnixSockets([...addresses.http, ...addresses.https]);
     this.#refuseDuplicates(addresses, formatIp(lan), formatIp(wan), ports);
     return {
+      ports,
       bindAddress: formatIp(bind),
       advertiseAddress: formatIp(lan),
       advertiseAddressWan: formatIp(wan),
@@ -74,6 +85,7 @@ export class AddressResolver {
       recursors: this.#recursors(),
       serfLanBind: formatIp(this.#firstIp("serf_lan") ?? bind),
       serfWanBind: formatIp(this.#firstIp("serf_wan") ?? bind),
+      retryJoin: this.expandList("retry_join"),
     };
   }
 
@@ -244,12 +256,7 @@ export class AddressResolver {
   }
 
   /** Two listeners must not share an address. */
-  #refuseDuplicates(
-    addresses: AgentAddresses["addresses"],
-    lan: string,
-    wan: string,
-    ports: AgentConfig["ports"],
-  ): void {
+  #refuseDuplicates(addresses: AgentAddresses["addresses"], lan: string, wan: string, ports: Ports): void {
     const used = new Map<string, string>();
     const claim = (name: string, address: ListenAddress): void => {
       const shown = address.type === "unix" ? address.path : joinHostPort(address.host, address.port);

@@ -5,7 +5,7 @@ import { nsPerMs, parseDuration } from "../util/duration.ts";
 import { quote } from "../util/quote.ts";
 import { reasonOf } from "../util/reason-of.ts";
 import { blocks } from "./definitions/definition-decoder.ts";
-import type { SettingReader } from "./setting-reader.ts";
+import type { RowContext } from "./rows/row.ts";
 
 /** Where a log file is, and when it is rotated. */
 export interface RotatedFileOptions {
@@ -41,7 +41,7 @@ const ONLY_VALUES = [
 ] as const;
 
 /** The files of the audit log, or none if it is off. Adds any errors to the reader. */
-export function auditSinksOf(reader: SettingReader): RotatedFileOptions[] {
+export function auditSinksOf({ reader }: RowContext): RotatedFileOptions[] {
   if (!reader.bool("audit.enabled")) return [];
   try {
     // A later file replaces a sink with the same name.

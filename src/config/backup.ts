@@ -1,7 +1,7 @@
 // The `backup` block: continuous backups to an archive. Not in Consul.
 import { parseAgeMs } from "../util/moment.ts";
 import { quote } from "../util/quote.ts";
-import type { SettingReader } from "./setting-reader.ts";
+import type { RowContext } from "./rows/row.ts";
 
 /** The settings of continuous backups. */
 export interface BackupConfig {
@@ -39,7 +39,7 @@ export function shownUrl(url: string): string {
 }
 
 /** Reads the block, adding any errors to the reader. Returns null if backups are off or this is not a server. */
-export function backupOf(reader: SettingReader): BackupConfig | null {
+export function backupOf({ reader }: RowContext): BackupConfig | null {
   const [to, keyFile, verify] = [
     reader.string("backup.to").trim(),
     reader.string("backup.key_file"),

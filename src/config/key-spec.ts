@@ -1,4 +1,5 @@
-// What schema.ts says about each configuration key.
+// What the rows say about each configuration key, and the values that keys have.
+import type { RawObject } from "./syntax/raw-value.ts";
 
 /**
  * `duration` is a string such as "1m30s", never a number. `strings` is a list of strings. `string-map` and `any-map`
@@ -44,3 +45,8 @@ export interface KeySpec {
   /** The values of this `string-map` are durations. */
   durations?: true;
 }
+
+/** A key's value. Lists and objects are never mutated once stored. */
+export type SettingValue = boolean | number | string | readonly string[] | readonly RawObject[] | RawObject;
+/** Values by dotted path. */
+export type Settings = Map<string, SettingValue>;

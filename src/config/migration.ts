@@ -1,5 +1,5 @@
 // The `migration` block: the Consul datacenter that this one replaces. Not in Consul.
-import type { SettingReader } from "./setting-reader.ts";
+import type { RowContext } from "./rows/row.ts";
 
 /** How a server reaches Consul. */
 export interface MigrationConfig {
@@ -12,14 +12,15 @@ export interface MigrationConfig {
 
 const ORIGIN = /^https?:\/\/(?:[\w.-]+|\[[\da-f:.]+\])(?::(\d{1,5}))?$/i;
 const PORT_MAX = 65_535;
+const INTERVAL = "migration.copy_interval";
 const INTERVAL_MIN_MS = 1000;
 
 /** Returns the block, or null if it is absent. Adds any errors to the reader. */
-export function migrationOf(reader: SettingReader): MigrationConfig | null {
+export function migrationOf({ reader }: RowContext): MigrationConfig | null {
   const address = reader.string("migration.consul_address").trim().replace(/\/$/, "");
   const token = reader.string("migration.consul_token").trim();
   const caFile = reader.string("migration.consul_ca_file");
-  const copyIntervalMs = reader.durationMs("migration.copy_interval", 0, INTERVAL_MIN_MS);
+  const copyIntervalMs = reader.atLeast(INTERVAL, reader.durationMs(INTERVAL), INTERVAL_MIN_MS);
   if (address === "" && token === "" && caFile === "") return null;
   const origin = ORIGIN.exec(address);
   // The address is not quoted, because a wrong one may contain a password.

@@ -7,8 +7,7 @@ import { userMap } from "../util/user-map.ts";
 import type { UserMap } from "../types/records.ts";
 import { Places } from "./places.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
-import type { KeyType } from "./schema.ts";
-import { keySpec, type Settings, type SettingValue } from "./settings.ts";
+import type { KeySpec, KeyType, Settings, SettingValue } from "./key-spec.ts";
 
 export class SettingReader {
   readonly settings: Settings;
@@ -16,8 +15,10 @@ export class SettingReader {
   readonly errors: string[];
   /** The file positions of blocks. */
   readonly places: Places;
+  readonly #keys: ReadonlyMap<string, KeySpec>;
 
-  constructor(settings: Settings, errors: string[], places: Places = new Places()) {
+  constructor(keys: ReadonlyMap<string, KeySpec>, settings: Settings, errors: string[], places: Places = new Places()) {
+    this.#keys = keys;
     this.settings = settings;
     this.errors = errors;
     this.places = places;
@@ -29,7 +30,8 @@ export class SettingReader {
   }
 
   #read(path: string, ...types: KeyType[]): SettingValue | undefined {
-    assert(types.includes(keySpec(path).type), `${path} is not of type ${types.join(" or ")}`);
+    if (!types.includes(this.#keys.get(path)?.type as KeyType))
+      assert(false, `${path} is no key of type ${types.join(" or ")}`);
     return this.settings.get(path);
   }
 
@@ -49,6 +51,10 @@ export class SettingReader {
     return [...((this.#read(path, "strings") as readonly string[] | undefined) ?? [])];
   }
 
+  object(path: string): RawObject {
+    return (this.#read(path, "any-map") as RawObject | undefined) ?? {};
+  }
+
   objects(path: string): readonly RawObject[] {
     return (this.#read(path, "any-maps", "services", "checks") as readonly RawObject[] | undefined) ?? [];
   }
@@ -58,11 +64,15 @@ export class SettingReader {
     return Object.assign(userMap<string>(), map);
   }
 
-  /** Returns milliseconds, or `fallbackMs` if the key is unset. A value below `minMs` is an error. */
-  durationMs(path: string, fallbackMs: number = 0, minMs: number | null = null): number {
+  /** Returns milliseconds, or 0 if the key is unset. */
+  durationMs(path: string): number {
     const value = this.#read(path, "duration") as string | undefined;
-    const ms = value === undefined ? fallbackMs : this.parseMs(path, value);
-    if (value !== undefined && minMs !== null && ms < minMs) {
+    return value === undefined ? 0 : this.parseMs(path, value);
+  }
+
+  /** Returns `ms`, the duration of this key. It is an error if the key is set to less than `minMs`. */
+  atLeast(path: string, ms: number, minMs: number): number {
+    if (this.has(path) && ms < minMs) {
       const [given, least] = [ms, minMs].map((each) => formatDuration(each * nsPerMs));
       this.errors.push(`${path}: duration '${given}' cannot be less than: ${least}`);
     }

@@ -1,7 +1,6 @@
 // Settings are the values from a file, the flags or the defaults, validated against the schema. They form a flat map
 // keyed by dotted path, so merging, reading and comparing need no recursion.
 import { quote } from "../util/quote.ts";
-import { assert } from "../util/assert.ts";
 import {
   BlockList,
   blocksOf,
@@ -14,11 +13,10 @@ import {
   soleBlock,
 } from "./syntax/raw-value.ts";
 import { withoutUnit } from "./file-duration.ts";
-import { configBlocks, configKeys, type KeySpec } from "./schema.ts";
+import type { KeySpec, Settings, SettingValue } from "./key-spec.ts";
+import { configBlocks, configKeys } from "./schema.ts";
 
-/** A key's value. Lists and objects are never mutated once stored. */
-export type SettingValue = boolean | number | string | readonly string[] | readonly RawObject[] | RawObject;
-export type Settings = Map<string, SettingValue>;
+export type { Settings, SettingValue } from "./key-spec.ts";
 
 /** The settings of one source, or its errors, each with a key and position. */
 export type SettingsResult = { settings: Settings } | { errors: string[] };
@@ -161,11 +159,4 @@ export function defaultSettings(dev: boolean): Settings {
     if (value !== undefined) settings.set(spec.path, value);
   }
   return settings;
-}
-
-/** Returns a key's schema row. The key must exist. */
-export function keySpec(path: string): KeySpec {
-  const spec = configKeys.get(path);
-  assert(spec !== undefined, `no config key ${path}`);
-  return spec;
 }

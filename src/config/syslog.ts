@@ -1,6 +1,6 @@
 // `enable_syslog`, `syslog_facility`, and `syslog_address`, which Consul does not have.
 import { quote } from "../util/quote.ts";
-import type { SettingReader } from "./setting-reader.ts";
+import type { RowContext } from "./rows/row.ts";
 
 /** Where syslog messages go. */
 export interface SyslogConfig {
@@ -13,7 +13,7 @@ const FACILITIES = "KERN USER MAIL DAEMON AUTH SYSLOG LPR NEWS UUCP CRON AUTHPRI
 const LOCAL0 = 16;
 
 /** Returns null if syslog is off. */
-export function syslogConfig(reader: SettingReader, warnings: string[]): SyslogConfig | null {
+export function syslogConfig({ reader, warnings }: RowContext): SyslogConfig | null {
   if (!reader.bool("enable_syslog")) return null;
   const facility = facilityOf(reader.string("syslog_facility").toUpperCase(), warnings);
   const address = reader.string("syslog_address");

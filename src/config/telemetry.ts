@@ -1,7 +1,25 @@
-// The `telemetry` block.
+// Reads where the `telemetry` block sends metrics.
+import type { UserMap } from "../types/records.ts";
 import { quote } from "../util/quote.ts";
-import type { StatsdAddress, StatsdSink, TelemetryConfig } from "./config-types.ts";
-import type { SettingReader } from "./setting-reader.ts";
+import type { RowContext } from "./rows/row.ts";
+
+/** A server that takes statsd lines. */
+export interface StatsdSink {
+  name: "statsd" | "statsite" | "dogstatsd";
+  address: StatsdAddress;
+}
+
+/** `unix` is a Unix socket of either type. */
+export type StatsdAddress =
+  | { network: "udp" | "tcp"; host: string; port: number }
+  | { network: "unix" | "unixgram" | "unixstream"; path: string };
+
+/** An OpenTelemetry collector. */
+export interface OtlpConfig {
+  url: string;
+  headers: UserMap;
+  hasUnits?: boolean;
+}
 
 const STATSD_KEYS = [
   ["statsd", "telemetry.statsd_address"],
@@ -12,39 +30,8 @@ const HOST_PORT = /^(?:\[([\da-f:.]+)\]|([\w.-]*)):(\d{1,5})$/i;
 const UNIX_SOCKET = /^(unix|unixgram|unixstream):\/\/(\/.+)$/;
 const HTTP_URL = /^(https?:\/\/(?:\[[\da-f:.]+\]|[\w.-]+)(?::\d{1,5})?)(\/[^\s?#]*)?$/i;
 
-/** Invalid filter rules and statsd addresses only produce warnings, so that the agent still starts. */
-export function telemetryConfig(reader: SettingReader, warnings: string[]): TelemetryConfig {
-  const allowedPrefixes: string[] = [];
-  const blockedPrefixes: string[] = [];
-  for (const rule of reader.strings("telemetry.prefix_filter")) {
-    if (rule === "") warnings.push("Cannot have empty filter rule in prefix_filter");
-    else if (rule[0] === "+") allowedPrefixes.push(rule.slice(1));
-    else if (rule[0] === "-") blockedPrefixes.push(rule.slice(1));
-    else warnings.push(`Filter rule must begin with either '+' or '-': ${quote(rule)}`);
-  }
-  return {
-    metricsPrefix: reader.string("telemetry.metrics_prefix"),
-    disableHostname: reader.bool("telemetry.disable_hostname"),
-    filterDefault: reader.bool("telemetry.filter_default"),
-    allowedPrefixes,
-    blockedPrefixes,
-    prometheusRetentionMs: reader.durationMs("telemetry.prometheus_retention_time"),
-    statsdSinks: statsdSinks(reader, warnings),
-    dogstatsdTags: reader.strings("telemetry.dogstatsd_tags"),
-    otlp: otlpOf(reader),
-    retryFailedConnection: reader.bool("telemetry.retry_failed_connection"),
-    enableHostMetrics: reader.bool("telemetry.enable_host_metrics"),
-    certificate: {
-      enabled: reader.bool("telemetry.certificate.enabled"),
-      excludeAutoRenewable: reader.bool("telemetry.certificate.exclude_auto_renewable"),
-      criticalDays: reader.number("telemetry.certificate.critical_threshold_days"),
-      warningDays: reader.number("telemetry.certificate.warning_threshold_days"),
-      infoDays: reader.number("telemetry.certificate.info_threshold_days"),
-    },
-  };
-}
-
-function statsdSinks(reader: SettingReader, warnings: string[]): StatsdSink[] {
+/** An invalid address only produces a warning, so that the agent still starts. */
+export function statsdSinks({ reader, warnings }: RowContext): StatsdSink[] {
   return STATSD_KEYS.flatMap(([name, key]) => {
     const written = reader.string(key);
     if (written === "") return [];
@@ -67,7 +54,7 @@ function statsdAddress(name: StatsdSink["name"], written: string): StatsdAddress
 }
 
 /** The errors quote no values, because those may hold credentials. */
-function otlpOf(reader: SettingReader): TelemetryConfig["otlp"] {
+export function otlpOf({ reader }: RowContext): OtlpConfig | null {
   const endpoint = reader.string("telemetry.otlp_endpoint");
   const headers = reader.stringMap("telemetry.otlp_headers");
   if (endpoint === "") {

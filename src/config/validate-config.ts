@@ -3,14 +3,13 @@ import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { anchorRules } from "./anchor.ts";
+import { caSettings } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { connectRules } from "./connect.ts";
 import { enrolmentRules } from "./enrolment.ts";
 import { nodeMetadataFault } from "./metadata.ts";
-import { gatewayRules } from "./remote-datacenters.ts";
+import { tokenFaults } from "./remote-datacenters.ts";
 import { tlsRules } from "./tls-config.ts";
-import { witnessRules } from "./witness.ts";
 
 /** Appends to `errors` and `warnings`. Well-known messages keep Consul's wording. */
 export function validateConfig(config: AgentConfig, errors: string[], warnings: string[]): void {
@@ -283,4 +282,55 @@ function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
   if (!server && streaming === true) {
     warnings.push("rpc.enable_streaming = true has no effect when not running in server mode");
   }
+}
+
+/** Validates the authority's settings. */
+function connectRules(
+  { enabled, caProvider, caConfig, caSecrets }: AgentConfig["connect"],
+  errors: string[],
+  warnings: string[],
+): void {
+  if (!caSecrets.every((secret) => /^[A-Za-z\d+/]{43}=$/.test(secret)))
+    errors.push("connect.ca_secrets: each secret must be 32 bytes in base64 (proconsul keygen prints one)");
+  try {
+    if (enabled) caSettings(caProvider, caConfig);
+  } catch (error) {
+    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the authority are
+    // refused.
+    warnings.push(`connect: no certificate authority can be created: ${(error as Error).message}`);
+  }
+}
+
+/** Validates the remote datacenters and the gateway against the other settings. */
+function gatewayRules(config: AgentConfig, faults: string[], warnings: string[]): void {
+  const { datacenter, server, ports, remoteDatacenters: remote, gatewayToken } = config;
+  const seen = new Set<string>();
+  for (const { name } of remote) {
+    if (name === datacenter) faults.push(`remote_datacenters: ${quote(name)} is this agent's own datacenter`);
+    if (seen.has(name)) faults.push(`remote_datacenters: ${quote(name)} appears twice`);
+    seen.add(name);
+  }
+  for (const { name, address } of remote)
+    if (config.encrypt !== "" && address.startsWith("http:"))
+      warnings.push(
+        `remote_datacenters: traffic to ${quote(name)} goes in the clear, because the encrypt key does not apply to gateways: use https://`,
+      );
+  if (remote.length > 0 && !server)
+    warnings.push(
+      "remote_datacenters has no effect on a client: its requests for other datacenters go through its servers",
+    );
+  if (ports.gateway > 0 && !server) faults.push("ports.gateway is for servers: they answer for their datacenter");
+  if (ports.gateway > 0 && gatewayToken === "")
+    faults.push("ports.gateway needs gateway_token: anyone who can reach that port could read and write everything");
+  if (gatewayToken !== "") faults.push(...tokenFaults("gateway_token", gatewayToken));
+}
+
+/** Warns if the other settings leave the witness unused. */
+function witnessRules({ witness, server, bootstrap, bootstrapExpect }: AgentConfig, warnings: string[]): void {
+  if (witness === null) return;
+  if (!server) warnings.push("witness has no effect on a client: it is for the two servers of a datacenter");
+  else if (bootstrap || bootstrapExpect > 2)
+    warnings.push(
+      "witness is for a datacenter with two servers (bootstrap_expect = 2): with another number it is not used",
+    );
 }

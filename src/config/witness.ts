@@ -1,7 +1,12 @@
 // The `witness` block: a third Raft voter for a two-server datacenter, hosted in a Durable Object. Not in Consul.
 import { quote } from "../util/quote.ts";
-import type { AgentConfig } from "./config-types.ts";
 import type { SettingReader } from "./setting-reader.ts";
+
+/** Where the witness is, and the secret of its Worker. */
+export interface WitnessConfig {
+  address: string;
+  token: string;
+}
 
 const ORIGIN = /^(https?):\/\/([^/?#@\s]+)\/?$/i;
 const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
@@ -9,7 +14,7 @@ const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
 export const WITNESS_PREFIX = "/witness/";
 
 /** Returns the configured witness with this datacenter's full URL, adding any errors to the reader. */
-export function witnessOf(reader: SettingReader, datacenter: string): AgentConfig["witness"] {
+export function witnessOf(reader: SettingReader, datacenter: string): WitnessConfig | null {
   const [address, token] = [reader.string("witness.address").trim(), reader.string("witness.token").trim()];
   if (address === "") {
     if (token !== "") reader.errors.push("witness.token is set, but witness.address is not");
@@ -24,14 +29,4 @@ export function witnessOf(reader: SettingReader, datacenter: string): AgentConfi
     );
   if (/[^\x21-\x7e]/.test(token)) reader.errors.push("witness.token must be printable ASCII without spaces");
   return { address: `${scheme}://${host}`.toLowerCase() + WITNESS_PREFIX + datacenter, token };
-}
-
-/** Warns if the other settings leave the witness unused. */
-export function witnessRules({ witness, server, bootstrap, bootstrapExpect }: AgentConfig, warnings: string[]): void {
-  if (witness === null) return;
-  if (!server) warnings.push("witness has no effect on a client: it is for the two servers of a datacenter");
-  else if (bootstrap || bootstrapExpect > 2)
-    warnings.push(
-      "witness is for a datacenter with two servers (bootstrap_expect = 2): with another number it is not used",
-    );
 }

@@ -1,37 +1,36 @@
 // Reads services, checks and watches from configuration files. Errors give the file and line.
 import { quote } from "../../util/quote.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { AgentConfig } from "../config-types.ts";
+import type { RowContext } from "../rows/row.ts";
 import { type CheckDefinition, checkError, decodeCheckDefinition } from "./check-definition.ts";
 import { DefinitionError } from "./definition-decoder.ts";
 import type { RawObject } from "../syntax/raw-value.ts";
-import { decodeServiceDefinition } from "./service-definition.ts";
+import { decodeServiceDefinition, type ServiceDefinition } from "./service-definition.ts";
 import type { SettingReader } from "../setting-reader.ts";
-import { decodeWatchDefinition } from "./watch-definition.ts";
+import { decodeWatchDefinition, type WatchDefinition } from "./watch-definition.ts";
 
-/** Decodes all definitions, adding any errors to the reader. */
-export function definitionsOf(
-  reader: SettingReader,
-  warnings: string[],
-): Pick<AgentConfig, "services" | "checks" | "watches"> {
+/** Decodes `services`, adding any errors to the reader. */
+export const servicesOf = ({ reader, warnings }: RowContext): ServiceDefinition[] =>
+  decodeAll(reader, "services", "service", (raw) => {
+    const service = decodeServiceDefinition(raw, { source: "file", warnings });
+    for (const check of service.checks) runnable(reader, check);
+    return service;
+  });
+
+/** Decodes `checks`. */
+export const checksOf = ({ reader, warnings }: RowContext): CheckDefinition[] =>
+  decodeAll(reader, "checks", "check", (raw) =>
+    runnable(reader, decodeCheckDefinition(raw, { source: "file", warnings })),
+  );
+
+/** Decodes `watches`. */
+export const watchesOf = ({ reader }: RowContext): WatchDefinition[] =>
+  decodeAll(reader, "watches", "watch", (raw) => decodeWatchDefinition(raw, true));
+
+function runnable(reader: SettingReader, check: CheckDefinition): CheckDefinition {
   const mayRun = reader.bool("enable_script_checks") || reader.bool("enable_local_script_checks");
-  const runnable = (checks: readonly CheckDefinition[]): void => {
-    const script = mayRun ? undefined : checks.find(({ type }) => type === "script" || type === "docker");
-    if (script !== undefined) throw checkError(script, SCRIPTS_ARE_OFF);
-  };
-  return {
-    services: decodeAll(reader, "services", "service", (raw) => {
-      const service = decodeServiceDefinition(raw, { source: "file", warnings });
-      runnable(service.checks);
-      return service;
-    }),
-    checks: decodeAll(reader, "checks", "check", (raw) => {
-      const check = decodeCheckDefinition(raw, { source: "file", warnings });
-      runnable([check]);
-      return check;
-    }),
-    watches: decodeAll(reader, "watches", "watch", (raw) => decodeWatchDefinition(raw, true)),
-  };
+  if (!mayRun && (check.type === "script" || check.type === "docker")) throw checkError(check, SCRIPTS_ARE_OFF);
+  return check;
 }
 
 const SCRIPTS_ARE_OFF =

@@ -1,5 +1,5 @@
 // What the parts of the journal need from their server.
-import type { JournalConfig } from "../../../config/journal.ts";
+import type { JournalConfig } from "../../../config/config-types.ts";
 import { ownTurn } from "../../../host/pacer.ts";
 import type { Timers } from "../../../host/timers.ts";
 import { turnsOf } from "../../../host/turns.ts";

@@ -1,0 +1,87 @@
+// The rows of what an agent shares with others: gateways, backups, a witness, a migration, and the gossip key.
+import { decodeBase64 } from "../../util/base64.ts";
+import { type BackupConfig, backupOf } from "../backup.ts";
+import { type MigrationConfig, migrationOf } from "../migration.ts";
+import { type RemoteDatacenter, remoteDatacenters } from "../remote-datacenters.ts";
+import { type WitnessConfig, witnessOf } from "../witness.ts";
+import { datacenterOf } from "./node.ts";
+import type { Row, RowContext } from "./row.ts";
+import { atLeast, bool, computed, duration, objects, reload, secret, shown, string } from "./row.ts";
+
+const HOUR_MS = 3_600_000;
+
+/** The cluster and its neighbours. Consul has none of the first five fields. */
+export class ClusterRows {
+  // ---- Other datacenters
+  /** [Datacenters behind a gateway](../operating/multi-datacenter.md): `name`, `address`, `token` and `sleeps`. */
+  remoteDatacenters: Row<RemoteDatacenter[]> = objects("remote_datacenters", { reload, map: remoteDatacenters });
+  /** The token that this gateway requires. At a client agent, the secret of the Worker it joins. */
+  gatewayToken: Row<string> = secret("gateway_token", { reload });
+  /** Null if continuous backups are off. */
+  backup: Row<BackupConfig | null> = computed(backupOf, [
+    // ---- Backups
+    /** The URL of the archive for [continuous backups](../operating/backup.md). Client agents ignore it. */
+    string("backup.to"),
+    /** The longest a write waits before the leader sends it. */
+    string("backup.every", { default: "10s" }),
+    /** The time between snapshots, and so between proofs. */
+    string("backup.snapshot_every", { default: "1d" }),
+    /** How far back a restore can go. */
+    string("backup.keep", { default: "30d" }),
+    /** A file with one key on each line. The first encrypts. A reload reads it again. */
+    string("backup.key_file"),
+    /** With `off`, the servers run no proofs. */
+    string("backup.verify", { default: "on" }),
+  ]);
+  /** The witness of a two-server datacenter, or null. */
+  witness: Row<WitnessConfig | null> = computed(witness, [
+    // ---- Servers
+    /** The URL of the Worker that hosts the [witness](../operating/witness.md). */
+    string("witness.address"),
+    /** That Worker's secret. */
+    secret("witness.token"),
+  ]);
+  migration: Row<MigrationConfig | null> = computed(migrationOf, [
+    /** The URL at which this server reaches Consul during a [migration](../operating/moving-from-consul.md). */
+    string("migration.consul_address"),
+    /** A management token of that Consul. */
+    secret("migration.consul_token"),
+    /** The CA certificate for an https address. */
+    string("migration.consul_ca_file"),
+    /** How often the leader reads Consul's snapshot. */
+    duration("migration.copy_interval", { default: "5m" }),
+  ]);
+  /** A server that was down for longer refuses to start. At least 6 hours. Default: no limit. */
+  serverRejoinAgeMaxMs: Row<number> = duration("server_rejoin_age_max", { shown, map: atLeast(6 * HOUR_MS) });
+  // ---- Joining and gossip
+  // 0 leaves it to the servers' own timeout.
+  /** How long others remember this client agent after it fails. */
+  advertiseReconnectTimeoutMs: Row<number> = duration("advertise_reconnect_timeout", { shown });
+  // ---- Encryption and TLS
+  /** The [shared key](../operating/encryption.md) for traffic between agents. */
+  encrypt: Row<string> = secret("encrypt", { shown: "EncryptKey", map: gossipKey });
+  /** Refuses calls that are not encrypted with the key. */
+  encryptVerifyIncoming: Row<boolean> = bool("encrypt_verify_incoming", {
+    default: true,
+    shown: "StaticRuntimeConfig.EncryptVerifyIncoming",
+  });
+  /** Encrypts outgoing calls with the key. */
+  encryptVerifyOutgoing: Row<boolean> = bool("encrypt_verify_outgoing", {
+    default: true,
+    shown: "StaticRuntimeConfig.EncryptVerifyOutgoing",
+  });
+  /** Does not save keys in the data directory. */
+  disableKeyringFile: Row<boolean> = bool("disable_keyring_file", { default: false, dev: true, shown });
+}
+
+const witness = (context: RowContext) => witnessOf(context.reader, datacenterOf(context));
+
+function gossipKey(given: string, { reader }: RowContext): string {
+  try {
+    if (given !== "" && ![16, 24, 32].includes(decodeBase64(given).length))
+      reader.errors.push("encrypt has invalid key: key size must be 16, 24 or 32 bytes");
+  } catch (error) {
+    reader.errors.push(`encrypt has invalid key: ${(error as Error).message}`);
+  }
+  return given;
+}

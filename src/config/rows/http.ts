@@ -1,0 +1,113 @@
+// The rows of the HTTP interface and the web page.
+import type { UserMap } from "../../types/records.ts";
+import type { IpNetwork } from "../../util/ip-address.ts";
+import type { Block, Row, RowContext } from "./row.ts";
+import {
+  atLeast,
+  block,
+  bool,
+  cidrs,
+  duration,
+  int,
+  objects,
+  reload,
+  shown,
+  string,
+  stringMap,
+  strings,
+} from "./row.ts";
+
+const support = "accepted";
+
+/** HTTP and the web page. */
+export class HttpRows {
+  // ---- HTTP and limits
+  /** Accepts invalid key names with a warning. */
+  disableKvKeyValidation: Row<boolean> = bool("disable_kv_key_validation", {
+    default: false,
+    shown: "DisableKVKeyValidation",
+  });
+  /** Allows unprintable characters in paths, except control characters. */
+  disableHttpUnprintableCharFilter: Row<boolean> = bool("disable_http_unprintable_char_filter", {
+    default: false,
+    shown: "DisableHTTPUnprintableCharFilter",
+  });
+  httpConfig: Block<HttpConfigRows> = block(new HttpConfigRows(), "HTTP");
+  uiConfig: Block<UiRows> = block(new UiRows(), "UIConfig.");
+}
+
+class HttpConfigRows {
+  /** Path prefixes that are refused with 403. */
+  blockEndpoints: Row<string[]> = strings("http_config.block_endpoints", { shown });
+  /** The networks that may write. Default: all. */
+  allowWriteHttpFrom: Row<IpNetwork[]> = cidrs("http_config.allow_write_http_from", { shown: "AllowWriteHTTPFrom" });
+  /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-web-page). */
+  responseHeaders: Row<UserMap> = stringMap("http_config.response_headers", { shown });
+  /** Honours `?cached`. */
+  useCache: Row<boolean> = bool("http_config.use_cache", { default: true, shown });
+  /** The largest request header. 0 means the built-in limit. */
+  headerBytesMax: Row<number> = int("http_config.max_header_bytes", { default: 0, shown: "HTTPMaxHeaderBytes" });
+  /** The time allowed to send a whole request. */
+  readTimeoutMs: Row<number> = duration("http_config.read_timeout", { default: "15m", shown, map: atLeast(1000) });
+  /** The time allowed to send a request's header. */
+  readHeaderTimeoutMs: Row<number> = duration("http_config.read_header_timeout", {
+    default: "10s",
+    shown,
+    map: atLeast(1000),
+  });
+  /** The time allowed to read a reply once it is ready. Default: no limit. */
+  writeTimeoutMs: Row<number> = duration("http_config.write_timeout", { shown, map: atLeast(1000) });
+  /** How long an idle connection stays open. */
+  idleTimeoutMs: Row<number> = duration("http_config.idle_timeout", { default: "120s", shown, map: atLeast(10_000) });
+}
+
+/** `ui_config` */
+class UiRows {
+  // ---- Web page
+  /** Serves the web page. */
+  enabled: Row<boolean> = bool("ui_config.enabled", { default: false, dev: true, shown });
+  /** Hides the page's controls that write. It does not restrict the API. */
+  readOnly: Row<boolean> = bool("ui_config.read_only");
+  /** The path of the page. Default: `/ui/`. */
+  contentPath: Row<string> = string("ui_config.content_path", { shown, map: betweenSlashes });
+  /** The entry `service` links each service on the web page to a dashboard. */
+  dashboardUrlTemplates: Row<UserMap> = stringMap("ui_config.dashboard_url_templates", {
+    reload,
+    shown: "UIConfig.DashboardURLTemplates",
+  });
+  /** A directory to serve in place of the built-in page. */
+  dir: Row<string> = string("ui_config.dir", { shown });
+  metricsProxy: Block<MetricsProxyRows> = block(new MetricsProxyRows(), "UIConfig.MetricsProxy.");
+  /** With `prometheus`, that list defaults to Prometheus's two query paths. It adds no graphs to the page. */
+  metricsProvider: Row<string> = string("ui_config.metrics_provider", { reload, shown });
+  metricsProviderFiles: Row<string[]> = strings("ui_config.metrics_provider_files", { support, reload, shown });
+  /** A JSON object as text, or "". */
+  metricsProviderOptionsJson: Row<string> = string("ui_config.metrics_provider_options_json", {
+    support,
+    reload,
+    shown: "UIConfig.MetricsProviderOptionsJSON",
+  });
+}
+
+class MetricsProxyRows {
+  /** The server behind `/v1/internal/ui/metrics-proxy/`. The built-in page does not use it. */
+  baseUrl: Row<string> = string("ui_config.metrics_proxy.base_url", {
+    reload,
+    shown: "UIConfig.MetricsProxy.BaseURL",
+    form: "masked",
+  });
+  /** Headers for that server, each with a `name` and a `value`. */
+  addHeaders: Row<{ name: string; value: string }[]> = objects("ui_config.metrics_proxy.add_headers", {
+    reload,
+    map: (headers) => headers.map(({ name, value }) => ({ name: String(name ?? ""), value: String(value ?? "") })),
+  });
+  /** The paths that the proxy allows. Default: all. */
+  pathAllowlist: Row<string[]> = strings("ui_config.metrics_proxy.path_allowlist", { reload, shown, map: allowed });
+}
+
+const betweenSlashes = (path: string): string => (path === "" ? "/ui/" : `/${path.replace(/^\/+|\/+$/g, "")}/`);
+
+function allowed(paths: string[], { reader }: RowContext): string[] {
+  const isPrometheus = reader.string("ui_config.metrics_provider") === "prometheus";
+  return isPrometheus && paths.length === 0 ? ["/api/v1/query", "/api/v1/query_range"] : paths;
+}
