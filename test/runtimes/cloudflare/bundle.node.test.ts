@@ -44,6 +44,9 @@ test("the Worker bundle fits its size limit, and has no CLI, gossip or Node code
     assert.ok(kib > 1 && kib <= most, `${part}: ${kib} KiB gzip`);
   }
   assert.doesNotMatch(Object.values(code).join("\n"), /from\s*"node:|require\("node:|Usage: |gossip stopped/);
+  // Only the OpenAPI document has the summaries of routes, and nothing has the texts of settings.
+  const rest = Object.values(code).filter((text) => !text.includes("operationId:"));
+  assert.doesNotMatch(rest.join("\n"), /Lists intentions|Creates a token|The shortest session TTL/);
 });
 
 test("no Worker module creates an Error while it loads, since that slows the start", async () => {
