@@ -1,8 +1,8 @@
 // Measures how long it takes to write and read a Consul snapshot. A migration holds writes during both.
 //
 //   node bench/consul-snapshot.ts [keys]
+import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../src/features/migration/consul-snapshot.ts";
 import { RowSet } from "../src/features/migration/consul/row-set.ts";
-import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../src/features/migration/consul/snapshot-file.ts";
 import { utf8 } from "../src/util/bytes.ts";
 
 const keys = Number(process.argv[2] ?? 50_000);

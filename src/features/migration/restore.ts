@@ -4,7 +4,7 @@ import type { Agent } from "../../agent/agent.ts";
 import type { Origin } from "../../rpc/request.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
 import type { LeftOut } from "../../types/left-out.ts";
-import { convertConsulState } from "./consul/snapshot-file.ts";
+import { convertConsulState } from "./consul-snapshot.ts";
 
 /** Runs on the leader. @throws OperationalError if the snapshot is malformed or too large. */
 export async function restoreConsulState(

@@ -195,7 +195,11 @@ export class LocalWorker {
   }
 
   /** Lets a datacenter sleep, and checks that nothing wakes it for `ms`. It needs the harness. */
-  async sleepThrough({ name = "dc1", ms = SLEEP_MS, headers = {} } = {}): Promise<void> {
+  async sleepThrough({
+    name = "dc1",
+    ms = SLEEP_MS,
+    headers = {},
+  }: { name?: string; ms?: number; headers?: Record<string, string> } = {}): Promise<void> {
     const instances = (): Promise<number> => this.json("/test/instances", { headers });
     const before = await instances();
     await this.letSleep(name);

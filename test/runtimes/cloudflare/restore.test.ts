@@ -5,7 +5,7 @@ import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { SqlLogStore } from "../../../runtimes/cloudflare/storage/log-store.ts";
 import { createTables, first } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
-import { writeConsulSnapshotFile } from "../../../src/features/migration/consul/snapshot-file.ts";
+import { writeConsulSnapshotFile } from "../../../src/features/migration/consul-snapshot.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";

@@ -4,9 +4,9 @@ import { errorText } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot, recordsOf, warnLeftOut } from "../../../cli/snapshot-file.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
 import { isConsulState } from "../../../util/snapshot-tar.ts";
+import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../consul-snapshot.ts";
 import { readConsulState } from "../consul/read.ts";
 import { TYPE, typeName, visitRecords } from "../consul/records.ts";
-import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../consul/snapshot-file.ts";
 
 /** Handed to the command line by features/commands.ts. */
 export const consulSnapshots: ConsulSnapshots = {

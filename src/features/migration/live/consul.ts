@@ -4,8 +4,8 @@ import { OperationalError } from "../../../types/error.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../../util/json.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
+import { readConsulSnapshotFile } from "../consul-snapshot.ts";
 import type { ConsulState } from "../consul/read.ts";
-import { readConsulSnapshotFile } from "../consul/snapshot-file.ts";
 import type { ConsulCall, ConsulReply } from "../link.ts";
 import { pauseWork } from "./waiting.ts";
 

@@ -8,8 +8,8 @@ import type { MigrationCheck, MigrationPhase, MigrationStep } from "../../../typ
 import { leftOutLines } from "../../../util/left-out.ts";
 import { reasonOf } from "../../../util/reason-of.ts";
 import { migrationRestoring } from "../actions.ts";
+import { writeConsulSnapshotFile } from "../consul-snapshot.ts";
 import { differenceText, type SettingDifference, usesMesh } from "../consul/settings.ts";
-import { writeConsulSnapshotFile } from "../consul/snapshot-file.ts";
 import type { StepArgs } from "../link.ts";
 import type { AclCopy } from "./acl-copy.ts";
 import { copyAutopilot } from "./autopilot.ts";

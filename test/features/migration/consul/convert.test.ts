@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../../../../src/features/migration/consul-snapshot.ts";
 import { packEntry, unpackEntry } from "../../../../src/features/migration/consul/config-entries.ts";
 import { Packer, Unpacker } from "../../../../src/features/migration/consul/msgpack.ts";
 import { type ConsulState, readConsulState } from "../../../../src/features/migration/consul/read.ts";
 import { TYPE, visitRecords } from "../../../../src/features/migration/consul/records.ts";
-import {
-  readConsulSnapshotFile,
-  writeConsulSnapshotFile,
-} from "../../../../src/features/migration/consul/snapshot-file.ts";
 import { writeConsulState } from "../../../../src/features/migration/consul/write.ts";
 import { hex } from "../../../../src/util/bytes.ts";
 import { leftOutLines } from "../../../../src/util/left-out.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, encode } from "dns-packet";
 import { migrationRead, migrationWrite } from "../../../../src/features/migration/actions.ts";
-import { writeConsulSnapshotFile } from "../../../../src/features/migration/consul/snapshot-file.ts";
+import { writeConsulSnapshotFile } from "../../../../src/features/migration/consul-snapshot.ts";
 import { askedBy, newRequest } from "../../../../src/rpc/request.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
 import { utf8 } from "../../../../src/util/bytes.ts";

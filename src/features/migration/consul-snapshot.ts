@@ -1,14 +1,14 @@
-// Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need this folder.
-import { ownTurn } from "../../../host/pacer.ts";
-import type { Timers } from "../../../host/timers.ts";
-import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
-import { encodeSnapshot } from "../../../server/snapshots/snapshot-store.ts";
-import { OperationalError } from "../../../types/error.ts";
-import type { LeftOut } from "../../../types/left-out.ts";
-import { isConsulState } from "../../../util/snapshot-tar.ts";
-import type { Pause } from "../../../util/work.ts";
-import { type ConsulState, readConsulState } from "./read.ts";
-import { type RowSource, writeConsulState, type WriteReport } from "./write.ts";
+// Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need consul/.
+import { ownTurn } from "../../host/pacer.ts";
+import type { Timers } from "../../host/timers.ts";
+import { packSnapshotFile, unpackSnapshotFile } from "../../server/snapshots/saved-file.ts";
+import { encodeSnapshot } from "../../server/snapshots/snapshot-store.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { LeftOut } from "../../types/left-out.ts";
+import { isConsulState } from "../../util/snapshot-tar.ts";
+import type { Pause } from "../../util/work.ts";
+import { type ConsulState, readConsulState } from "./consul/read.ts";
+import { type RowSource, writeConsulState, type WriteReport } from "./consul/write.ts";
 
 /** @throws OperationalError if the file is damaged or is not Consul's. */
 export async function readConsulSnapshotFile(file: Uint8Array, pause?: Pause): Promise<ConsulState> {
