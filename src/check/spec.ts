@@ -1,7 +1,7 @@
 // The form of a check that the scheduler and the runner share: its kind, target and times in milliseconds. For kinds,
 // defaults and limits, see https://developer.hashicorp.com/consul/docs/register/health-check/vm.
-import { TIMER_MS_MAX } from "../util/duration.ts";
 import type { UserMap } from "../types/records.ts";
+import { TIMER_MS_MAX } from "../util/duration.ts";
 
 /** The `Type` of a check in the API. */
 export type CheckKind = CheckTarget["kind"];
@@ -69,17 +69,6 @@ const deregisterMinMs = 60_000;
 const outputBytesDefault = 4096;
 const timeoutDefaultMs = 10_000;
 const scriptTimeoutDefaultMs = 30_000;
-
-/** A `CheckTiming` that leaves every setting at its default. */
-export const noTiming: CheckTiming = {
-  intervalMs: 0,
-  timeoutMs: 0,
-  successBeforePassing: 0,
-  failuresBeforeWarning: 0,
-  failuresBeforeCritical: 0,
-  deregisterCriticalServiceAfterMs: 0,
-  outputBytesMax: 0,
-};
 
 /** True for the kinds of check that run periodically. */
 function hasInterval(kind: CheckKind): boolean {

@@ -27,23 +27,6 @@ export interface DnsConfig {
   translateWanAddresses: boolean;
 }
 
-/** Consul's defaults. */
-export const DEFAULT_DNS_CONFIG: DnsConfig = {
-  nodeTtlSeconds: 0,
-  serviceTtlSeconds: new Map(),
-  onlyPassing: false,
-  enableTruncate: false,
-  udpAnswerLimit: 3,
-  aRecordLimit: 0,
-  disableCompression: false,
-  nodeMetaTxt: true,
-  soa: { refreshSeconds: 3600, retrySeconds: 600, expireSeconds: 86_400, minimumTtlSeconds: 0 },
-  recursors: [],
-  recursorStrategy: "sequential",
-  recursorTimeoutMs: 2000,
-  translateWanAddresses: false,
-};
-
 /** Normalises a recursor to `address:port`, adding port 53 and IPv6 brackets if they are missing. */
 export function recursorAddress(recursor: string): string {
   if (recursor.startsWith("[")) return recursor.includes("]:") ? recursor : `${recursor}:53`;

@@ -1,13 +1,9 @@
-// Encoded sizes of updates and messages, for the piggyback budget. They are estimates, since the host does the
-// encoding.
-import type { GossipAnswer, MemberRecord, PoolState, Request, Update } from "./types.ts";
+// Encoded sizes of updates, for the piggyback budget. They are estimates, since the host does the encoding.
+import type { MemberRecord, Update } from "./types.ts";
 
 /** Type, lengths and numbers of an update. */
-const UPDATE_BYTES = 16;
+export const UPDATE_BYTES = 16;
 const NAME_BYTES = 2;
-/** Envelope and fields of a message. */
-const MESSAGE_BYTES = 48;
-const COORDINATE_BYTES = 100;
 
 /** The size in UTF-8 bytes. A surrogate pair counts as 6 instead of 4. */
 export function textSize(text: string): number {
@@ -27,7 +23,7 @@ export function tagsSize(tags: Readonly<Record<string, string>>): number {
   return size;
 }
 
-function recordSize(record: MemberRecord): number {
+export function recordSize(record: MemberRecord): number {
   const { name, address, anchor, tags } = record;
   return textSize(name) + textSize(address) + textSize(anchor ?? "") + tagsSize(tags) + 3 * NAME_BYTES + 6;
 }
@@ -45,38 +41,5 @@ export function updateSize(update: Update): number {
       return UPDATE_BYTES + textSize(update.name) + NAME_BYTES;
     case "user-event":
       return UPDATE_BYTES + textSize(update.name) + update.payload.length + 2 * NAME_BYTES;
-  }
-}
-
-function updatesSize(updates: readonly Update[]): number {
-  let size = 0;
-  for (const update of updates) size += updateSize(update);
-  return size;
-}
-
-function stateSize(state: PoolState): number {
-  let size = updatesSize(state.events);
-  for (const { member } of state.members) size += UPDATE_BYTES + recordSize(member);
-  return size;
-}
-
-/** Bytes of a whole message, without transport and encryption. */
-export function messageSize(message: Request | GossipAnswer): number {
-  switch (message.type) {
-    case "ping":
-    case "indirect-ping":
-    case "rumours":
-    case "nack":
-      return MESSAGE_BYTES + updatesSize(message.updates);
-    case "ack":
-      return MESSAGE_BYTES + updatesSize(message.updates) + (message.coordinate === null ? 0 : COORDINATE_BYTES);
-    case "push-pull":
-    case "push-pull-answer":
-      return MESSAGE_BYTES + stateSize(message.state);
-    case "who-holds":
-    case "holder":
-      return MESSAGE_BYTES;
-    case "refused":
-      return MESSAGE_BYTES + textSize(message.text);
   }
 }

@@ -443,5 +443,5 @@ export interface QueueDepths {
   events: number;
 }
 
-// See also: `Gossip` and its getters in gossip.ts, the default timings and limits in options.ts, and `messageSize` in
+// See also: `Gossip` and its getters in gossip.ts, the default timings and limits in options.ts, and `updateSize` in
 // size.ts.

@@ -4,7 +4,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../types/error.ts";
 import { concat, hex, text, utf8 } from "./bytes.ts";
-import { TarReader, tarEnd, tarHeader, tarPadding } from "./tar.ts";
+import { tarEnd, tarHeader, tarPadding, TarReader } from "./tar.ts";
 
 /** `meta.json`: a Raft snapshot's id and log position. */
 export interface SnapshotMeta {
@@ -26,22 +26,6 @@ const SIDE_FILE_MAX = 1024 * 1024;
 /** True if Consul wrote this `state.bin`. Its state starts with a MessagePack map that holds `LastIndex`. */
 export function isConsulState(state: Uint8Array): boolean {
   return state[0] === 0x81 && text(state.subarray(2, 11)) === "LastIndex";
-}
-
-/**
- * Returns the uncompressed tar as a list of chunks, without copying `state`. Fills in `Size`.
- * @param mtime the files' modification time, in seconds since the epoch.
- */
-export function packSnapshotTar(
-  meta: Omit<SnapshotMeta, "Size">,
-  state: readonly Uint8Array[],
-  mtime: number,
-): Uint8Array[] {
-  const Size = state.reduce((sum, piece) => sum + piece.length, 0);
-  const stateHash = sha256.create();
-  for (const piece of state) stateHash.update(piece);
-  const { head, tail } = snapshotTarEnds({ ...meta, Size } as SnapshotMeta, stateHash.digest(), mtime);
-  return [...head, ...state, ...tail];
 }
 
 /**

@@ -200,26 +200,6 @@ export class TarReader {
   }
 }
 
-/**
- * Returns an archive's regular files by name. If a name repeats, the last file wins.
- * @throws OperationalError `invalid-request` if the input is not a tar archive.
- */
-export function unpackTar(archive: Uint8Array): Map<string, Uint8Array> {
-  const files = new Map<string, Uint8Array>();
-  const reader = new TarReader();
-  const events = reader.push(archive);
-  reader.end();
-  let current: TarEntry | null = null;
-  for (const event of events) {
-    if (event.type === "entry") {
-      current = event.entry;
-      if (current.kind === "file") files.set(current.name, new Uint8Array(0));
-      // The input is a single chunk, so each entry's bytes arrive as one view.
-    } else if (event.type === "data" && current?.kind === "file") files.set(current.name, event.bytes);
-  }
-  return files;
-}
-
 function broken(why: string): OperationalError {
   return new OperationalError("invalid-request", `invalid tar archive: ${why}`);
 }

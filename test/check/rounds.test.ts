@@ -1,9 +1,10 @@
 // A checker's rounds on a virtual clock: bursts, thresholds across sleeps, late and repeated alarms, and concurrency.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type KeptResult, CheckRounds, type RoundsEffect, type RoundsInput } from "../../src/check/rounds.ts";
-import { boundedSpec, type CheckSpec, noTiming } from "../../src/check/spec.ts";
+import { CheckRounds, type KeptResult, type RoundsEffect, type RoundsInput } from "../../src/check/rounds.ts";
+import { boundedSpec, type CheckSpec } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
+import { noTiming } from "../support/check-timing.ts";
 
 const spec = (intervalMs: number, more: Partial<CheckSpec> = {}): CheckSpec =>
   boundedSpec({ ...noTiming, intervalMs, kind: "tcp", address: "a:1", useTls: false, ...more } as CheckSpec, 0).spec;

@@ -3,9 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AliasedCheck } from "../../src/check/alias.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler } from "../../src/check/scheduler.ts";
-import { boundedSpec, type CheckSpec, noTiming } from "../../src/check/spec.ts";
+import { boundedSpec, type CheckSpec } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 import { Random } from "../../src/util/random.ts";
+import { noTiming } from "../support/check-timing.ts";
 
 const spec = (given: CheckSpec): CheckSpec => boundedSpec(given, 0).spec;
 const tcp = (more: Partial<CheckSpec> = {}): CheckSpec =>

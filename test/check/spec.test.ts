@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { checkSpec } from "../../src/check/spec-from-definition.ts";
-import { boundedSpec, type CheckSpec, isSameSpec, noTiming } from "../../src/check/spec.ts";
+import { boundedSpec, type CheckSpec, isSameSpec } from "../../src/check/spec.ts";
 import { type CheckDefinition, decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { noTiming } from "../support/check-timing.ts";
 
 const http: CheckSpec = {
   ...noTiming,

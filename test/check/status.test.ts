@@ -1,9 +1,9 @@
 // Table-driven tests of thresholds and aggregation.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { noTiming } from "../../src/check/spec.ts";
 import { aggregateStatus, isMaintenanceId, ResultCounter, serviceMaintenanceId } from "../../src/check/status.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
+import { noTiming } from "../support/check-timing.ts";
 
 const letters: Record<string, CheckStatus> = { p: "passing", w: "warning", c: "critical" };
 

@@ -7,12 +7,12 @@ import { takeProfile } from "../../runtimes/node/profiles/profiler.ts";
 import { serveRemoteExec } from "../../runtimes/node/remote-exec.ts";
 import type { ProfileOrder } from "../../src/platform.ts";
 import { text, utf8 } from "../../src/util/bytes.ts";
-import { unpackTar } from "../../src/util/tar.ts";
 import { manage, newToken, ROOT } from "../agent/acl/fixture.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../support/agent.ts";
-import { eventually } from "../support/eventually.ts";
-import { FakeIo, run, until } from "./fake-io.ts";
 import { runCli } from "../support/commands.ts";
+import { eventually } from "../support/eventually.ts";
+import { unpackTar } from "../support/tar.ts";
+import { FakeIo, run, until } from "./fake-io.ts";
 
 async function start(t: TestContext, options: TestAgentOptions = {}): Promise<TestAgent> {
   const agent = await startTestAgent(options);

@@ -4,9 +4,8 @@ import { FrameWriter } from "../../src/codec/frame.ts";
 import { encode } from "../../src/codec/value.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
 import { concat, equal, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
-import type { FakeIo } from "./fake-io.ts";
-import { run } from "./fake-io.ts";
+import { packSnapshotTar } from "../support/tar.ts";
+import { type FakeIo, run } from "./fake-io.ts";
 
 const kv = (Key: string, bytes: number): SnapshotRecord => ({
   table: "kv",

@@ -2,10 +2,11 @@
 
 import assert from "node:assert/strict";
 import * as packets from "dns-packet";
-import { DEFAULT_DNS_CONFIG, type DnsConfig } from "../../src/dns/config.ts";
+import type { DnsConfig } from "../../src/dns/config.ts";
 import { DnsService } from "../../src/dns/service.ts";
 import type { DnsSource, Transport } from "../../src/dns/source.ts";
 import { Random } from "../../src/util/random.ts";
+import { DEFAULT_DNS_CONFIG } from "./default-config.ts";
 
 /** 2026-01-01T00:00:00Z, the wall clock of the tests, in milliseconds. */
 export const WALL_MS = 1_767_225_600_000;

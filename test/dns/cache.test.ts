@@ -3,13 +3,13 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ReplyCache } from "../../src/dns/cache.ts";
 import { emptyAnswer } from "../../src/dns/answer.ts";
-import { DEFAULT_DNS_CONFIG } from "../../src/dns/config.ts";
+import { ReplyCache } from "../../src/dns/cache.ts";
 import { QueryScan } from "../../src/dns/query.ts";
 import type { ResourceRecord } from "../../src/dns/record.ts";
 import { Random } from "../../src/util/random.ts";
 import { ask, askLater, lines, queryPacket, serviceFor } from "./ask.ts";
+import { DEFAULT_DNS_CONFIG } from "./default-config.ts";
 import { MemorySource } from "./memory-source.ts";
 
 function sourceOf(count: number): MemorySource {

@@ -3,10 +3,9 @@
 // determines the whole run.
 import { Gossip } from "../../src/gossip/gossip.ts";
 import { GOSSIP_LIMITS, LAN_TIMINGS } from "../../src/gossip/options.ts";
-import { messageSize } from "../../src/gossip/size.ts";
 import type {
-  GossipAnswer,
   FailureReason,
+  GossipAnswer,
   GossipEffect,
   GossipInput,
   GossipOptions,
@@ -16,6 +15,7 @@ import type {
 } from "../../src/gossip/types.ts";
 import { Heap } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
+import { messageSize } from "./message-size.ts";
 
 export const VERSIONS: Versions = {
   protocolMin: 1,

@@ -6,10 +6,9 @@ import { decode, encode } from "../../src/codec/value.ts";
 import { unpackSnapshotFile } from "../../src/server/snapshots/saved-file.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
-import { unpackTar } from "../../src/util/tar.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";
 import { testWith } from "../support/each-test.ts";
+import { packSnapshotTar, unpackTar } from "../support/tar.ts";
 
 let agent: TestAgent;
 const test = testWith({

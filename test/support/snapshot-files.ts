@@ -4,8 +4,8 @@ import { gzipSync } from "node:zlib";
 import { stateToRestore } from "../../src/features/backup/archive/restore.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { concat } from "../../src/util/bytes.ts";
-import { packSnapshotTar } from "../../src/util/snapshot-tar.ts";
 import { Log } from "../state/fixtures.ts";
+import { packSnapshotTar } from "./tar.ts";
 
 /** Returns a source of bytes that do not compress, and are the same in every run. */
 export function noise(): (length: number) => Uint8Array {

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
 import { sha256 } from "@noble/hashes/sha2.js";
+import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, equal, hex, utf8 } from "../../src/util/bytes.ts";
-import { packSnapshotTar, SnapshotTarReader } from "../../src/util/snapshot-tar.ts";
-import { packTar, unpackTar } from "../../src/util/tar.ts";
+import { SnapshotTarReader } from "../../src/util/snapshot-tar.ts";
+import { packTar } from "../../src/util/tar.ts";
+import { packSnapshotTar, unpackTar } from "../support/tar.ts";
 
 const meta = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };
 const state = [utf8("first "), new Uint8Array(3000).fill(5), utf8("last")];

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { OperationalError } from "../../src/types/error.ts";
-import type { TarEvent } from "../../src/util/tar.ts";
-import { packTar, TarReader, tarHeader, tarPadding, unpackTar } from "../../src/util/tar.ts";
+import { packTar, type TarEvent, tarHeader, tarPadding, TarReader } from "../../src/util/tar.ts";
+import { unpackTar } from "../support/tar.ts";
 
 const text = (value: string): Uint8Array => new TextEncoder().encode(value);
 const join = (pieces: readonly Uint8Array[]): Uint8Array => {

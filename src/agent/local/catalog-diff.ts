@@ -58,7 +58,7 @@ export interface Comparison {
   adopted: Map<string, Partial<Pick<NodeService, "Tags" | "TaggedAddresses">>>;
 }
 
-type LocalView = Pick<
+export type LocalView = Pick<
   LocalState,
   "nodeName" | "services" | "checks" | "checksOf" | "removedServices" | "removedChecks"
 >;
@@ -251,27 +251,6 @@ export function requestFor(
     default:
       return unreachable(key);
   }
-}
-
-/** Lists, in order, the requests that a full sync would send now. For inspection only. */
-export function pendingRequests(
-  local: LocalView,
-  identity: NodeIdentity,
-  nodeInSync: boolean,
-  tokens: SyncTokens,
-): SyncRequest[] {
-  const requests: SyncRequest[] = [];
-  const ridden = new Set<string>();
-  let nodeSent = nodeInSync;
-  for (const key of pendingKeys(local, nodeInSync)) {
-    if (key.kind === "check" && ridden.has(key.id)) continue;
-    const request = requestFor(key, local, identity, nodeSent && key.kind !== "node", tokens);
-    if (request === null) continue;
-    for (const id of request.checks.keys()) ridden.add(id);
-    requests.push(request);
-    nodeSent = true;
-  }
-  return requests;
 }
 
 /** The token that a service or a check is synced with. */

@@ -5,13 +5,13 @@ import {
   type CatalogNode,
   compare,
   type NodeIdentity,
-  pendingRequests,
   type SyncRequest,
   type SyncTokens,
 } from "../../../src/agent/local/catalog-diff.ts";
 import { LocalState } from "../../../src/agent/local/local-state.ts";
 import type { HealthCheck, Node, NodeService } from "../../../src/types/records.ts";
 import { check, service } from "./local-fixture.ts";
+import { pendingRequests } from "./pending-requests.ts";
 
 const identity: NodeIdentity = {
   ID: "40e4a748-2192-161a-0510-9bf59fe950b5",

@@ -6,9 +6,10 @@ import { createTables } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { RemoteChecks } from "../../../src/agent/local/remote-checks.ts";
 import type { CheckerAnswer, CheckerOrder, CheckerTask } from "../../../src/check/checker-orders.ts";
-import { boundedSpec, type CheckSpec, noTiming } from "../../../src/check/spec.ts";
+import { boundedSpec, type CheckSpec } from "../../../src/check/spec.ts";
 import type { CheckStatus } from "../../../src/types/records.ts";
 import { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";
+import { noTiming } from "../../support/check-timing.ts";
 import { recordingLogger, settle, VirtualTime } from "./local-fixture.ts";
 
 const http = (url: string, intervalMs = 10_000): CheckSpec =>

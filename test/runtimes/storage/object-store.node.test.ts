@@ -5,10 +5,10 @@ import { after, before } from "node:test";
 import { gzipSync } from "node:zlib";
 import { openStorage } from "../../../runtimes/storage/unstorage.ts";
 import { concat, utf8 } from "../../../src/util/bytes.ts";
-import { packSnapshotTar } from "../../../src/util/snapshot-tar.ts";
 import { type Ran, run } from "../../cli/fake-io.ts";
-import { freePorts } from "../../system/conformance/agent-process.ts";
 import { testWith } from "../../support/each-test.ts";
+import { packSnapshotTar } from "../../support/tar.ts";
+import { freePorts } from "../../system/conformance/agent-process.ts";
 import { FakeBucket, KEYS } from "./fake-bucket.ts";
 
 const META = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };

@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as pause } from "node:timers/promises";
 import { systemCheck } from "../../../../runtimes/node/checks/system-checks.ts";
-import { noTiming, type SystemCheckSpec } from "../../../../src/check/spec.ts";
+import type { SystemCheckSpec } from "../../../../src/check/spec.ts";
+import { noTiming } from "../../../support/check-timing.ts";
 
 const dir = mkdtempSync(join(tmpdir(), "checks-"));
 after(() => rmSync(dir, { recursive: true, force: true }));
