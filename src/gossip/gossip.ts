@@ -11,7 +11,7 @@ import { GossipCore } from "./core.ts";
 import { forceLeave } from "./intents.ts";
 import { onJoin, onJoinAnswer } from "./join.ts";
 import { onLeave, settleLeave } from "./leave.ts";
-import { isLeaf, isReachable, statusOf, viewOf } from "./member-table.ts";
+import { isReachable, statusOf, viewOf } from "./member-table.ts";
 import { changeSelf, onSuspicionTimeout } from "./membership.ts";
 import { isAnswer, isRequest } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
@@ -413,10 +413,6 @@ export class Gossip {
   /** True once the `left` effect has been emitted. */
   get hasLeft(): boolean {
     return this.#core.leaving?.phase === "left";
-  }
-  /** True if this member has no address and cannot be called. */
-  get isLeaf(): boolean {
-    return isLeaf(this.#core.self.record);
   }
   /** Counts of dropped messages, updates and inputs since the start, by reason. */
   get dropped(): Readonly<Record<DropReason, number>> {

@@ -43,8 +43,6 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   /** The index to block on, or 0 while more data is available. */
   #waitIndex = 0;
   #idle = 0;
-  /** Counts rescans caused by other writers changing the copy. */
-  #drifts = 0;
   /** The current scan covers local writes to the copy up to this index. */
   #comparedFrom = 0;
 
@@ -56,11 +54,6 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
 
   get stored(): ReplicationLink | null {
     return this.#here.state().link(this.#link).value;
-  }
-
-  /** How often another writer was found to have changed the copy. */
-  get drifts(): number {
-    return this.#drifts;
   }
 
   begin(): void {
@@ -75,10 +68,7 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
   }
 
   question(): Question {
-    if (this.#hasDrifted()) {
-      this.#drifts += 1;
-      this.#restart();
-    }
+    if (this.#hasDrifted()) this.#restart();
     if (this.#isAtStart) this.#comparedFrom = this.#touched;
     const { Phase, Index, After } = this.#at;
     const { From: datacenter, Prefix: prefix } = this.#rule;

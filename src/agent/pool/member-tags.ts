@@ -17,12 +17,6 @@ export interface ServerTags {
   readonly datacenter: string;
   /** The `host:port` on which it accepts calls from other agents. */
   readonly address: string;
-  readonly version: string;
-  /** Its `bootstrap_expect`; 0 if unset. */
-  readonly expect: number;
-  readonly isBootstrap: boolean;
-  /** A permanent non-voter. */
-  readonly isReadReplica: boolean;
   /** Its WAN gossip port; 0 if it is not in the WAN pool. */
   readonly wanJoinPort: number;
 }
@@ -104,10 +98,6 @@ function readServer({ tags, address }: Pick<MemberView, "tags" | "address">): Se
     id: tags.id ?? "",
     datacenter: tags.dc ?? "",
     address: joinHostPort(splitHostPort(address).host, port),
-    version: versionOf(tags),
-    expect: portOf(tags.expect),
-    isBootstrap: tags.bootstrap === "1",
-    isReadReplica: tags.read_replica === "1" || tags.nonvoter === "1",
     wanJoinPort: portOf(tags.wan_join_port),
   };
 }

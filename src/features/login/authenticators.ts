@@ -7,10 +7,6 @@ import type { LoginHost } from "./verifiers/verifier.ts";
 const load = lazy(() => import("./verifiers/authenticator.ts"));
 const servers = new WeakMap<AclView, { host: LoginHost; authenticator?: Authenticator }>();
 
-/** Makes a new authenticator. */
-export const newAuthenticator = async (host: LoginHost): Promise<Authenticator> =>
-  new (await load()).Authenticator(host);
-
 /** Call it once for each server. */
 export const provideAuthenticator = (acl: AclView, host: LoginHost): void => void servers.set(acl, { host });
 

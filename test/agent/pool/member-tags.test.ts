@@ -68,10 +68,6 @@ test("member tags: a server's tags describe it to other agents", () => {
     id: "11111111-1111-1111-1111-111111111111",
     datacenter: "dc1",
     address: "[fd00::1]:8300",
-    version: (build ?? "").split(":")[0],
-    expect: 3,
-    isBootstrap: false,
-    isReadReplica: false,
     wanJoinPort: 8302,
   });
 });
