@@ -1,6 +1,7 @@
 // Formats errors like Consul's command line. Runtimes report connection failures differently, and scripts should not
 // have to care.
 import { ClientError } from "../client/transport.ts";
+import { CliError } from "./cli-error.ts";
 
 const RESET = "read: connection reset by peer";
 const reasons: readonly [RegExp, string][] = [
@@ -60,4 +61,20 @@ export function errorText(error: unknown): string {
 function hostPort(url: string): string {
   const { hostname, port, protocol } = new URL(url);
   return `${hostname}:${port || (protocol === "https:" ? 443 : 80)}`;
+}
+
+/** For `catch`: ends the command with `<what>: <the error>`. */
+export function failed(what: string): (error: unknown) => never {
+  return (error) => {
+    throw new CliError(`${what}: ${errorText(error)}`, { cause: error });
+  };
+}
+
+/** Runs `work`, and ends the command as `failed` does if it throws or rejects. */
+export async function attempt<T>(what: string, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work();
+  } catch (error) {
+    return failed(what)(error);
+  }
 }

@@ -1,7 +1,6 @@
 // `catalog datacenters`: the known datacenters, nearest first.
 import type { Command } from "../command.ts";
-import { CliError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 
 export const catalogDatacenters: Command = {
   name: "catalog datacenters",
@@ -10,11 +9,8 @@ export const catalogDatacenters: Command = {
   http: true,
   async run(call) {
     const { catalog } = await call.client();
-    try {
-      for (const name of (await catalog.datacenters()).value) call.printRow(name);
-    } catch (error) {
-      throw new CliError(`Error listing datacenters: ${errorText(error)}`, { cause: error });
-    }
+    const { value } = await attempt("Error listing datacenters", () => catalog.datacenters());
+    for (const name of value) call.printRow(name);
     return 0;
   },
 };

@@ -1,8 +1,8 @@
 // `catalog nodes`: the nodes of a datacenter, or those of one service.
 import type { Client } from "../../client/client.ts";
 import type { Node } from "../../client/types.ts";
-import { CliError, type Command, type Invocation } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import type { Command, Invocation } from "../command.ts";
+import { attempt } from "../error-text.ts";
 import { columns } from "../table.ts";
 
 export const catalogNodes: Command = {
@@ -32,12 +32,7 @@ export const catalogNodes: Command = {
   http: true,
   async run(call) {
     const client = await call.client();
-    let nodes: Node[];
-    try {
-      nodes = await find(call, client);
-    } catch (error) {
-      throw new CliError(`Error listing nodes: ${errorText(error)}`, { cause: error });
-    }
+    const nodes = await attempt("Error listing nodes", () => find(call, client));
     if (nodes.length === 0) {
       call.warn("No nodes match the given query - try expanding your search.");
       return 0;

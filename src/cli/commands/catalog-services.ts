@@ -1,7 +1,7 @@
 // `catalog services`: the names of services, in the datacenter or on one node.
 import type { Client } from "../../client/client.ts";
-import { CliError, type Command, type Invocation } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import type { Command, Invocation } from "../command.ts";
+import { attempt } from "../error-text.ts";
 import { printableLine } from "../printable.ts";
 import { wideColumns } from "../table.ts";
 
@@ -25,12 +25,7 @@ export const catalogServices: Command = {
   http: true,
   async run(call) {
     const client = await call.client();
-    let services: Map<string, Set<string>>;
-    try {
-      services = await find(call, client);
-    } catch (error) {
-      throw new CliError(`Error listing services: ${errorText(error)}`, { cause: error });
-    }
+    const services = await attempt("Error listing services", () => find(call, client));
     if (services.size === 0) {
       call.warn("No services match the given query - try expanding your search.");
       return 0;

@@ -1,7 +1,7 @@
 // `event`: fires a user event.
 import type { Command } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 
 export const event: Command = {
   name: "event",
@@ -32,12 +32,8 @@ guaranteed. The payload is limited to a few hundred bytes.`,
       throw new CliError("Cannot provide tag filter without service filter.");
     const client = await call.client();
     const options = Object.fromEntries(Object.entries(filters).filter(([, pattern]) => pattern !== ""));
-    try {
-      const fired = await client.event.fire(name, args[0] === undefined ? undefined : args[0], options);
-      call.print(`Event ID: ${fired.ID}`);
-    } catch (error) {
-      throw new CliError(`Error firing event: ${errorText(error)}`, { cause: error });
-    }
+    const fired = await attempt("Error firing event", () => client.event.fire(name, args[0], options));
+    call.print(`Event ID: ${fired.ID}`);
     return 0;
   },
 };

@@ -8,7 +8,7 @@ import { nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt, failed } from "../error-text.ts";
 
 const SESSION_TTL_MS = 15_000;
 const SOME_FAILED = 2;
@@ -98,9 +98,7 @@ async function sessionNode(call: Invocation, client: Client, own: string): Promi
 }
 
 async function upload(client: Client, key: string, spec: string, session: string): Promise<void> {
-  const taken = await client.kv.put(key, spec, { acquire: session }).catch((error: unknown) => {
-    throw new CliError(`Failed to create job file: ${errorText(error)}`, { cause: error });
-  });
+  const taken = await client.kv.put(key, spec, { acquire: session }).catch(failed("Failed to create job file"));
   if (!taken) throw new CliError("Failed to create job file: the key could not be acquired");
 }
 
@@ -109,12 +107,8 @@ async function fire(call: Invocation, client: Client, session: string): Promise<
   const payload = stringifyJson({ Prefix: flags.string("prefix", eventName), Session: session });
   const filters = { node: flags.string("node"), service: flags.string("service"), tag: flags.string("tag") };
   const options = Object.fromEntries(Object.entries(filters).filter(([, pattern]) => pattern !== ""));
-  try {
-    const { ID } = await client.event.fire(eventName, payload, options);
-    say(call, `Fired remote execution event: ${ID}`);
-  } catch (error) {
-    throw new CliError(`Failed to fire event: ${errorText(error)}`, { cause: error });
-  }
+  const { ID } = await attempt("Failed to fire event", () => client.event.fire(eventName, payload, options));
+  say(call, `Fired remote execution event: ${ID}`);
 }
 
 function say(call: Invocation, line: string): void {

@@ -1,7 +1,7 @@
 // `force-leave`: marks a failed member as left.
 import type { Command } from "../command.ts";
-import { CliError, UsageError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { UsageError } from "../command.ts";
+import { attempt } from "../error-text.ts";
 
 export const forceLeave: Command = {
   name: "force-leave",
@@ -18,11 +18,9 @@ that is still alive rejoins.`,
     const [node] = call.args;
     if (node === undefined) throw new UsageError("A single node name must be specified to force leave.");
     const { agent } = await call.client();
-    try {
-      await agent.forceLeave(node, { prune: call.flags.bool("prune"), wan: call.flags.bool("wan") });
-    } catch (error) {
-      throw new CliError(`Error force leaving: ${errorText(error)}`, { cause: error });
-    }
+    await attempt("Error force leaving", () =>
+      agent.forceLeave(node, { prune: call.flags.bool("prune"), wan: call.flags.bool("wan") }),
+    );
     return 0;
   },
 };

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/commands/keyring
 import type { KeyringResponse } from "../../client/types.ts";
 import { type Command, CliError, type Invocation } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { failed } from "../error-text.ts";
 
 const RELAY_FACTOR_MAX = 5;
 
@@ -43,29 +43,25 @@ be removed.`,
     const { operator } = await call.client();
     if (isListing) {
       call.print("==> Gathering installed encryption keys...");
-      return list(call, await attempt(operator.keyringList({ relayFactor, localOnly })), flags.bool("list-primary"));
+      return list(
+        call,
+        await operator.keyringList({ relayFactor, localOnly }).catch(failed("error")),
+        flags.bool("list-primary"),
+      );
     }
     if (install !== "") {
       call.print("==> Installing new gossip encryption key...");
-      await attempt(operator.keyringInstall(install, { relayFactor }));
+      await operator.keyringInstall(install, { relayFactor }).catch(failed("error"));
     } else if (use !== "") {
       call.print("==> Changing primary gossip encryption key...");
-      await attempt(operator.keyringUse(use, { relayFactor }));
+      await operator.keyringUse(use, { relayFactor }).catch(failed("error"));
     } else {
       call.print("==> Removing gossip encryption key...");
-      await attempt(operator.keyringRemove(remove, { relayFactor }));
+      await operator.keyringRemove(remove, { relayFactor }).catch(failed("error"));
     }
     return 0;
   },
 };
-
-async function attempt<T>(asked: Promise<T>): Promise<T> {
-  try {
-    return await asked;
-  } catch (error) {
-    throw new CliError(`error: ${errorText(error)}`, { cause: error });
-  }
-}
 
 /** Prints one block per pool, then fails if any pool reported an error. */
 function list(call: Invocation, pools: readonly KeyringResponse[], isPrimary: boolean): number {

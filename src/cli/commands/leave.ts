@@ -1,7 +1,6 @@
 // `leave`: makes the agent leave its cluster and shut down.
 import type { Command } from "../command.ts";
-import { CliError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 
 export const leave: Command = {
   name: "leave",
@@ -12,11 +11,7 @@ Use "force-leave" to remove another member that has failed.`,
   http: true,
   async run(call) {
     const { agent } = await call.client();
-    try {
-      await agent.leave();
-    } catch (error) {
-      throw new CliError(`Error leaving: ${errorText(error)}`, { cause: error });
-    }
+    await attempt("Error leaving", () => agent.leave());
     call.print("Graceful leave complete");
     return 0;
   },

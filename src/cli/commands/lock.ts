@@ -7,7 +7,7 @@ import { nsPerMs } from "../../util/duration.ts";
 import { childEnv, commandLine } from "../child.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 import type { ChildHandle } from "../io.ts";
 
 /** The grace period between SIGTERM and SIGKILL. */
@@ -101,11 +101,9 @@ async function acquire(
     `Setting up ${limit === 1 ? "lock" : `semaphore (limit ${limit})`} at path: ${limit === 1 ? key : prefix}`,
   );
   options.say("Attempting lock acquisition");
-  try {
-    return await (limit === 1 ? acquireLock(client, key, options) : acquireSemaphore(client, prefix, limit, options));
-  } catch (error) {
-    throw new CliError(`Lock acquisition failed: ${errorText(error)}`, { cause: error });
-  }
+  return attempt("Lock acquisition failed", () =>
+    limit === 1 ? acquireLock(client, key, options) : acquireSemaphore(client, prefix, limit, options),
+  );
 }
 
 /** Returns the child's exit code, or null if it was killed. */
@@ -163,17 +161,9 @@ function aborted(signal: AbortSignal): Promise<void> {
 }
 
 async function giveBack(call: Invocation, held: Lock): Promise<void> {
-  try {
-    await held.release();
-  } catch (error) {
-    throw new CliError(`Lock release failed: ${errorText(error)}`, { cause: error });
-  }
-  try {
-    const gone = await held.cleanUp();
-    say(call, gone ? "Cleanup succeeded" : "Cleanup aborted, lock in use");
-  } catch (error) {
-    throw new CliError(`Lock cleanup failed: ${errorText(error)}`, { cause: error });
-  }
+  await attempt("Lock release failed", () => held.release());
+  const gone = await attempt("Lock cleanup failed", () => held.cleanUp());
+  say(call, gone ? "Cleanup succeeded" : "Cleanup aborted, lock in use");
 }
 
 function say(call: Invocation, text: string): void {

@@ -4,7 +4,7 @@ import type { AutopilotConfiguration, AutopilotServer, AutopilotState } from "..
 import { formatDuration } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { CliError, type Command } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 import { printableLine } from "../printable.ts";
 
 const getConfig: Command = {
@@ -87,12 +87,9 @@ const setConfig: Command = {
     if (flags.has("disable-upgrade-migration"))
       config.DisableUpgradeMigration = flags.bool("disable-upgrade-migration");
     if (flags.has("upgrade-version-tag")) config.UpgradeVersionTag = flags.string("upgrade-version-tag");
-    let done: boolean;
-    try {
-      done = await operator.setAutopilotConfiguration(config, { cas: config.ModifyIndex });
-    } catch (error) {
-      throw new CliError(`Error setting Autopilot configuration: ${errorText(error)}`, { cause: error });
-    }
+    const done = await attempt("Error setting Autopilot configuration", () =>
+      operator.setAutopilotConfiguration(config, { cas: config.ModifyIndex }),
+    );
     if (!done) throw new CliError("Configuration could not be atomically updated, please try again");
     call.print("Configuration updated!");
     return 0;
@@ -110,12 +107,7 @@ const state: Command = {
     const format = call.flags.string("format", "pretty");
     if (format !== "pretty" && format !== "json") throw new CliError(`Error: invalid format: ${format}`);
     const { operator } = await call.client();
-    let found: AutopilotState;
-    try {
-      found = (await operator.autopilotState(call.reads)).value;
-    } catch (error) {
-      throw new CliError(`Error querying Autopilot state: ${errorText(error)}`, { cause: error });
-    }
+    const { value: found } = await attempt("Error querying Autopilot state", () => operator.autopilotState(call.reads));
     call.print(format === "json" ? stringifyJson(found, true) : stateText(found));
     return 0;
   },
@@ -125,11 +117,8 @@ async function readConfig(
   operator: OperatorArea,
   options: Parameters<OperatorArea["autopilotConfiguration"]>[0],
 ): Promise<AutopilotConfiguration> {
-  try {
-    return (await operator.autopilotConfiguration(options)).value;
-  } catch (error) {
-    throw new CliError(`Error querying Autopilot configuration: ${errorText(error)}`, { cause: error });
-  }
+  const read = await attempt("Error querying Autopilot configuration", () => operator.autopilotConfiguration(options));
+  return read.value;
 }
 
 function duration(value: string | number): string {

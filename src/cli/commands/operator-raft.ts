@@ -1,7 +1,7 @@
 // `operator raft`: the servers of the Raft configuration.
 import type { Command } from "../command.ts";
 import { CliError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt, errorText } from "../error-text.ts";
 import { columns } from "../table.ts";
 import { operatorRaftRecover } from "./operator-raft-recover.ts";
 
@@ -54,11 +54,7 @@ Prefer "force-leave" when the server is still a member.`,
       throw new CliError("Error removing peer: an address or id is required for the peer to remove");
     if (id !== "" && address !== "") throw new CliError("Error removing peer: cannot give both an address and id");
     const { operator } = await call.client();
-    try {
-      await operator.raftRemovePeer(id === "" ? { address } : { id });
-    } catch (error) {
-      throw new CliError(`Error removing peer: ${errorText(error)}`, { cause: error });
-    }
+    await attempt("Error removing peer", () => operator.raftRemovePeer(id === "" ? { address } : { id }));
     call.print(id === "" ? `Removed peer with address "${address}"` : `Removed peer with id "${id}"`);
     return 0;
   },
@@ -73,12 +69,9 @@ const transferLeader: Command = {
   http: true,
   async run(call) {
     const { operator } = await call.client();
-    let done: boolean;
-    try {
-      done = await operator.raftTransferLeader(call.flags.string("id") || undefined);
-    } catch (error) {
-      throw new CliError(`Error transfering leadership: ${errorText(error)}`, { cause: error });
-    }
+    const done = await attempt("Error transfering leadership", () =>
+      operator.raftTransferLeader(call.flags.string("id") || undefined),
+    );
     if (!done) throw new CliError("Error transfering leadership: the leader did not hand over");
     call.print("Success");
     return 0;

@@ -1,6 +1,6 @@
 // `operator usage instances`: https://developer.hashicorp.com/consul/commands/operator/usage
 import { CliError, type Command } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { failed } from "../error-text.ts";
 import { wideColumns } from "../table.ts";
 
 interface Usage {
@@ -29,9 +29,7 @@ the servers' own service.`,
       throw new CliError("Cannot specify both -billable and -connect");
     const global = flags.bool("all-datacenters");
     const { operator } = await call.client();
-    const { value } = await operator.usage({ ...call.reads, global }).catch((error: unknown) => {
-      throw new CliError(`Error fetching usage information: ${errorText(error)}`, { cause: error });
-    });
+    const { value } = await operator.usage({ ...call.reads, global }).catch(failed("Error fetching usage information"));
     const all = sorted(value.Usage).map(([datacenter, counts]) => ({ ...counts, datacenter }) as Usage);
     const sections = [
       ...(flags.bool("connect") ? [] : billable(all, global)),

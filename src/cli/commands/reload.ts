@@ -1,7 +1,6 @@
 // `reload`: makes the agent reload its configuration.
 import type { Command } from "../command.ts";
-import { CliError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 
 export const reload: Command = {
   name: "reload",
@@ -11,11 +10,7 @@ their current values.`,
   http: true,
   async run(call) {
     const { agent } = await call.client();
-    try {
-      await agent.reload();
-    } catch (error) {
-      throw new CliError(`Error reloading: ${errorText(error)}`, { cause: error });
-    }
+    await attempt("Error reloading", () => agent.reload());
     call.print("Configuration reload triggered");
     return 0;
   },

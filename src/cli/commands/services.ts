@@ -13,7 +13,7 @@ import { quote } from "../../util/quote.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { readConfigFiles } from "../config-files.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 import { readText } from "../text-input.ts";
 
 const register: Command = {
@@ -52,11 +52,9 @@ until they are deregistered.
     const { agent } = await call.client();
     for (const service of services) {
       const name = field(service, "name");
-      try {
-        await agent.registerService(service as ServiceRegistration);
-      } catch (error) {
-        throw new CliError(`Error registering service ${quote(name)}: ${errorText(error)}`, { cause: error });
-      }
+      await attempt(`Error registering service ${quote(name)}`, () =>
+        agent.registerService(service as ServiceRegistration),
+      );
       call.printRow(`Registered service: ${name}`);
     }
     return 0;
@@ -81,11 +79,7 @@ const deregister: Command = {
     const ids = id === "" ? (await servicesOf(call)).map(idOf) : [id];
     const { agent } = await call.client();
     for (const each of ids) {
-      try {
-        await agent.deregisterService(each);
-      } catch (error) {
-        throw new CliError(`Error deregistering service ${quote(each)}: ${errorText(error)}`, { cause: error });
-      }
+      await attempt(`Error deregistering service ${quote(each)}`, () => agent.deregisterService(each));
       call.printRow(`Deregistered service: ${each}`);
     }
     return 0;

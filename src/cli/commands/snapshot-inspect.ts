@@ -7,7 +7,7 @@ import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError } from "../command.ts";
-import { errorText } from "../error-text.ts";
+import { attempt } from "../error-text.ts";
 import { openSnapshot, recordsOf } from "../snapshot-file.ts";
 import { wideColumns } from "../table.ts";
 
@@ -56,16 +56,13 @@ standard input. The file may also be a snapshot of Consul.
     const types = new Map<string, Sum>();
     const keys = new Map<string, Sum>();
     const file = await openSnapshot(call, path);
-    let content: SnapshotContent;
-    try {
-      content = await measure(call, file, (type, bytes, key) => {
+    const content = await attempt("Error reading snapshot", () =>
+      measure(call, file, (type, bytes, key) => {
         add(types, type, bytes);
         if (typeof key === "string" && key.startsWith(kvFilter))
           add(keys, key.split("/").slice(0, kvDepth).join("/"), bytes);
-      });
-    } catch (error) {
-      throw new CliError(`Error reading snapshot: ${errorText(error)}`, { cause: error });
-    }
+      }),
+    );
     const typeSums = bySize(types);
     const keySums = flags.bool("kvdetails") ? bySize(keys) : null;
     call.print(format === "json" ? jsonReport(content, typeSums, keySums) : textReport(content, typeSums, keySums));

@@ -6,7 +6,7 @@ import { stringifyJson } from "../../../util/json.ts";
 import { packTar } from "../../../util/tar.ts";
 import { CliError, type Command, type Invocation } from "../../command.ts";
 import { connectionOf } from "../../connection.ts";
-import { errorText } from "../../error-text.ts";
+import { failed } from "../../error-text.ts";
 import { Capture, type Plan, timeName } from "./capture.ts";
 
 const TARGETS = ["metrics", "logs", "pprof", "host", "agent", "members", "state"];
@@ -63,11 +63,7 @@ operator:read.`,
     const path = isArchive ? `${output}.tar.gz` : output;
     if ((await io.stat(path)) !== null) throw new CliError(`${path} already exists: choose another -output`);
     const connection = await connectionOf(io, flags);
-    const self = await createClient(connection)
-      .agent.self()
-      .catch((error: unknown) => {
-        throw new CliError(`Error querying target agent: ${errorText(error)}`, { cause: error });
-      });
+    const self = await createClient(connection).agent.self().catch(failed("Error querying target agent"));
     const capture = new Capture(call, connection);
     const index = {
       Version: 2,

@@ -1,7 +1,7 @@
 // `connect ca`: reads and changes the configuration of the certificate authority.
 // https://developer.hashicorp.com/consul/commands/connect/ca
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import { failed } from "../../../cli/error-text.ts";
 import { parseJsonText, readText } from "../../../cli/text-input.ts";
 import type { CaConfiguration } from "../../../types/ca.ts";
 import { stringifyJson } from "../../../util/json.ts";
@@ -35,9 +35,7 @@ const setConfig: Command = {
     const given = path === "" ? await current(call) : parsed(await readText(call, path));
     const forced = call.flags.bool("force-without-cross-signing") && { ForceWithoutCrossSigning: true };
     const { ca } = await call.client();
-    await ca.configure({ ...given, ...forced }, { rotate }).catch((error: unknown) => {
-      throw new CliError(`Error setting CA configuration: ${errorText(error)}`, { cause: error });
-    });
+    await ca.configure({ ...given, ...forced }, { rotate }).catch(failed("Error setting CA configuration"));
     call.print("Configuration updated!");
     return 0;
   },
@@ -45,9 +43,7 @@ const setConfig: Command = {
 
 async function current(call: Invocation): Promise<CaConfiguration> {
   const { ca } = await call.client();
-  const read = await ca.configuration().catch((error: unknown) => {
-    throw new CliError(`Error querying CA configuration: ${errorText(error)}`, { cause: error });
-  });
+  const read = await ca.configuration().catch(failed("Error querying CA configuration"));
   return read.value;
 }
 

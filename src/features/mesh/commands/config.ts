@@ -1,6 +1,6 @@
 // `config`: configuration entries, read from HCL or JSON.
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import { attempt, errorText, failed } from "../../../cli/error-text.ts";
 import { readText } from "../../../cli/text-input.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
 import { parseHcl } from "../../../config/syntax/hcl.ts";
@@ -27,12 +27,9 @@ const write: Command = {
     const entry = await readEntry(call, call.operand("FILE"));
     const { kind, name } = entryName(entry);
     const { config } = await call.client();
-    let done: boolean;
-    try {
-      done = await config.set(entry as RawObject & { Kind: string }, casOptions(call));
-    } catch (error) {
-      throw new CliError(`Error writing config entry ${kind}/${name}: ${errorText(error)}`, { cause: error });
-    }
+    const done = await attempt(`Error writing config entry ${kind}/${name}`, () =>
+      config.set(entry as RawObject & { Kind: string }, casOptions(call)),
+    );
     if (!done) throw new CliError(`Error writing config entry ${kind}/${name}: CAS failed`);
     call.printRow(`Config entry written: ${kind}/${name}`);
     return 0;
@@ -48,9 +45,7 @@ const read: Command = {
   async run(call) {
     const { kind, name } = named(call);
     const { config } = await call.client();
-    const entry = await config.get(kind, name, call.reads).catch((error: unknown) => {
-      throw new CliError(`Error reading config entry ${kind}/${name}: ${errorText(error)}`, { cause: error });
-    });
+    const entry = await config.get(kind, name, call.reads).catch(failed(`Error reading config entry ${kind}/${name}`));
     if (entry.value === null)
       throw new CliError(
         `Error reading config entry ${kind}/${name}: Config entry not found for "${kind}" / "${name}"`,
@@ -107,12 +102,9 @@ const remove: Command = {
       throw new UsageError("Must specify a -modify-index greater than 0 with -cas");
     const { kind, name } = file === "" ? named(call) : entryName(await readEntry(call, file));
     const { config } = await call.client();
-    let done: boolean;
-    try {
-      done = await config.delete(kind, name, casOptions(call));
-    } catch (error) {
-      throw new CliError(`Error deleting config entry ${kind}/${name}: ${errorText(error)}`, { cause: error });
-    }
+    const done = await attempt(`Error deleting config entry ${kind}/${name}`, () =>
+      config.delete(kind, name, casOptions(call)),
+    );
     if (!done) throw new CliError(`Config entry not deleted: ${kind}/${name}`);
     call.printRow(`Config entry deleted: ${kind}/${name}`);
     return 0;

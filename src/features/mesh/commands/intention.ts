@@ -1,19 +1,13 @@
 // `intention`: which services may connect to each other.
 // https://developer.hashicorp.com/consul/commands/intention
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import { errorText, failed } from "../../../cli/error-text.ts";
 import { columns } from "../../../cli/table.ts";
 import { parseJsonText, readText } from "../../../cli/text-input.ts";
 import type { IntentionInput, IntentionPair } from "../../../client/intention.ts";
 
 const shown = ({ SourceName, DestinationName, Action, Permissions = [] }: IntentionInput): string =>
   `${SourceName} => ${DestinationName} (${Action || `${Permissions.length} permission${Permissions.length === 1 ? "" : "s"}`})`;
-
-const failed =
-  (what: string) =>
-  (error: unknown): never => {
-    throw new CliError(`Error ${what}: ${errorText(error)}`, { cause: error });
-  };
 
 function pairOf({ args: [source, destination, extra] }: Invocation): IntentionPair {
   if (source === undefined || destination === undefined || extra !== undefined)
@@ -50,7 +44,7 @@ const create: Command = {
     if (call.flags.bool("allow") && call.flags.bool("deny"))
       throw new UsageError("Only one of -allow or -deny may be specified.");
     const drafts = await draftsOf(call);
-    for (const draft of drafts) await store(call, draft).catch(failed(`creating intention "${shown(draft)}"`));
+    for (const draft of drafts) await store(call, draft).catch(failed(`Error creating intention "${shown(draft)}"`));
     return 0;
   },
 };
@@ -70,7 +64,7 @@ async function draftsOf(call: Invocation): Promise<IntentionInput[]> {
       call.args.map((path) =>
         readText(call, path)
           .then((json) => ({ ...(parseJsonText(json) as IntentionInput) }))
-          .catch(failed(`reading ${path}`)),
+          .catch(failed(`Error reading ${path}`)),
       ),
     );
   }
@@ -97,7 +91,7 @@ const get: Command = {
   async run(call) {
     const which = namedBy(call);
     const { intention } = await call.client();
-    const { value } = await intention.get(which, call.reads).catch(failed("reading the intention"));
+    const { value } = await intention.get(which, call.reads).catch(failed("Error reading the intention"));
     if (value === null) throw new CliError("Error reading the intention: Intention not found");
     const rows = [
       ["Source:", value.SourceName],
@@ -121,7 +115,7 @@ const remove: Command = {
   async run(call) {
     const which = namedBy(call);
     const { intention } = await call.client();
-    await intention.delete(which).catch(failed("deleting the intention"));
+    await intention.delete(which).catch(failed("Error deleting the intention"));
     call.print("Intention deleted.");
     return 0;
   },
@@ -135,7 +129,7 @@ const list: Command = {
   http: true,
   async run(call) {
     const { intention } = await call.client();
-    const { value } = await intention.list(call.reads).catch(failed("listing intentions"));
+    const { value } = await intention.list(call.reads).catch(failed("Error listing intentions"));
     if (value.length === 0) {
       call.warn("There are no intentions.");
       return 2;
@@ -168,7 +162,7 @@ const match: Command = {
       throw new UsageError("Only one of -source or -destination may be specified.");
     const by = call.flags.bool("source") ? "source" : "destination";
     const { intention } = await call.client();
-    const { value } = await intention.match(by, name, call.reads).catch(failed("matching intentions"));
+    const { value } = await intention.match(by, name, call.reads).catch(failed("Error matching intentions"));
     for (const row of value) call.printRow(shown(row));
     return 0;
   },

@@ -2,7 +2,7 @@
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { readConfigFiles } from "../../../cli/config-files.ts";
 import { connectionOf } from "../../../cli/connection.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import { errorText, failed } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot } from "../../../cli/snapshot-file.ts";
 import { createClient } from "../../../client/client.ts";
 import { ClientError } from "../../../client/transport.ts";
@@ -81,9 +81,7 @@ files in -config. Check one server and one client agent of each kind.
     const { readConsulSnapshotFile } = await import("../consul-snapshot.ts");
     const config = await configOf(call);
     const startMs = call.io.now();
-    const state = await readConsulSnapshotFile(await snapshotOf(call)).catch((error: unknown) => {
-      throw new CliError(`Error reading the snapshot: ${errorText(error)}`, { cause: error });
-    });
+    const state = await readConsulSnapshotFile(await snapshotOf(call)).catch(failed("Error reading the snapshot"));
     const survey = surveyOf(state);
     const text = describe(survey, call.io.now() - startMs);
     const comparison = await compare(call, state, config);

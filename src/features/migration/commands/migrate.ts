@@ -1,6 +1,6 @@
 // `migrate` moves a running datacenter from Consul to Proconsul, and back. Consul has no such command.
 import { CliError, type Command } from "../../../cli/command.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import { failed } from "../../../cli/error-text.ts";
 import { printableLine } from "../../../cli/printable.ts";
 import { columns } from "../../../cli/table.ts";
 import type { MigrationOutcome, MigrationPhase, MigrationStatus, MigrationStep } from "../../../types/migration.ts";
@@ -64,9 +64,7 @@ const status: Command = {
     const format = call.flags.string("format") || "pretty";
     if (format !== "pretty" && format !== "json") throw new CliError('Invalid -format: use "pretty" or "json"');
     const { operator } = await call.client();
-    const found = await operator.migration().catch((error: unknown) => {
-      throw new CliError(`Error reading the status of the migration: ${errorText(error)}`, { cause: error });
-    });
+    const found = await operator.migration().catch(failed("Error reading the status of the migration"));
     call.print(format === "json" ? JSON.stringify(found, null, 4) : statusText(found, call.flags.bool("show")));
     return 0;
   },
@@ -97,9 +95,7 @@ function stepCommand(step: MigrationStep, synopsis: string, help: string): Comma
       const ignore = flags.strings("ignore").flatMap((names) => names.split(","));
       const options = { dryRun, force: flags.bool("force"), ignore, timeout: holds ? flags.string("timeout") : "" };
       const { operator } = await call.client();
-      const outcome = await operator.migrate(step, options).catch((error: unknown) => {
-        throw new CliError(`Error in migrate ${step}: ${errorText(error)}`, { cause: error });
-      });
+      const outcome = await operator.migrate(step, options).catch(failed(`Error in migrate ${step}`));
       if (!dryRun) call.print(outcomeText(outcome));
       call.print(statusText(outcome, flags.bool("show")));
       if (!dryRun) return 0;

@@ -1,6 +1,6 @@
 // Lets the `snapshot` commands read and write Consul's format.
-import { CliError, type ConsulSnapshots, type Invocation } from "../../../cli/command.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import type { ConsulSnapshots, Invocation } from "../../../cli/command.ts";
+import { failed } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot, recordsOf, warnLeftOut } from "../../../cli/snapshot-file.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
 import { isConsulState } from "../../../util/snapshot-tar.ts";
@@ -25,10 +25,7 @@ export const consulSnapshots: ConsulSnapshots = {
 /** Fetches a snapshot and converts it here, so that the servers do no extra work. */
 async function save(call: Invocation): Promise<Uint8Array> {
   const basePath = call.flags.string("base");
-  const readBase = async () =>
-    readConsulSnapshotFile(await openSnapshot(call, basePath)).catch((error: unknown) => {
-      throw new CliError(`-base: ${errorText(error)}`, { cause: error });
-    });
+  const readBase = async () => readConsulSnapshotFile(await openSnapshot(call, basePath)).catch(failed("-base"));
   const base = basePath === "" ? undefined : await readBase();
   const fetched = await fetchSnapshot(call, await call.client());
   const { state } = await unpackSnapshotFile(fetched);

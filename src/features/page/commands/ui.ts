@@ -2,7 +2,7 @@
 import type { Command } from "../../../cli/command.ts";
 import { CliError, UsageError } from "../../../cli/command.ts";
 import { connectionOf } from "../../../cli/connection.ts";
-import { errorText } from "../../../cli/error-text.ts";
+import { failed } from "../../../cli/error-text.ts";
 
 /** The `ui` command. */
 export const ui: Command = {
@@ -24,9 +24,7 @@ The printed link signs in one browser, once.`,
     if (!/^\d+$/.test(port) || Number(port) > 65_535) throw new UsageError("-port must be a number from 0 to 65535");
     if (io.serve === undefined) throw new CliError("This runtime cannot listen on a port");
     const agent = await connectionOf(io, flags);
-    await (await call.client()).status.leader().catch((error: unknown) => {
-      throw new CliError(`Error connecting to Consul agent: ${errorText(error)}`, { cause: error });
-    });
+    await (await call.client()).status.leader().catch(failed("Error connecting to Consul agent"));
     const secret = (): string => Array.from(io.random(24), (byte) => byte.toString(16).padStart(2, "0")).join("");
     const code = secret();
     const { pageProxy } = await import("./page-proxy.ts");
