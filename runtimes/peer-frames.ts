@@ -6,6 +6,7 @@
 //   part    3: part of a large answer; more follows
 //   failed  4: no payload. The call was not answered, and its outcome is unknown
 // Input is untrusted: any other frame closes the stream.
+import { concat } from "../src/util/bytes.ts";
 
 /** A heartbeat. */
 export const BEAT = 0;
@@ -78,12 +79,7 @@ export class PeerFrameReader {
     this.#held.push(chunk);
     this.#heldBytes += chunk.length;
     if (this.#heldBytes < this.#wanted) return;
-    const whole = new Uint8Array(this.#heldBytes);
-    let at = 0;
-    for (const piece of this.#held) {
-      whole.set(piece, at);
-      at += piece.length;
-    }
+    const whole = concat(this.#held);
     this.#held = [];
     this.#heldBytes = 0;
     this.#cut(whole);

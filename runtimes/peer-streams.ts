@@ -5,6 +5,7 @@
 import type { Peers } from "../src/platform.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { backoffMs } from "../src/util/backoff.ts";
+import { concat } from "../src/util/bytes.ts";
 import { PEER_BODY_BYTES_MAX } from "./peer-handle.ts";
 import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, PART } from "./peer-frames.ts";
 import type { PeerLink } from "./peer-link.ts";
@@ -184,7 +185,7 @@ class Stream {
       return;
     }
     this.#end(id, pending);
-    if (kind === ANSWER) pending.resolve(pending.parts === null ? payload : joined([...pending.parts, payload]));
+    if (kind === ANSWER) pending.resolve(pending.parts === null ? payload : concat([...pending.parts, payload]));
     else pending.reject(this.#error("outcome-unknown", "the call was not answered"));
   }
 
@@ -235,14 +236,4 @@ class Stream {
   #error(code: "timeout" | "outcome-unknown" | "unreachable", why: string): OperationalError {
     return new OperationalError(code, `${this.#address}: ${why}`);
   }
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, part) => sum + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    bytes.set(part, at);
-    at += part.length;
-  }
-  return bytes;
 }

@@ -2,35 +2,7 @@
 import { type EmbeddedAgent, embed, type EmbedOptions } from "../node/embed.ts";
 import { runtime } from "./runtime.ts";
 
-export type { EmbeddedAgent, EmbedOptions } from "../node/embed.ts";
-export {
-  acquireDataDir,
-  listenGossip,
-  loadClientOptions,
-  NodePlatform,
-  openBlobs,
-  openLogStore,
-  parseAgentFlags,
-  readConfig,
-  withNodeId,
-} from "../node/index.ts";
-export type {
-  AgentFlags,
-  ConnectionSettings,
-  DataDirLock,
-  DataDirOptions,
-  DnsHandle,
-  DnsListener,
-  DnsListenOptions,
-  GossipListenOptions,
-  Handle,
-  HttpListener,
-  HttpListenerOptions,
-  LogStoreOptions,
-  NodePlatformOptions,
-  PeerHandle,
-  PeerListener,
-} from "../node/index.ts";
+export * from "../node/shared-exports.ts";
 export { listenDns, recurse } from "./dns.ts";
 export { listenHttp } from "./http.ts";
 export { main } from "./main.ts";

@@ -5,6 +5,7 @@ import { createSocket } from "node:dgram";
 import { connect, isIPv6 } from "node:net";
 import type { Transport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { splitAddress } from "./dialler.ts";
 
 /** Limit on queries in flight, so that a flood of external names cannot use up all sockets. */
 const UNDER_WAY_MAX = 512;
@@ -23,7 +24,7 @@ export async function recurse(
   if (underWay >= UNDER_WAY_MAX) throw new OperationalError("rate-limited", "too many recursor queries in flight");
   underWay += 1;
   try {
-    return await (transport === "udp" ? askUdp : askTcp)(packet, parse(recursor), timeoutMs);
+    return await (transport === "udp" ? askUdp : askTcp)(packet, splitAddress(recursor), timeoutMs);
   } finally {
     underWay -= 1;
   }
@@ -32,11 +33,6 @@ export async function recurse(
 interface Place {
   host: string;
   port: number;
-}
-
-function parse(recursor: string): Place {
-  const colon = recursor.lastIndexOf(":");
-  return { host: recursor.slice(0, colon).replace(/^\[|\]$/g, ""), port: Number(recursor.slice(colon + 1)) };
 }
 
 function isReply(reply: Uint8Array, packet: Uint8Array): boolean {

@@ -227,7 +227,7 @@ class NodeRequest implements HttpRequest {
           reject(tooLarge(total, limitBytes));
         }
       });
-      message.on("end", () => resolve(joined(chunks, total)));
+      message.on("end", () => resolve(joined(chunks)));
       // Every request emits "close". Only pay for an error and its stack if the request was cut short.
       const early = (): void => {
         if (!message.complete) reject(endedEarly());

@@ -3,7 +3,7 @@ import { Readable } from "node:stream";
 import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { text } from "../../src/util/bytes.ts";
+import { concat, text } from "../../src/util/bytes.ts";
 import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../peer-handle.ts";
 import { CALL_BYTES_MAX } from "../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
@@ -49,14 +49,8 @@ function streamed(handle: PeerHandle, incoming: ReadableStream<Uint8Array>, from
   const reader = incoming.getReader();
   let outgoing: ReadableStreamDefaultController<Uint8Array> | null = null;
   const sink: LinkSink = {
-    write(parts, bytes) {
-      const chunk = new Uint8Array(bytes);
-      let at = 0;
-      for (const part of parts) {
-        chunk.set(part, at);
-        at += part.length;
-      }
-      outgoing?.enqueue(chunk);
+    write(parts) {
+      outgoing?.enqueue(concat(parts));
       return (outgoing?.desiredSize ?? 0) > 0;
     },
     close() {

@@ -1,5 +1,6 @@
 // Adapts a web `Request` to `HttpRequest`. Used by Bun, Deno, Workers, browsers and any caller of `agent.fetch`.
 import { OperationalError } from "../types/error.ts";
+import { concat } from "../util/bytes.ts";
 import { gathered } from "../util/chunks.ts";
 import type { HttpRequest } from "./request.ts";
 
@@ -81,14 +82,7 @@ function targetOf(url: string): string {
 export const tooLarge = (bytes: number, limitBytes: number): OperationalError =>
   new OperationalError("payload-too-large", `Request body(${bytes} bytes) too large, max size: ${limitBytes} bytes.`);
 
-/** Concatenates the chunks. */
-export function joined(chunks: readonly Uint8Array[], total: number): Uint8Array {
-  if (chunks.length === 1) return chunks[0] as Uint8Array;
-  const bytes = new Uint8Array(total);
-  let at = 0;
-  for (const chunk of chunks) {
-    bytes.set(chunk, at);
-    at += chunk.length;
-  }
-  return bytes;
+/** Concatenates the chunks. A single one is not copied. */
+export function joined(chunks: readonly Uint8Array[]): Uint8Array {
+  return chunks.length === 1 ? (chunks[0] as Uint8Array) : concat(chunks);
 }

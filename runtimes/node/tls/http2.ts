@@ -101,7 +101,7 @@ class Http2Request implements HttpRequest {
         stream.off("close", early);
         // A stream that was reset also emits "end".
         if (stream.aborted || stream.closed || stream.destroyed || total < declared) early();
-        else resolve(joined(chunks, total));
+        else resolve(joined(chunks));
       };
       stream.on("data", take).on("end", ended).on("close", early);
     });
