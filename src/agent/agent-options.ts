@@ -1,5 +1,6 @@
-// What a runtime gives to an agent.
+// What a runtime gives to an agent, and what the agent passes on to its parts.
 import type { AgentConfig } from "../config/config-types.ts";
+import type { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { Configuration } from "../raft/types.ts";
 
@@ -14,4 +15,11 @@ export interface CoreOptions {
   bootstrap?: Configuration;
   /** Called when the agent has stopped by itself. The process should exit with `exitCode`. */
   stopped(exitCode: number): void;
+}
+
+/** What nearly every part of an agent needs. */
+export interface AgentBasics {
+  readonly config: AgentConfig;
+  readonly platform: Platform;
+  readonly timers: Timers;
 }

@@ -1,7 +1,5 @@
 // An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
 import type { AgentConfig } from "../config/config-types.ts";
-import type { Timers } from "../host/timers.ts";
-import type { Platform } from "../platform.ts";
 import type { ActionEndpoint } from "../rpc/action.ts";
 import { CallDrain } from "../rpc/call-drain.ts";
 import { serveAction } from "../rpc/call-server.ts";
@@ -11,6 +9,7 @@ import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
 import type { Route } from "../rpc/route.ts";
+import type { AgentBasics } from "./agent-options.ts";
 import { Encryption } from "./keys/encryption.ts";
 import { memberHandler, memberPeers } from "./keys/member-calls.ts";
 import type { Part } from "./part.ts";
@@ -19,10 +18,7 @@ import type { Logger } from "./telemetry/logs.ts";
 import { gatewayPeers } from "./wan/gateway-tokens.ts";
 
 /** The dependencies of `PeerNetwork`. */
-export interface PeerNetworkOptions {
-  readonly config: AgentConfig;
-  readonly platform: Platform;
-  readonly timers: Timers;
+export interface PeerNetworkOptions extends AgentBasics {
   readonly logger: Logger;
   /** Answers a call on the path of a gossip pool. Returns null for any other path. */
   answerGossip(path: string, bytes: Uint8Array, from: string, isSealed: boolean): Promise<Uint8Array> | null;

@@ -1,6 +1,5 @@
 // Implements the DNS interface's lookups as queries through `Route`, using the agent's DNS settings.
 import type { Asker } from "../../acl/rights.ts";
-import type { AgentConfig } from "../../config/config-types.ts";
 import type {
   DnsSource,
   InstancesResult,
@@ -12,8 +11,6 @@ import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../.
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthService } from "../../endpoint/health.ts";
 import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
@@ -21,6 +18,7 @@ import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import type { Meter } from "../../util/instrument.ts";
 import type { Random } from "../../util/random.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import { executeQuery } from "../serving/prepared-queries.ts";
 import type { AgentTokens } from "../tokens.ts";
 
@@ -140,10 +138,7 @@ export function dnsSource(
 }
 
 /** The parts of the agent that DNS uses. */
-export interface DnsAgent {
-  readonly config: AgentConfig;
-  readonly platform: Platform;
-  readonly timers: Timers;
+export interface DnsAgent extends AgentBasics {
   readonly random: Random;
   readonly metrics: Meter;
   readonly route: Route;

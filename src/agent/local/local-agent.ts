@@ -3,8 +3,6 @@
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
 import type { Gate } from "../../rpc/gate.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -12,6 +10,7 @@ import { quote } from "../../util/quote.ts";
 import type { Random } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { CONSUL_VERSION } from "../../version.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import type { AgentTokens, TokenKind } from "../tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
@@ -33,10 +32,7 @@ import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
 const SYNC_TOKENS: readonly TokenKind[] = ["agent", "default", "config_file_service_registration"];
 
 /** Dependencies of `LocalAgent`. */
-export interface LocalAgentOptions {
-  config: AgentConfig;
-  platform: Platform;
-  timers: Timers;
+export interface LocalAgentOptions extends AgentBasics {
   random: Random;
   route: Route;
   gate: Gate;

@@ -1,7 +1,6 @@
 // Chooses the agent's LAN pool: a leaf pool if `retry_join` names a URL, an anchor pool if the platform holds the
 // sockets of leaves, and a gossip pool otherwise.
 import type { AgentConfig } from "../../config/config-types.ts";
-import type { Timers } from "../../host/timers.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { PoolNode } from "../../server/leader/reconcile.ts";
@@ -9,6 +8,7 @@ import { OperationalError } from "../../types/error.ts";
 import type { Coordinate } from "../../types/records.ts";
 import type { Meter } from "../../util/instrument.ts";
 import { ORIGIN } from "../../util/vivaldi.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import type { Logs } from "../telemetry/logs.ts";
 import { AnchorPool } from "./anchor-pool.ts";
 import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
@@ -20,10 +20,7 @@ import type { PoolConstructors } from "./pool-constructors.ts";
 import type { JoinResult } from "./retry-join.ts";
 
 /** The parts of the agent that its pool uses. */
-export interface PooledAgent {
-  readonly config: AgentConfig;
-  readonly platform: Platform;
-  readonly timers: Timers;
+export interface PooledAgent extends AgentBasics {
   readonly logs: Logs;
   readonly metrics: Meter;
   /** The transport for gossip. */

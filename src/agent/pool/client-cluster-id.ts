@@ -1,10 +1,9 @@
 // A client agent's cluster id. It is learned from the servers, stored in the data directory and advertised in a tag. If
 // a saved address now belongs to another cluster, that cluster refuses the agent, which falls back to `retry_join`. The
 // id is cleared when all known agents refuse this one, or after two minutes without a server.
-import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView, Tags } from "../../gossip/types.ts";
-import type { Timer, Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import { CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
 import { serversOfBefore } from "./known-servers.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
@@ -13,10 +12,7 @@ import { memberTags, serverTags } from "./member-tags.ts";
 import { ServerSeeker } from "./server-seeker.ts";
 
 /** The parts of the agent that `ClientCluster` uses. */
-export interface ClusteredAgent {
-  readonly config: AgentConfig;
-  readonly platform: Platform;
-  readonly timers: Timers;
+export interface ClusteredAgent extends AgentBasics {
   readonly log: Logger;
   readonly lan: LanPools;
 }

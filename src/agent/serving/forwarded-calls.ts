@@ -1,24 +1,19 @@
 // A server's answers to the requests that other agents forward, on its own port and behind its gateway.
-import type { AgentConfig } from "../../config/config-types.ts";
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
 import { OpenAnswers } from "../../rpc/call-pages.ts";
 import { type CallServer, serveCalls } from "../../rpc/call-server.ts";
 import type { Gate } from "../../rpc/gate.ts";
 import type { Peer } from "../../rpc/peer-door.ts";
 import type { AnyRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import { keyringInLanPool } from "../keys/keyring-calls.ts";
 import type { PeerNetwork } from "../peer-network.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 
 /** The parts of the agent that answer. */
-export interface CalledAgent {
-  readonly config: AgentConfig;
+export interface CalledAgent extends AgentBasics {
   readonly datacenter: string;
   readonly lan: LanPools;
-  readonly platform: Platform;
-  readonly timers: Timers;
   readonly network: PeerNetwork;
   readonly route: Route;
   readonly gate: Gate;

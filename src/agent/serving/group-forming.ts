@@ -1,7 +1,4 @@
 // Forms a Raft group from the servers of the LAN pool, and keeps its cluster id, its level and its witness.
-import type { AgentConfig } from "../../config/config-types.ts";
-import type { Timers } from "../../host/timers.ts";
-import type { Platform } from "../../platform.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { ServerPart } from "../../server/part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
@@ -9,6 +6,7 @@ import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
 import { VERSION } from "../../version.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { ClusterId } from "../pool/cluster-id.ts";
 import { serversOf } from "../pool/known-servers.ts";
@@ -24,10 +22,7 @@ const LEVEL_ROUND_MS = 200;
 const LEVEL_ROUNDS_MAX = 20;
 
 /** The dependencies of `GroupForming`. */
-export interface GroupFormingOptions extends Pick<ServerOptions, "log"> {
-  readonly config: AgentConfig;
-  readonly platform: Platform;
-  readonly timers: Timers;
+export interface GroupFormingOptions extends Pick<ServerOptions, "log">, AgentBasics {
   readonly client: PeerClient;
   readonly lan: LanPools;
   readonly server: Server;

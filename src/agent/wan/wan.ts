@@ -3,10 +3,10 @@
 // port in their tags (Consul's flood join).
 // https://developer.hashicorp.com/consul/docs/architecture/gossip#wan-gossip-pool
 import type { AgentMember } from "../../client/types.ts";
-import type { AgentConfig, RemoteDatacenter } from "../../config/config-types.ts";
+import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { MemberView, Tags } from "../../gossip/types.ts";
-import type { Timer, Timers } from "../../host/timers.ts";
-import type { Peers, Platform } from "../../platform.ts";
+import type { Timer } from "../../host/timers.ts";
+import type { Peers } from "../../platform.ts";
 import { DatacenterRouter, type KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import type { KnownServer } from "../../rpc/datacenter-servers.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
@@ -16,6 +16,7 @@ import type { Counter, Labels, Meter } from "../../util/instrument.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";
 import { distance, HEIGHT_MIN, ORIGIN } from "../../util/vivaldi.ts";
+import type { AgentBasics } from "../agent-options.ts";
 import type { GossipPool } from "../pool/gossip-pool.ts";
 import { poolSettings } from "../pool/gossip-settings.ts";
 import { splitHostPort } from "../pool/member-address.ts";
@@ -26,14 +27,11 @@ import type { Logs } from "../telemetry/logs.ts";
 import { Gateways } from "./gateways.ts";
 
 /** Dependencies of `Wan`. */
-export interface WanOptions {
+export interface WanOptions extends AgentBasics {
   /** Null disables the WAN pool, regardless of the configuration. */
   readonly ways: PoolConstructors | null;
-  readonly config: AgentConfig;
-  readonly platform: Platform;
   readonly peers: Peers;
   readonly client: PeerClient;
-  readonly timers: Timers;
   readonly random: Random;
   readonly logs: Logs;
   readonly meter: Meter;
