@@ -23,6 +23,7 @@ export function tagsSize(tags: Readonly<Record<string, string>>): number {
   return size;
 }
 
+/** Bytes of one member record. */
 export function recordSize(record: MemberRecord): number {
   const { name, address, anchor, tags } = record;
   return textSize(name) + textSize(address) + textSize(anchor ?? "") + tagsSize(tags) + 3 * NAME_BYTES + 6;

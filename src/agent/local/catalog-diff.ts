@@ -58,6 +58,7 @@ export interface Comparison {
   adopted: Map<string, Partial<Pick<NodeService, "Tags" | "TaggedAddresses">>>;
 }
 
+/** What a sync reads of the local state. */
 export type LocalView = Pick<
   LocalState,
   "nodeName" | "services" | "checks" | "checksOf" | "removedServices" | "removedChecks"
