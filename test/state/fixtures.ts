@@ -226,13 +226,18 @@ export function freeze<T>(value: T): T {
 
 /** Serialises any value for comparison, with sorted fields and readable bigints and bytes. */
 export function canonical(value: unknown): string {
-  return JSON.stringify(value, (_, inner: unknown) => {
-    if (typeof inner === "bigint") return `${inner}n`;
-    if (inner instanceof Map) return [...inner];
-    if (inner instanceof Uint8Array) return `bytes ${[...inner].join(",")}`;
-    if (typeof inner === "object" && inner !== null && !Array.isArray(inner)) {
-      return Object.fromEntries(Object.entries(inner).sort(([a], [b]) => (a < b ? -1 : 1)));
-    }
-    return inner;
-  });
+  // A replacer for JSON.stringify is several times slower, and the model test spends most of its time here.
+  if (typeof value === "bigint") return `"${value}n"`;
+  if (typeof value !== "object" || value === null) return JSON.stringify(value);
+  if (value instanceof Uint8Array) return `"bytes ${value.join(",")}"`;
+  let text = "";
+  if (value instanceof Map || Array.isArray(value)) {
+    for (const item of value) text += `${canonical(item) ?? "null"},`;
+    return `[${text.slice(0, -1)}]`;
+  }
+  for (const key of Object.keys(value).sort()) {
+    const inner = canonical((value as Record<string, unknown>)[key]);
+    if (inner !== undefined) text += `${JSON.stringify(key)}:${inner},`;
+  }
+  return `{${text.slice(0, -1)}}`;
 }

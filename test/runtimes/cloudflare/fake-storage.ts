@@ -1,5 +1,5 @@
 // Durable Object storage on `node:sqlite`, which all three runtimes have, for testing storage code without workerd.
-import { DatabaseSync, type SQLInputValue } from "node:sqlite";
+import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import type { ObjectStorage, SqlCursor, SqlStorage, SqlValue } from "../../../runtimes/cloudflare/object-state.ts";
 
 /** The size limit of a value in production. The local runtime allows twice as much. */
@@ -13,6 +13,7 @@ export class FakeStorage implements ObjectStorage {
   /** Rows written so far, as the platform would bill them. */
   written = 0;
   #depth = 0;
+  readonly #statements = new Map<string, StatementSync>();
 
   constructor() {
     this.sql = { exec: (query, ...bindings) => this.#exec(query, bindings), databaseSize: 0 };
@@ -21,7 +22,7 @@ export class FakeStorage implements ObjectStorage {
   #exec(query: string, bindings: SqlValue[]): SqlCursor {
     for (const value of bindings)
       if (value instanceof Uint8Array && value.length > VALUE_BYTES_MAX) throw new Error("string or blob too big");
-    const statement = this.database.prepare(query);
+    const statement = this.#prepared(query);
     const bound = bindings.map((value): SQLInputValue =>
       value instanceof ArrayBuffer ? new Uint8Array(value) : value,
     );
@@ -43,8 +44,15 @@ export class FakeStorage implements ObjectStorage {
     };
   }
 
+  /** Preparing a statement takes longer than running it. */
+  #prepared(query: string): StatementSync {
+    const statement = this.#statements.get(query) ?? this.database.prepare(query);
+    this.#statements.set(query, statement);
+    return statement;
+  }
+
   #changes(): number {
-    return Number((this.database.prepare("SELECT total_changes() AS n").get() as { n: number }).n);
+    return Number((this.#prepared("SELECT total_changes() AS n").get() as { n: number }).n);
   }
 
   transactionSync<T>(run: () => T): T {
