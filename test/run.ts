@@ -17,7 +17,10 @@ import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
 
 const ONLY_NODE = /\.(?:node\.test|slow)\.ts$/;
-const MOSTLY_WAITS = /\/(?:cloudflare\/.*|package\/readme|wire-format\/watch-stream)\.node\.test\.ts$/;
+const MOSTLY_WAITS =
+  /\/(?:cloudflare\/.*|package\/readme|wire-format\/watch-stream)\.node\.test\.ts$|\/(?:cloudflare\/acl|acl-all-runtimes)\.slow\.ts$/;
+/** These start first, so that no processor sits idle at the end. */
+const LONGEST = /\/conformance\.node\.test\.ts$|\/(?:package|fresh-clone|sim\/runs)\.slow\.ts$/;
 /** These allow no failed request, which servers cannot promise while other tests starve them. They run last, alone. */
 const NEEDS_QUIET = /\/(?:replacement|rollout|auto-certificates)\.slow\.ts$/;
 const LOG_LINES = 60;
@@ -78,12 +81,13 @@ const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.te
 const joinable = onlyNode.filter((name) => !flags.slow && !needsOwnProcess(name));
 // Bun shares modules between files by itself. The tests of the runtimes often wait, so they get a process of their own.
 const forBun = Map.groupBy(shared, (name) => (topFolder(name) === "test/runtimes" ? "test/runtimes" : "the rest"));
-// The long jobs go first, so that no processor sits idle at the end.
+const single = onlyNode.filter((name) => !joinable.includes(name));
 const busy = [
+  ...underNode(single.filter((name) => LONGEST.test(name)).map(alone)),
   ...[...forBun].flatMap(([title, paths]) => under("bun", title, paths)),
   ...underNode(batchesOf(joinable, scratch, "Node-only")),
   ...batches.flatMap((batch) => [...underNode([batch]), ...under("deno", batch.title, [batch.path])]),
-  ...underNode(onlyNode.filter((name) => !joinable.includes(name)).map(alone)),
+  ...underNode(single.filter((name) => !LONGEST.test(name)).map(alone)),
 ];
 const processors = Math.min(4, Math.max(2, availableParallelism()));
 await Promise.all([
