@@ -14,7 +14,7 @@ const groups: readonly Command[] = [
 ];
 
 /** The commands of the core. Those of the features are in features/commands.ts. */
-export const coreCommands: readonly CommandModule[] = [
+const coreCommands: readonly CommandModule[] = [
   [["acl", "login", "logout"], async () => (await import("./commands/acl/index.ts")).aclCommands],
   ["agent", async () => (await import("./commands/agent.ts")).agent],
   ["catalog datacenters", async () => (await import("./commands/catalog-datacenters.ts")).catalogDatacenters],

@@ -27,7 +27,7 @@ export const noPeer: Decoder<string> = empty("cluster peering is not supported")
 export const noSamenessGroup: Decoder<string> = empty("sameness groups are a Consul Enterprise feature");
 
 /** Accepts only the default namespace or partition. */
-export const onlyDefault: Decoder<unknown> = madeOf({ words: ["", "default"] }, (value, path) => {
+const onlyDefault: Decoder<unknown> = madeOf({ words: ["", "default"] }, (value, path) => {
   if (value === undefined || value === null || value === "" || value === "default") return "";
   throw new DecodeError(`json: unknown field ${quote(path.slice(path.lastIndexOf(".") + 1))}`);
 });
