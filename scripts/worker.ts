@@ -9,6 +9,7 @@ import remapping from "@jridgewell/remapping";
 import { build, type Plugin } from "esbuild";
 import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
+import { afterStart } from "./worker-chunks.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -43,8 +44,9 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     external: ["cloudflare:*"],
-    plugins: [withoutSummaries],
+    plugins: [afterStart, withoutSummaries],
     logLevel: "warning",
+    logOverride: { "ignored-bare-import": "silent" },
   });
   for (const name of readdirSync(outdir)) if (name.endsWith(".js")) minifyAgain(outdir, name);
 }

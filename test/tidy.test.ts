@@ -164,7 +164,7 @@ test("imports: none climbs the order of the folders, so the core imports no feat
 });
 
 test("imports: a feature imports only the features before it in the list", () => {
-  const order = /features: .* = \[(.*)\]/.exec(read("src/features/all.ts"))![1]!.split(", ");
+  const order = /features: .* = \[(.*), onDemand\]/.exec(read("src/features/all.ts"))![1]!.split(", ");
   const rank = (path: string): number => order.indexOf(/^src\/features\/([\w-]+)\//.exec(path)?.[1] ?? "");
   const folders = readdirSync(join(root, "src/features")).filter((name) => !name.includes("."));
   assert.deepEqual(folders.toSorted(), order.toSorted());

@@ -1,7 +1,9 @@
 // `proconsul/browser`: a client agent in a page, worker or service worker. It joins a datacenter as a leaf, so it makes
 // calls but receives none. It serves the whole API locally and stores its ID, services and checks in IndexedDB.
+import { poolConstructors as pools } from "../../src/agent/pool/pool-constructors.ts";
 import { buildConfig } from "../../src/config/agent-config.ts";
-import { createAgent, type RunningAgent } from "../../src/index.ts";
+import { features } from "../../src/features/all.ts";
+import { type RunningAgent, startAgent } from "../../src/http/running-agent.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text, utf8, uuid } from "../../src/util/bytes.ts";
 import { IdbBlobs } from "./blobs.ts";
@@ -68,7 +70,10 @@ export async function startBrowserAgent(options: BrowserAgentOptions): Promise<R
     logLevel: result.config.logLevel,
     wake: () => running?.wake(),
   });
-  running = await createAgent({ config: { ...result.config, nodeId }, platform, stopped: () => {} });
+  running = await startAgent(
+    { config: { ...result.config, nodeId }, platform, stopped: () => {} },
+    { pools, features, isLean: true },
+  );
   // Run any timer that fired while the agent was starting.
   running.wake();
   return running;

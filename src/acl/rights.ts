@@ -67,3 +67,6 @@ export const toWrite = (resource: Resource, name = ""): Need => ({ resource, nam
 
 /** The need to list the keys under a prefix. It is always met unless `enable_key_list_policy` is set. */
 export const toList = (prefix: string): Need => ({ resource: "key", name: prefix, access: "list" });
+
+/** The level that introduced ACLs. */
+export const ACL_LEVEL = 2;

@@ -66,6 +66,8 @@ export class Agent implements Topology {
   readonly events: Events = new Events();
   /** What other agents may call on a server, by name. It is filled before the start. */
   readonly endpoints: Map<string, AnyEndpoint> = new Map();
+  /** Loads the routes and endpoints that a lean agent started without. Null once they are there. */
+  loadRest: (() => Promise<void>) | null = null;
   /** The read options of a query that sets none. */
   readonly defaultQuery: QueryOptions;
   /** If a feature sets this before the start, a `-dev` agent serves it. It takes no writes, and nothing expires. */

@@ -1,6 +1,6 @@
 // Keeps the last 256 user events that this agent received. https://developer.hashicorp.com/consul/api-docs/event
 import { decode, encode } from "../codec/value.ts";
-import { matchesPattern } from "../filter/pattern.ts";
+import { loadPatterns, matchesPattern } from "../filter/pattern.ts";
 import { isUuid } from "../util/bytes.ts";
 
 /** A user event. The filters are regular expressions that each receiver evaluates. */
@@ -32,14 +32,27 @@ export class Events {
   readonly #waiting = new Set<() => void>();
   /** Whether an event is meant for this node; null before `start`. */
   #isMine: ((event: ReceivedEvent) => boolean) | null = null;
-  /** Events received before `start`. */
+  /** Events received before `start`, or while RE2 loads. */
   readonly #early: ReceivedEvent[] = [];
 
   /** Starts filtering events. Call it once the local services are loaded. */
   start(nodeName: string, services: ReadonlyMap<string, { readonly service: EventTarget }>): void {
     const targets = (): EventTarget[] => Array.from(services.values(), ({ service }) => service);
     this.#isMine = (event) => isEventFor(event, nodeName, targets());
-    for (const event of this.#early.splice(0).filter(this.#isMine)) this.note(event);
+    this.#sift();
+  }
+
+  /** Records the received events that are meant for this node, in their order. */
+  #sift(): void {
+    if (this.#isMine === null) return;
+    const loading = this.#early.some((event) => event.NodeFilter + event.ServiceFilter !== "") ? loadPatterns() : null;
+    if (loading === null) for (const event of this.#early.splice(0).filter(this.#isMine)) this.note(event);
+    // If RE2 cannot be loaded, the newest events stay, and the next one tries again.
+    else
+      loading.then(
+        () => this.#sift(),
+        () => this.#early.splice(0, this.#early.length - KEPT),
+      );
   }
 
   /** Records an event, unless it is a duplicate. */
@@ -54,8 +67,8 @@ export class Events {
   receive(payload: Uint8Array, time: number): boolean {
     const event = decodeEvent(payload, time);
     if (event === null) return false;
-    if (this.#isMine === null) this.#early.push(event);
-    else if (this.#isMine(event)) this.note(event);
+    this.#early.push(event);
+    this.#sift();
     return true;
   }
 

@@ -18,6 +18,8 @@ export interface Guarded<A, R, S> {
   readonly name: string;
   /** The store serves it even while it is fenced: it concerns the servers themselves, or nobody else can answer. */
   readonly ignoresFence?: true | undefined;
+  /** A query or command that may compile regular expressions, other than those in its argument `filter`. */
+  readonly usesPatterns?: true;
   /** The field of the result that can be a long list, unless the result itself is the list. */
   readonly list?: string;
   /** The permissions that the asker must have, all of them. See also `noToken` and `anyToken`. */

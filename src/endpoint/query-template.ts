@@ -1,7 +1,7 @@
 // Prepared query templates: https://developer.hashicorp.com/consul/api-docs/query#prepared-query-templates. A template
 // matches names by prefix and is rendered with the requested name.
-import { RE2JS } from "re2js";
-import { compilePattern } from "../filter/pattern.ts";
+import type { RE2JS } from "re2js";
+import { compilePattern, re2 } from "../filter/pattern.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
@@ -42,6 +42,7 @@ export function checkTemplate(query: Pick<PreparedQuery, "Template">): void {
 }
 
 function compile(expression: string): RE2JS {
+  re2();
   try {
     return compilePattern(expression);
   } catch (error) {

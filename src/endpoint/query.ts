@@ -21,6 +21,7 @@ const refused = (message: string): OperationalError => new OperationalError("ref
 export const queryCreate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.create",
+  usesPatterns: true,
   needs: (draft) => queryNeeds(draft, "write"),
   prepare(context, draft): Prepared<string> {
     if (draft.ID !== "") throw refused("ID must be empty when creating a new prepared query");
@@ -33,6 +34,7 @@ export const queryCreate: CommandEndpoint<QueryDraft, string> = {
 export const queryUpdate: CommandEndpoint<QueryDraft, string> = {
   kind: "command",
   name: "query.update",
+  usesPatterns: true,
   needs: (draft, state) => [...queryNeeds(draft, "write"), ...storedNeeds(state, draft.ID, "write")],
   prepare(context, draft): Prepared<string> {
     requireQuery(context.state, draft.ID);
@@ -125,6 +127,7 @@ export const queryGet: QueryEndpoint<string, readonly PreparedQuery[]> = {
 export const queryExplain: QueryEndpoint<string, PreparedQuery> = {
   kind: "query",
   name: "query.explain",
+  usesPatterns: true,
   needs: (idOrName, state) => queryNeeds(state.queryResolve(idOrName).value?.query ?? null, "read"),
   visible: redacted,
   isFiltered: () => false,
@@ -159,6 +162,7 @@ export interface ExecuteArgs {
 export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
   kind: "query",
   name: "query.execute",
+  usesPatterns: true,
   needs: anyToken,
   storedToken: ({ idOrName }, state) => state.queryResolve(idOrName).value?.query.Token ?? "",
   visible(result, rights, { connect }, state) {

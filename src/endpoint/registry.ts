@@ -1,20 +1,11 @@
 // Lists the queries and commands that can be forwarded, and converts their results to plain data.
 import type { Usage } from "../state/read.ts";
-import * as aclPolicies from "./acl/policies.ts";
-import * as aclReplication from "./acl/replication.ts";
-import * as aclTokenReads from "./acl/token-reads.ts";
-import * as aclTokenWrites from "./acl/token-writes.ts";
 import * as catalog from "./catalog.ts";
-import * as configEntry from "./config-entries.ts";
 import * as coordinate from "./coordinate.ts";
 import type { CommandEndpoint, QueryEndpoint } from "./endpoint.ts";
-import * as federation from "./federation.ts";
 import * as health from "./health.ts";
 import * as kvFeed from "./kv-feed.ts";
 import * as kv from "./kv.ts";
-import * as operator from "./operator.ts";
-import * as queryFailover from "./query-failover.ts";
-import * as query from "./query.ts";
 import * as session from "./session.ts";
 import * as txn from "./txn.ts";
 
@@ -30,31 +21,20 @@ export interface ValueForm {
 const isEndpoint = (value: unknown): value is StoreEndpoint =>
   typeof value === "object" && value !== null && "kind" in value && "name" in value;
 
-const areas: readonly object[] = [
-  aclPolicies,
-  aclReplication,
-  aclTokenReads,
-  aclTokenWrites,
-  catalog,
-  configEntry,
-  coordinate,
-  federation,
-  health,
-  kv,
-  kvFeed,
-  operator,
-  query,
-  queryFailover,
-  session,
-  txn,
-];
-
 /** The queries and commands that these modules export. */
 export const endpointsIn = (...modules: readonly object[]): StoreEndpoint[] =>
   modules.flatMap((module) => Object.values(module) as unknown[]).filter(isEndpoint);
 
-/** Those of the core. */
-export const storeEndpoints: readonly StoreEndpoint[] = endpointsIn(...areas);
+/** Those that agents call all the time. The others are in agent/actions/registry.ts. */
+export const commonEndpoints: readonly StoreEndpoint[] = endpointsIn(
+  catalog,
+  coordinate,
+  health,
+  kv,
+  kvFeed,
+  session,
+  txn,
+);
 
 type Rows = (readonly [string, unknown])[];
 const rows = (map: ReadonlyMap<string, unknown>): Rows => [...map];
@@ -65,7 +45,7 @@ const forms: ReadonlyMap<string, ValueForm> = new Map<string, ValueForm>([
     { pack: (value) => rows(value as ReadonlyMap<string, unknown>), unpack: (packed) => new Map(packed as Rows) },
   ],
   [
-    operator.operatorUsage.name,
+    "operator.usage",
     {
       pack: (value) => {
         const { connectServiceInstances, configEntries, ...counts } = value as Usage;

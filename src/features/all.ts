@@ -1,6 +1,7 @@
 // The features that every entry point builds in. A new feature is one folder, and one line here. See DESIGN.md.
 import type { CoreOptions } from "../agent/agent-options.ts";
 import type { Feature } from "../http/feature.ts";
+import { lazy } from "../util/lazy.ts";
 import { backup, type BackupOptions } from "./backup/index.ts";
 import { ca, type CaOptions } from "./ca/index.ts";
 import { history } from "./history/index.ts";
@@ -12,5 +13,7 @@ import { page } from "./page/index.ts";
 /** The options of `createAgent`. */
 export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
 
+const onDemand: Feature = { rest: lazy(async () => (await import("./rest.ts")).apis) };
+
 /** A later feature wraps a route around an earlier one. */
-export const features: readonly Feature<AgentOptions>[] = [login, ca, mesh, page, migration, backup, history];
+export const features: readonly Feature<AgentOptions>[] = [login, ca, mesh, page, migration, backup, history, onDemand];

@@ -1,13 +1,13 @@
 // Compiles a `?filter=` expression into a predicate over a record type. Semantics and errors follow go-bexpr 0.1.2. We
 // add limits on its length, its comparisons, its nesting and the size of its regular expressions.
 
-import { RE2JS } from "re2js";
+import type { RE2JS } from "re2js";
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import type { Expression, Match } from "./expression.ts";
 import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field.ts";
 import { parseExpression } from "./parser.ts";
-import { checkPatterns } from "./pattern.ts";
+import { checkPatterns, re2 } from "./pattern.ts";
 
 /** Returns true to keep a record. */
 export type Filter = (record: object) => boolean;
@@ -19,7 +19,7 @@ const CHARS_MAX = 131_072;
 type Test = (value: unknown) => boolean;
 
 /**
- * Compiles `text` into a filter. An empty string keeps every record.
+ * Compiles `text` into a filter. An empty string keeps every record. Wait for `loadPatternsFor` first.
  * @throws OperationalError `refused` for a syntax error, an unknown field or an invalid comparison, and
  * `invalid-request` for an expression that is too long.
  */
@@ -28,8 +28,10 @@ export function compileFilter(text: string, fields: FieldSet): Filter {
   const expression = parseFilter(text);
   const comparisons = comparisonsOf(expression);
   checkSize(comparisons.length, COMPARISONS_MAX, "comparisons");
+  const patterns = comparisons.filter(({ operator }) => operator.endsWith("Matches")).map(({ value = "" }) => value);
+  if (patterns.length > 0) re2();
   return refusing(() => {
-    checkPatterns(comparisons.filter(({ operator }) => operator.endsWith("Matches")).map(({ value = "" }) => value));
+    checkPatterns(patterns);
     return compile(expression, { kind: "object", fields });
   });
 }
@@ -166,7 +168,7 @@ function contains(literal: Literal, field: Field): Test {
 function matches(pattern: string): Test {
   let regex: RE2JS;
   try {
-    regex = RE2JS.compile(pattern);
+    regex = re2().compile(pattern);
   } catch (error) {
     const message = `Failed to compile regular expression ${quote(pattern)}: ${(error as Error).message}`;
     throw new Error(message, { cause: error });

@@ -1,7 +1,9 @@
 // User-supplied regular expressions, in the RE2 syntax that Go users know. RE2's cost is linear in the size of the
 // pattern after its repetitions are expanded. That size can be large even for a short pattern like `(.{1000})`, so we
 // check it before compiling.
-import { RE2JS } from "re2js";
+import type { RE2JS } from "re2js";
+import { assert } from "../util/assert.ts";
+import { lazy } from "../util/lazy.ts";
 
 const CHARS_MAX = 1024;
 /** The limit on the total expanded size of one request's patterns. Patterns of this size take roughly 10 ms. */
@@ -10,6 +12,22 @@ const SIZE_MAX = 10_000;
 /** Matches an escape, quoted text, a class, a repetition or any other character. */
 const TOKEN =
   /\\Q[^]*?(?:\\E|$)|\\(?:[pPx]\{[^}]*\}|[^])|\[\^?\]?(?:\\[^]|\[:\w+:\]|[^\]\\])*\]|\{(\d+)(?:,(\d*))?\}|[^]/g;
+
+let loaded: typeof RE2JS | null = null;
+const load = lazy(async () => void (loaded = (await import("./re2.ts")).RE2JS));
+
+/** RE2 is large and rarely needed. Wait for this before a pattern is compiled. Null if it is loaded already. */
+export const loadPatterns = (): Promise<void> | null => (loaded === null ? load() : null);
+
+/** Like `loadPatterns`, but null too if this filter cannot have a pattern. */
+export const loadPatternsFor = (filter: unknown): Promise<void> | null =>
+  loaded === null && typeof filter === "string" && filter.includes("matches") ? load() : null;
+
+/** Call it outside any `try` that blames the pattern. @throws AssertionError if nobody waited for `loadPatterns`. */
+export function re2(): typeof RE2JS {
+  assert(loaded !== null, "RE2 is not loaded");
+  return loaded;
+}
 
 /** @throws Error if the patterns are too expensive to compile or match. */
 export function checkPatterns(patterns: readonly string[]): void {
@@ -49,7 +67,7 @@ function sizeOf(pattern: string): number {
 /** Compiles a user's regular expression. @throws Error if it is invalid or too expensive. */
 export function compilePattern(pattern: string): RE2JS {
   checkPatterns([pattern]);
-  return RE2JS.compile(pattern);
+  return re2().compile(pattern);
 }
 
 /** True if any part of the text matches. An invalid pattern matches nothing; an empty one matches everything. */
@@ -57,7 +75,8 @@ export function matchesPattern(pattern: string, text: string): boolean {
   if (pattern === "") return true;
   try {
     return compilePattern(pattern).test(text);
-  } catch {
+  } catch (error) {
+    if (loaded === null) throw error;
     return false;
   }
 }

@@ -1,6 +1,7 @@
 // The HTTP API: an app built from the route table. `handle` maps a plain request to a plain reply, and is
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import type { Agent } from "../agent/agent.ts";
+import { loadPatternsFor } from "../filter/pattern.ts";
 import { turnsOf } from "../host/turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
@@ -37,7 +38,7 @@ const UNLIMITED = /^\/(?:debug|v1\/(?:agent|status|operator\/(?:raft|autopilot))
 
 export class HttpApp {
   readonly #agent: Agent;
-  readonly #find: (path: string) => Serve | undefined;
+  #find: (path: string) => Serve | undefined = () => undefined;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
   /** The headers that the configuration adds to every reply. */
@@ -45,10 +46,12 @@ export class HttpApp {
   readonly #deniesByDefault: boolean;
   readonly #audit: AuditLog | null;
   readonly #cors: Cors;
+  readonly #parts: readonly FeaturePart[];
   readonly #answering: readonly FeaturePart[];
   readonly #dressed = new WeakMap<Reply, Reply>();
 
-  constructor(agent: Agent, rows: readonly RouteRow[], parts: readonly FeaturePart[]) {
+  constructor(agent: Agent, parts: readonly FeaturePart[]) {
+    this.#parts = parts;
     this.#agent = agent;
     this.#answering = parts.filter((part) => part.answer !== undefined);
     this.#cache = new HttpReplyCache(agent);
@@ -62,8 +65,12 @@ export class HttpApp {
       ...this.#cors.headers,
       ...(agent.config.translateWanAddrs ? ["X-Consul-Translate-Addresses", "true"] : []),
     ];
+  }
+
+  /** Replaces the routes. */
+  serve(rows: readonly RouteRow[]): void {
     const wrapped = rows.map((row) =>
-      parts.reduce((inner, part) => ({ ...inner, handle: part.wrap?.(inner) ?? inner.handle }), row),
+      this.#parts.reduce((inner, part) => ({ ...inner, handle: part.wrap?.(inner) ?? inner.handle }), row),
     );
     this.#find = routerOf(new Map([...byPath(wrapped)].map(([path, methods]) => [path, this.#server(path, methods)])));
   }
@@ -142,7 +149,18 @@ export class HttpApp {
     }
     // Consul's routes do not allow HEAD.
     if (method === "HEAD") return this.#dress(textReply(405, "method HEAD not allowed"));
-    return this.#find(path)?.(asked) ?? this.#dress(notFound(asked));
+    return this.#dispatch(path, asked);
+  }
+
+  #dispatch(path: string, request: HttpRequest): Reply | Promise<Reply> {
+    return (
+      this.#find(path)?.(request) ??
+      this.#agent.loadRest?.().then(
+        () => this.#dispatch(path, request),
+        (error) => this.#dress(errorReply(error, () => {})),
+      ) ??
+      this.#dress(notFound(request))
+    );
   }
 
   async fetch(request: Request, remoteAddress = ""): Promise<Response> {
@@ -186,7 +204,9 @@ export class HttpApp {
         context.startedMs = startedMs;
         refuseEnterprise(context);
         if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
-        const answer = turns.timed(name, () => row.handle(context));
+        const run = (): Reply | Promise<Reply> => turns.timed(name, () => row.handle(context));
+        const loading = question < 0 ? null : loadPatternsFor(context.query.get("filter"));
+        const answer = loading === null ? run() : loading.then(run);
         if (answer instanceof Promise)
           return answer.then(
             (late) => this.#answered(context, late, metrics, startedMs),

@@ -1,6 +1,6 @@
 // /v1/event: https://developer.hashicorp.com/consul/api-docs/event.
 import { eventFire, eventList } from "../agent/actions/events.ts";
-import { compilePattern } from "../filter/pattern.ts";
+import { compilePattern, loadPatterns } from "../filter/pattern.ts";
 import { OperationalError } from "../types/error.ts";
 import { uuid } from "../util/bytes.ts";
 import type { Context } from "./context.ts";
@@ -35,6 +35,7 @@ async function fire(c: Context): Promise<Reply> {
   const NodeFilter = query.get("node") ?? "";
   const ServiceFilter = query.get("service") ?? "";
   const TagFilter = query.get("tag") ?? "";
+  if (NodeFilter + ServiceFilter + TagFilter !== "") await loadPatterns();
   for (const [what, pattern] of [
     ["node", NodeFilter],
     ["service", ServiceFilter],

@@ -9,12 +9,18 @@ import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
 import type { Watch } from "./watch.ts";
 
-/** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */
-export interface Feature<O = object> extends GuardedFeature {
+/** What the core or a feature serves. */
+export interface Api {
   readonly routes?: readonly RouteRow[];
   readonly watches?: readonly Watch[];
   /** The queries, commands and actions that other agents may call by name. Each replaces an earlier one of its name. */
   readonly endpoints?: readonly AnyEndpoint[];
+}
+
+/** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */
+export interface Feature<O = object> extends Api, GuardedFeature {
+  /** More of the same, in a module of its own. A lean agent loads it on the first request that it does not know. */
+  rest?(): Promise<readonly Api[]>;
   /** Checks its settings, before an agent is built and for `proconsul validate`. @throws OperationalError */
   validate?(config: AgentConfig): void | Promise<void>;
   /**
@@ -27,7 +33,7 @@ export interface Feature<O = object> extends GuardedFeature {
 
 /** A feature on one agent. */
 export interface FeaturePart extends Part {
-  /** Returns the handler to use for a route, which may answer in the store's place. Called once for each route. */
+  /** Returns the handler to use for a route, which may answer in the store's place. Called before its first request. */
   wrap?(row: RouteRow): RouteRow["handle"];
   /** Answers a request for a path outside the API. Returns null to leave it to the routes. */
   answer?(request: HttpRequest, path: string): Promise<Reply> | null;

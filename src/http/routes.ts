@@ -1,50 +1,42 @@
-// The routes of the core, grouped by area.
-import { aclRightsRoutes } from "./acl-rights.ts";
-import { aclRoutes } from "./acl.ts";
+// The API of the core, and how it is joined with that of the features.
+import { commonEndpoints } from "../endpoint/registry.ts";
+import { lazy } from "../util/lazy.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
 import { agentServiceRoutes } from "./agent-services.ts";
-import { agentRoutes } from "./agent.ts";
 import { catalogRoutes } from "./catalog.ts";
-import { coordinateRoutes } from "./coordinate.ts";
-import { diagnosticRoutes } from "./diagnostics.ts";
-import { eventRoutes } from "./event.ts";
-import type { Feature } from "./feature.ts";
-import { federationRoutes } from "./federation.ts";
+import type { Api, Feature } from "./feature.ts";
 import { healthRoutes } from "./health.ts";
 import { kvRoutes } from "./kv.ts";
-import { metricsRoutes } from "./metrics.ts";
-import { openApiRoutes } from "./openapi.ts";
-import { operatorRoutes } from "./operator.ts";
-import { queryRoutes } from "./query.ts";
 import type { RouteRow } from "./route-table.ts";
 import { sessionRoutes } from "./session.ts";
-import { snapshotRoutes } from "./snapshot.ts";
 import { statusRoutes } from "./status.ts";
 import { txnRoutes } from "./txn.ts";
 import { coreWatches, watchRoutes } from "./watch.ts";
 
-/** The core's routes, and then those of the features. */
-export const routesWith = (features: readonly Feature<never>[]): RouteRow[] => [
-  ...agentRoutes,
-  ...agentServiceRoutes,
-  ...agentCheckRoutes,
-  ...metricsRoutes,
-  ...kvRoutes,
-  ...catalogRoutes,
-  ...healthRoutes,
-  ...sessionRoutes,
-  ...txnRoutes,
-  ...watchRoutes([...coreWatches, ...features.flatMap(({ watches = [] }) => watches)]),
-  ...eventRoutes,
-  ...coordinateRoutes,
-  ...queryRoutes,
-  ...statusRoutes,
-  ...operatorRoutes,
-  ...federationRoutes,
-  ...snapshotRoutes,
-  ...diagnosticRoutes,
-  ...aclRoutes,
-  ...aclRightsRoutes,
-  ...openApiRoutes,
-  ...features.flatMap(({ routes = [] }) => routes),
+/** Keys, services, health and sessions are there from the start. */
+export const core: Feature = {
+  routes: [
+    ...agentServiceRoutes,
+    ...agentCheckRoutes,
+    ...kvRoutes,
+    ...catalogRoutes,
+    ...healthRoutes,
+    ...sessionRoutes,
+    ...txnRoutes,
+    ...statusRoutes,
+  ],
+  watches: coreWatches,
+  endpoints: commonEndpoints,
+  rest: lazy(async () => [(await import("./rest.ts")).api]),
+};
+
+/** Loads the rest of each, and puts it right after its owner. */
+export async function withRest(owners: readonly Feature<never>[]): Promise<Api[]> {
+  return (await Promise.all(owners.map(async (owner) => [owner, ...((await owner.rest?.()) ?? [])]))).flat();
+}
+
+/** The routes of these parts, with one for each of their watches. */
+export const routesOf = (parts: readonly Api[]): RouteRow[] => [
+  ...parts.flatMap(({ routes = [] }) => routes),
+  ...watchRoutes(parts.flatMap(({ watches = [] }) => watches)),
 ];

@@ -1,6 +1,5 @@
 // Combines an agent with its HTTP API and exposes the entry points that a runtime calls.
 import { memberMaintenance } from "../agent/actions/maintenance.ts";
-import { coreEndpoints } from "../agent/actions/registry.ts";
 import type { CoreOptions } from "../agent/agent-options.ts";
 import { Agent } from "../agent/agent.ts";
 import { ClientRole } from "../agent/client-role.ts";
@@ -9,14 +8,16 @@ import type { Role } from "../agent/role.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import { ConfiguredWatches } from "../agent/watch/watches.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
+import { loadPatterns } from "../filter/pattern.ts";
 import type { GatewayDoor } from "../rpc/gateway-door.ts";
 import { lazy } from "../util/lazy.ts";
 import { HttpApp } from "./app.ts";
-import type { Feature, FeaturePart } from "./feature.ts";
+import type { Api, Feature, FeaturePart } from "./feature.ts";
 import { gatewayGuard } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
-import { routesWith } from "./routes.ts";
+import type { RouteRow } from "./route-table.ts";
+import { core, routesOf, withRest } from "./routes.ts";
 
 /** A started agent, as a runtime sees it. */
 export interface RunningAgent {
@@ -54,6 +55,8 @@ export interface AgentBuild<O> {
   /** Null if the agent's only links are the sockets that its platform holds. */
   readonly pools: PoolConstructors | null;
   readonly features: readonly Feature<O>[];
+  /** Loads rarely used code on demand, where every start pays for it. An agent on a machine loads it at once. */
+  readonly isLean?: boolean;
 }
 
 /** A client agent never loads Raft or the store. */
@@ -71,7 +74,7 @@ async function roleMaker(
 /** Creates and starts an agent. @throws OperationalError that explains the problem and how to fix it. */
 export async function startAgent<O>(
   options: CoreOptions & O,
-  { pools, features }: AgentBuild<O>,
+  { pools, features, isLean = false }: AgentBuild<O>,
 ): Promise<RunningAgent> {
   refuseUnsupported(options.config, options.platform);
   for (const feature of features) await feature.validate?.(options.config);
@@ -89,15 +92,31 @@ export async function startAgent<O>(
     }),
   );
   network.gateway.guard = gatewayGuard(config, features);
-  for (const endpoint of [...coreEndpoints, ...features.flatMap(({ endpoints = [] }) => endpoints)])
-    agent.endpoints.set(endpoint.name, endpoint);
   const parts: FeaturePart[] = [];
   for (const feature of features) {
     const part = await feature.attach?.(agent, options);
     if (part) parts.push(part);
   }
   for (const part of parts) agent.add(part);
-  const app = new HttpApp(agent, routesWith(features), parts);
+  const app = new HttpApp(agent, parts);
+  const serve = (apis: readonly Api[], routes: readonly RouteRow[]): void => {
+    for (const endpoint of apis.flatMap(({ endpoints = [] }) => endpoints))
+      agent.endpoints.set(endpoint.name, endpoint);
+    app.serve(routes);
+  };
+  const first = [core, ...features];
+  agent.loadRest = async () => {
+    const whole = await withRest(first);
+    if (agent.loadRest !== null) serve(whole, routesOf(whole));
+    agent.loadRest = null;
+  };
+  // The route that merges watches must know them all.
+  if (isLean)
+    serve(
+      first,
+      routesOf(first).filter(({ path }) => path !== "/v1/watch"),
+    );
+  else await Promise.all([agent.loadRest(), loadPatterns()]);
   await agent.start();
   return {
     agent,

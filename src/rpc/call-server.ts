@@ -58,6 +58,8 @@ export interface CallServer {
   readonly agent: unknown;
   /** The endpoints that other agents may call, by name. */
   readonly endpoints: ReadonlyMap<string, AnyEndpoint>;
+  /** Adds the endpoints that are loaded on demand. Returns undefined if there are no more. */
+  loadRest(): Promise<void> | undefined;
   readonly outcomes: RequestOutcomes;
   readonly drain: CallDrain;
   readonly answers: OpenAnswers;
@@ -130,6 +132,8 @@ function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: Wire
     try {
       const [name, args, token, write, address, agent] = fields;
       if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
+      // The sender repeats it as a call of its own, which waits for the code.
+      if (!host.endpoints.has(name) && host.loadRest()?.catch(() => {}) !== undefined) return null;
       const request = requestOf(host, { name, args, token, write, address, agent });
       if (request.endpoint.kind !== "command" || !mayBatch(request.endpoint, request.args)) return null;
       // Fetching a token from another datacenter would delay the whole batch.
@@ -175,6 +179,8 @@ async function answerCall(
 ): Promise<Uint8Array> {
   const { route, server, outcomes, drain } = host;
   const { name, id } = call;
+  const loading = host.endpoints.has(name) ? undefined : host.loadRest();
+  if (loading !== undefined) await loading;
   if (call.leaderOnly === true && !server.leading) throw notLeader();
   const answerer: Answerer = call.leaderOnly === true ? server.requests : route;
   const request = requestOf(host, call);

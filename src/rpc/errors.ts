@@ -33,3 +33,6 @@ export const noPast = (): OperationalError =>
     "invalid-request",
     "This request cannot take ?at=: it is not a read of data that the journal keeps",
   );
+
+/** Why a read-only server refuses a write. */
+export const READ_ONLY = "This agent shows a backup and is read-only";

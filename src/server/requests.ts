@@ -1,7 +1,8 @@
 // Takes a server's queries and commands through the gate, and on to its reads or its writes.
+import { loadPatterns, loadPatternsFor } from "../filter/pattern.ts";
 import type { Answer, SharedRead } from "../rpc/answer.ts";
 import type { Gate } from "../rpc/gate.ts";
-import type { CommandRequest, QueryRequest } from "../rpc/request.ts";
+import type { AnyRequest, CommandRequest, QueryRequest } from "../rpc/request.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { AclDuties } from "./acl/acl-duties.ts";
@@ -41,8 +42,8 @@ export class ServerRequests {
   /** See `Authority.query`. */
   query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>> {
     const { aclDuties, acl, reads, gate, instruments } = this.#server;
-    const { settingUp } = aclDuties;
-    if (settingUp !== null) return reads.after(settingUp, request, (rest) => this.query(rest));
+    const hold = aclDuties.settingUp ?? patternsFor(request);
+    if (hold !== null) return reads.after(hold, request, (rest) => this.query(rest));
     const ofPrimary = request.endpoint.acl === undefined ? null : acl.query(request);
     if (ofPrimary !== null) return ofPrimary;
     instruments.requests.add(1);
@@ -68,8 +69,8 @@ export class ServerRequests {
   /** See `Authority.command`. */
   command<A, R>(request: CommandRequest<A, R>): R | Promise<R> {
     const { aclDuties, acl, gate } = this.#server;
-    const { settingUp } = aclDuties;
-    if (settingUp !== null) return settingUp.then(() => this.command(request));
+    const hold = aclDuties.settingUp ?? patternsFor(request);
+    if (hold !== null) return hold.then(() => this.command(request));
     const ofPrimary = request.endpoint.acl === undefined ? null : acl.command(request);
     if (ofPrimary !== null) return ofPrimary;
     return gate.load(request)?.then(() => this.#command(request)) ?? this.#command(request);
@@ -90,4 +91,9 @@ export class ServerRequests {
     };
     return server.sure ? run() : server.reads.confirmed(run);
   }
+}
+
+/** Loads RE2 if the request may need it. The arguments may come from another agent, and are not checked yet. */
+function patternsFor({ endpoint, args }: Pick<AnyRequest, "endpoint" | "args">): Promise<void> | null {
+  return endpoint.usesPatterns ? loadPatterns() : loadPatternsFor((args as { filter?: unknown } | null)?.filter);
 }

@@ -7,7 +7,7 @@ import type { ForPrimary } from "../endpoint/federation.ts";
 import { soon } from "../host/soon.ts";
 import { turnsOf } from "../host/turns.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
-import { notLeader } from "../rpc/errors.ts";
+import { notLeader, READ_ONLY } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
 import type { Author, CommandResult } from "../state/command.ts";
@@ -40,9 +40,6 @@ export interface WritesHost extends Pick<
   readonly instruments: ServerInstruments;
   consensus(): Consensus;
 }
-
-/** Why a read-only server refuses a write. */
-export const READ_ONLY = "This agent shows a backup and is read-only";
 
 const NOTHING = new Uint8Array(0);
 

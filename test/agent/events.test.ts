@@ -2,7 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeEvent, encodeEvent, Events, isEventFor, type ReceivedEvent } from "../../src/agent/events.ts";
 import { encode } from "../../src/codec/value.ts";
+import { loadPatterns } from "../../src/filter/pattern.ts";
 import { Random } from "../../src/util/random.ts";
+
+await loadPatterns();
 
 const event: Omit<ReceivedEvent, "LTime"> = {
   ID: "b54fe110-7af5-cafc-d1fb-afc8ba432b1c",

@@ -12,8 +12,11 @@ import {
   serviceNodeFields,
 } from "../../src/filter/fields.ts";
 import { compileFilter } from "../../src/filter/filter.ts";
+import { loadPatterns } from "../../src/filter/pattern.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { toUserMap } from "../../src/util/user-map.ts";
+
+await loadPatterns();
 
 const instance = {
   Node: {

@@ -204,7 +204,7 @@ export class DatacenterObject {
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
     const config = { ...settings, nodeId };
     const stopped = (): void => this.#state.abort("the agent has stopped: the log says why");
-    running = withTextHeaders(await startAgent({ config, platform, stopped }, { pools: null, features }));
+    running = withTextHeaders(await startAgent({ config, platform, stopped }, { pools: null, features, isLean: true }));
     this.#platform = platform;
     this.#backup = continuousBackups.get(running.agent) ?? null;
     // Run any timer that fired while the agent was starting.

@@ -1,8 +1,8 @@
 // Keeps the Worker's secret in the store as a management token. Its accessor is fixed instead of random, so the token
 // with the previous secret can be found after a rotation, or after a restore has brought that token back.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
+import { ACL_LEVEL } from "../../../src/acl/rights.ts";
 import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
-import { ACL_LEVEL } from "../../../src/server/acl/acl-duties.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { datacentersOf, type Environment } from "../settings.ts";

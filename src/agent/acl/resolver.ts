@@ -2,14 +2,13 @@
 // another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { aclNotBootstrapped, aclNotFound } from "../../acl/refusal.ts";
-import type { Asker, Rights } from "../../acl/rights.ts";
+import { ACL_LEVEL, type Asker, type Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
 import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Platform } from "../../platform.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { RightsResolver, RightsUse } from "../../rpc/gate.ts";
-import { ACL_LEVEL } from "../../server/acl/acl-duties.ts";
 import type { Server } from "../../server/server.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -1,7 +1,7 @@
 // Log lines for the situations in which ACLs do not work as configured. Requests trigger them, so they are throttled.
+import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
-import { ACL_LEVEL } from "../../server/acl/acl-duties.ts";
 import type { Logger } from "../telemetry/logs.ts";
 
 const REPEAT_MS = 60_000;

@@ -1,5 +1,14 @@
 // The core's endpoints that other agents may call. Actions that run on the agent that was asked are not among them.
-import { storeEndpoints } from "../../endpoint/registry.ts";
+import * as aclPolicies from "../../endpoint/acl/policies.ts";
+import * as aclReplication from "../../endpoint/acl/replication.ts";
+import * as aclTokenReads from "../../endpoint/acl/token-reads.ts";
+import * as aclTokenWrites from "../../endpoint/acl/token-writes.ts";
+import * as configEntry from "../../endpoint/config-entries.ts";
+import * as federation from "../../endpoint/federation.ts";
+import * as operator from "../../endpoint/operator.ts";
+import * as query from "../../endpoint/query.ts";
+import * as failover from "../../endpoint/query-failover.ts";
+import { endpointsIn } from "../../endpoint/registry.ts";
 import type { AnyEndpoint } from "../../rpc/request.ts";
 import { tokenResolve } from "../acl/token-calls.ts";
 import { keyringInAllPools, keyringInLanPool } from "../keys/keyring-calls.ts";
@@ -30,5 +39,18 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   tokenRules,
 ];
 
-/** The queries and commands, and the actions that can be forwarded. */
-export const coreEndpoints: readonly AnyEndpoint[] = [...storeEndpoints, ...FORWARDED_ACTIONS];
+/** The queries and commands that `commonEndpoints` lacks, and the actions that can be forwarded. */
+export const rareEndpoints: readonly AnyEndpoint[] = [
+  ...endpointsIn(
+    aclPolicies,
+    aclReplication,
+    aclTokenReads,
+    aclTokenWrites,
+    configEntry,
+    federation,
+    operator,
+    query,
+    failover,
+  ),
+  ...FORWARDED_ACTIONS,
+];

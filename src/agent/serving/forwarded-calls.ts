@@ -18,6 +18,7 @@ export interface CalledAgent extends AgentBasics {
   readonly route: Route;
   readonly gate: Gate;
   readonly endpoints: CallServer["endpoints"];
+  readonly loadRest: (() => Promise<void>) | null;
 }
 
 /** Starts answering. */
@@ -25,7 +26,8 @@ export function serveForwarded(agent: CalledAgent, server: CallServer["server"])
   const { config, datacenter, lan, platform, timers, network, route, gate, endpoints } = agent;
   const { outcomes, drain, gateway } = network;
   const answers = new OpenAnswers(timers, (length) => platform.random(length), config.nodeId);
-  const host: CallServer = { route, server, gate, agent, endpoints, outcomes, drain, answers };
+  const loadRest: CallServer["loadRest"] = () => agent.loadRest?.();
+  const host: CallServer = { route, server, gate, agent, endpoints, loadRest, outcomes, drain, answers };
   serveCalls(network.door, host);
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
   const others = platform.tables === undefined ? { client: network.client, servers } : undefined;

@@ -28,7 +28,9 @@ export function aclQuery<A, R>(name: string, run: (state: StateStore, args: A) =
 }
 
 /** The definition of an ACL write. By default it needs acl:write. */
-interface AclWrite<A, R> extends Partial<Pick<CommandEndpoint<A, R>, "needs" | "isForPrimary" | "acl">> {
+interface AclWrite<A, R> extends Partial<
+  Pick<CommandEndpoint<A, R>, "needs" | "isForPrimary" | "acl" | "usesPatterns">
+> {
   readonly name: string;
   /** The type of the command that `build` returns. */
   readonly type: AclAction["type"];

@@ -3,7 +3,7 @@ import type { Agent } from "../../agent/agent.ts";
 import type { BackupConfig } from "../../config/backup.ts";
 import type { Feature, FeaturePart } from "../../http/feature.ts";
 import { textReply } from "../../http/reply.ts";
-import { READ_ONLY } from "../../server/writes.ts";
+import { READ_ONLY } from "../../rpc/errors.ts";
 import type { StateStore } from "../../state/store.ts";
 import { lazy } from "../../util/lazy.ts";
 import { backupRoutes, backupStatus, continuousBackups } from "./status.ts";

@@ -5,6 +5,7 @@ import type { Agent } from "../../agent/agent.ts";
 import { serverTags } from "../../agent/pool/member-tags.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
+import { loadPatterns } from "../../filter/pattern.ts";
 import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
@@ -179,8 +180,10 @@ function asRule(assertion: string, node: string): Binding {
 }
 
 /** @throws OperationalError if the settings in `auto_config.authorization` are invalid. */
-export function checkAuthorization({ enrolment: { authorization } }: AgentConfig): void {
+export async function checkAuthorization({ enrolment: { authorization } }: AgentConfig): Promise<void> {
   if (authorization === null) return;
+  // Assertions may have patterns. This runs at the start, so it serves the enrolments too.
+  await loadPatterns();
   const method = methodOf(authorization.method);
   let setting = "auto_config.authorization.static";
   try {

@@ -2,11 +2,8 @@
 import type { Feature } from "../../http/feature.ts";
 import { OperationalError } from "../../types/error.ts";
 import { lazy } from "../../util/lazy.ts";
-import { caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign } from "./actions.ts";
 import { ClientCertificate } from "./client-certificate.ts";
-import { caRoots } from "./endpoints.ts";
 import { leafCaches } from "./parts.ts";
-import { caRoutes } from "./routes.ts";
 import { ServiceCertificates } from "./service-certificates.ts";
 
 /** The options of `createAgent` that this feature reads. */
@@ -19,8 +16,6 @@ const loadServer = lazy(() => import("./server.ts"));
 
 /** The feature. */
 export const ca: Feature<CaOptions> = {
-  routes: caRoutes,
-  endpoints: [caRoots, caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign],
   gatewayRoutes: [
     [/^ca\.roots$/, "connect/ca/roots"],
     [/^ca\.config-.*/, "connect/ca/configuration"],

@@ -108,6 +108,7 @@ export const aclRuleList: QueryEndpoint<{ method: string }, readonly AclBindingR
 /** Creates or replaces a binding rule. */
 export const aclRuleSet: CommandEndpoint<RuleDraft, AclBindingRule> = aclCommand({
   name: "acl.binding-rule-set",
+  usesPatterns: true,
   type: "acl.binding-rule-set",
   build({ state, newId, acl }, { ID, Description, AuthMethod, Selector, BindType, BindName, BindVars }) {
     requireLocalTokens(acl);
@@ -145,6 +146,7 @@ export const aclRuleDelete: CommandEndpoint<{ id: string }, true> = aclCommand({
 /** Exchanges a bearer token for an ACL token. The leader does the verification, so no agent can fake an identity. */
 export const aclLogin: CommandEndpoint<LoginArgs, AclToken> = aclCommand({
   name: "acl.login",
+  usesPatterns: true,
   type: "acl.login",
   needs: noToken,
   credential: ({ BearerToken }) => BearerToken,

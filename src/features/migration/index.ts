@@ -2,9 +2,8 @@
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
 import { isConsulState } from "../../util/snapshot-tar.ts";
-import { migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite } from "./actions.ts";
 import { AgentMigration, type MigrationLoader, migrations } from "./link.ts";
-import { migrationRoutes, relayedPath, relaying } from "./routes.ts";
+import { relayedPath, relaying } from "./routes.ts";
 
 /** The options of `createAgent` that this feature reads. */
 export interface MigrationOptions {
@@ -16,8 +15,6 @@ const loadRestore = lazy(() => import("./restore.ts"));
 
 /** The feature. */
 export const migration: Feature<MigrationOptions> = {
-  routes: migrationRoutes,
-  endpoints: [migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite],
   gatewayRoutes: [
     // These relay whole HTTP requests.
     [/^migration\.(?:read|write)$/, relayedPath],

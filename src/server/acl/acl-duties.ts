@@ -1,5 +1,6 @@
 // The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
 import { ANONYMOUS_SECRET_ID, anonymousToken, builtinPolicies } from "../../acl/builtin.ts";
+import { ACL_LEVEL } from "../../acl/rights.ts";
 import { managementToken } from "../../endpoint/acl/token-writes.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Change } from "../../state/change.ts";
@@ -9,8 +10,6 @@ import { uuid } from "../../util/bytes.ts";
 import type { ServerPart } from "../part.ts";
 import type { ServerOptions } from "../server-options.ts";
 
-/** The level that introduced ACLs. */
-export const ACL_LEVEL = 2;
 /** The longest that a new leader holds requests while it sets up ACLs. Reached only if a server is outdated or down. */
 const HOLD_MS = 3000;
 const RETRY_MS = 1000;

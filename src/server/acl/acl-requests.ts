@@ -1,4 +1,5 @@
 // Admits the requests for ACL endpoints at a server, and sends those about global tokens on to the primary.
+import { ACL_LEVEL } from "../../acl/rights.ts";
 import { aclsDisabled, type AclView } from "../../endpoint/acl/view.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
@@ -11,7 +12,6 @@ import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
 import type { Federation } from "../federation/federation.ts";
 import type { ServerOptions } from "../server-options.ts";
-import { ACL_LEVEL } from "./acl-duties.ts";
 
 const RESET_FILE = "acl-bootstrap-reset";
 

@@ -2,6 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseMethodConfig } from "../../../src/features/login/auth-method.ts";
 import { bind, type BindContext, type Binding, validateBindingRule } from "../../../src/features/login/binding.ts";
+import { loadPatterns } from "../../../src/filter/pattern.ts";
+
+await loadPatterns();
 
 const JWKSURL = "https://idp.test/keys";
 const JWT = {

@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { childEnvironment } from "../../system/conformance/agent-process.ts";
-import { codeIn, type WorkerCode } from "./local-worker.ts";
+import { codeIn, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 /** Size limits in gzipped KiB, including static imports. They only go down. */
@@ -19,6 +19,8 @@ const KIB_MAX = {
   whole: 590,
   // Every cold start compiles this before it answers, at each of Cloudflare's locations.
   index: 9,
+  // The first request to a sleeping datacenter waits for this.
+  "datacenter-object": 360,
   // A checker may start cold for each round of checks, and its start delays them.
   "checker-object": 12,
   // A stale read waits for this when its replica starts cold.
@@ -58,6 +60,42 @@ test("no Worker module creates an Error while it loads, since that slows the sta
   const modules = Object.keys(codeIn(dir)).map((name) => join(dir, name));
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program, ...modules]);
   assert.equal(stdout, "0\n");
+});
+
+test("ordinary requests need no more modules than are counted, and one that needs a missing module fails", async () => {
+  const all = codeIn(dir);
+  const entries = Object.keys(all).filter((name) => /^(?:index|datacenter-object|agent-settings|server)\b/.test(name));
+  const kept = new Set(entries.flatMap((name) => [...loadedBy(all, name)]));
+  assert.ok(kibOf(all, kept) <= KIB_MAX["datacenter-object"], `${kibOf(all, kept)} KiB`);
+  const worker = await LocalWorker.start({ code: Object.fromEntries([...kept].map((name) => [name, all[name]!])) });
+  after(() => worker.stop());
+  const service = { Name: "web", Port: 80, Check: { TTL: "1m", Status: "passing" } };
+  for (const [path, body] of Object.entries({ "kv/a": "1", "agent/service/register": service, "session/create": {} }))
+    assert.equal((await worker.put(`/v1/${path}`, body)).status, 200, path);
+  for (const path of [
+    "/v1/kv/a",
+    "/v1/health/service/web?filter=Service.Port==80",
+    "/dns-query?name=web.service.consul",
+  ])
+    assert.equal((await worker.fetch(path)).status, 200, path);
+  for (const path of [
+    "/v1/agent/self",
+    "/v1/agent/services?filter=ID+matches+w",
+    "/v1/catalog/nodes?filter=Node+matches+x",
+  ]) {
+    const reply = await worker.fetch(path);
+    assert.equal(reply.status, 500, path);
+    assert.match(await reply.text(), /could not be loaded/, path);
+  }
+});
+
+test("patterns work in an object that has not loaded RE2 yet", async () => {
+  const worker = await LocalWorker.start({ code: codeIn(dir) });
+  after(() => worker.stop());
+  const Template = { Type: "name_prefix_match", Regexp: "^any-(.*)$" };
+  const query = JSON.stringify({ Name: "any-", Template, Service: { Service: "${match(1)}" } });
+  assert.equal((await worker.fetch("/v1/query", { method: "POST", body: query })).status, 200);
+  assert.equal((await worker.json<{ Service: string }>("/v1/query/any-web/execute")).Service, "web");
 });
 
 test("the Wrangler settings allow fetches to other Workers and past Cloudflare's cache", () => {

@@ -1,5 +1,6 @@
 // Converts the state in a Consul snapshot to our rows, with Consul's indexes. See DESIGN.md.
 import { GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
+import { loadPatterns } from "../../../filter/pattern.ts";
 import { isKeyPart } from "../../../state/key.ts";
 import { type RowOf, TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/autopilot.ts";
@@ -120,6 +121,8 @@ export async function readConsulState(
   pause?: Pause,
   level: number = LEVELS.max,
 ): Promise<ConsulState> {
+  // Query templates are tried out.
+  await loadPatterns();
   const reader = new ConsulReader(level);
   return reader.finish(await visitRecords(state, (record) => reader.take(record), pause));
 }

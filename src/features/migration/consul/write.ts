@@ -1,5 +1,6 @@
 // Converts our rows to the state of a Consul snapshot. A Consul server crashes on a snapshot that it cannot restore,
 // so whatever it would refuse is left out and reported. See DESIGN.md.
+import { loadPatterns } from "../../../filter/pattern.ts";
 import { fold } from "../../../state/key.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
@@ -89,6 +90,8 @@ export async function writeConsulState(
   base?: ConsulState,
   pause?: Pause,
 ): Promise<WriteReport & { state: Uint8Array }> {
+  // Query templates are tried out.
+  await loadPatterns();
   const writer = new ConsulWriter(source.index, base);
   let count = 0;
   for (const record of source.records()) {

@@ -1,0 +1,11 @@
+// The routes and endpoints of logins.
+import { endpointsIn } from "../../endpoint/registry.ts";
+import type { Api } from "../../http/feature.ts";
+import * as endpoints from "./endpoints.ts";
+import { loginRoutes } from "./routes.ts";
+
+/** Listed in features/rest.ts. */
+export const loginApi: Api = {
+  routes: loginRoutes,
+  endpoints: endpointsIn(endpoints),
+};

@@ -1,0 +1,35 @@
+// The routes and endpoints of the mesh.
+import { endpointsIn } from "../../endpoint/registry.ts";
+import type { Api } from "../../http/feature.ts";
+import { meshSettings } from "./actions/settings.ts";
+import { virtualIpEnsure } from "./actions/virtual-ips.ts";
+import * as chainsAndExports from "./endpoints/chains-and-exports.ts";
+import * as configEntry from "./endpoints/config-entry.ts";
+import * as gateways from "./endpoints/gateways.ts";
+import * as intentionWrite from "./endpoints/intention-write.ts";
+import * as intention from "./endpoints/intention.ts";
+import * as peering from "./endpoints/peering.ts";
+import * as virtualIp from "./endpoints/virtual-ip.ts";
+import { meshDataRoutes } from "./routes/chains-and-exports.ts";
+import { configRoutes } from "./routes/config-entries.ts";
+import { federationStateRoutes } from "./routes/federation-states.ts";
+import { gatewayServiceRoutes } from "./routes/gateways.ts";
+import { intentionRoutes } from "./routes/intentions.ts";
+import { peeringRoutes } from "./routes/peering.ts";
+
+/** Listed in features/rest.ts. */
+export const meshApi: Api = {
+  routes: [
+    ...configRoutes,
+    ...intentionRoutes,
+    ...meshDataRoutes,
+    ...gatewayServiceRoutes,
+    ...peeringRoutes,
+    ...federationStateRoutes,
+  ],
+  endpoints: [
+    ...endpointsIn(chainsAndExports, configEntry, gateways, intentionWrite, intention, peering, virtualIp),
+    meshSettings,
+    virtualIpEnsure,
+  ],
+};

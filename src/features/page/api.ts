@@ -1,0 +1,18 @@
+// The routes and endpoints of the web page.
+import { endpointsIn } from "../../endpoint/registry.ts";
+import type { Api } from "../../http/feature.ts";
+import * as catalog from "./endpoints/catalog.ts";
+import * as keys from "./endpoints/keys.ts";
+import { sessionExpiry } from "./endpoints/session-expiry.ts";
+import * as topology from "./endpoints/topology.ts";
+import { consulUiRoutes } from "./routes/consul-ui.ts";
+import { metricsProxyRoute } from "./routes/metrics-proxy.ts";
+import { ownRoutes } from "./routes/own.ts";
+import { pageWatches } from "./routes/watches.ts";
+
+/** Listed in features/rest.ts. */
+export const pageApi: Api = {
+  routes: [...consulUiRoutes, metricsProxyRoute, ...ownRoutes],
+  watches: pageWatches,
+  endpoints: [...endpointsIn(catalog, keys, topology), sessionExpiry],
+};
