@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import type { Plugin } from "esbuild";
 import type { Options } from "tsup";
+import { sharedJson } from "./scripts/shared-json.ts";
 
 const shared: Options = {
   format: "esm",
@@ -54,7 +55,7 @@ const builds: Options[] = [
   {
     ...shared,
     entry: libraryEntries,
-    esbuildPlugins: [withoutComments],
+    esbuildPlugins: [withoutComments, sharedJson],
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
     dts: { banner: '/// <reference lib="esnext.disposable" />' },
   },
@@ -62,6 +63,7 @@ const builds: Options[] = [
     ...shared,
     entry: commandEntry,
     noExternal: [/./],
+    esbuildPlugins: [sharedJson],
     dts: false,
     // The command is a second copy of the code. Its names stay, so that stack traces can be read.
     minifyWhitespace: true,

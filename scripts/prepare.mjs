@@ -14,5 +14,6 @@ if (!existsSync("dist")) {
   if (fetchedFromGit !== undefined) execSync("npm run build", { stdio: "inherit" });
   // Bun puts the sources into node_modules, without the build tools.
   else if (/bun[^/\\]*$/.test(manager) && process.cwd().split(sep).includes("node_modules"))
-    execFileSync(manager, ["scripts/link-sources.ts"], { stdio: "inherit" });
+    for (const script of ["link-sources", "copy-packaging"])
+      execFileSync(manager, [`scripts/${script}.ts`], { stdio: "inherit" });
 }

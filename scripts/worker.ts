@@ -9,6 +9,7 @@ import remapping from "@jridgewell/remapping";
 import { build, type Plugin } from "esbuild";
 import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
+import { sharedJson } from "./shared-json.ts";
 import { afterStart } from "./worker-chunks.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -44,7 +45,7 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     external: ["cloudflare:*"],
-    plugins: [afterStart, withoutSummaries],
+    plugins: [afterStart, sharedJson, withoutSummaries],
     logLevel: "warning",
     logOverride: { "ignored-bare-import": "silent" },
   });

@@ -89,13 +89,15 @@ test("ordinary requests need no more modules than are counted, and one that need
   }
 });
 
-test("patterns work in an object that has not loaded RE2 yet", async () => {
+test("an object loads RE2 and the OpenAPI document when they are first needed", async () => {
   const worker = await LocalWorker.start({ code: codeIn(dir) });
   after(() => worker.stop());
   const Template = { Type: "name_prefix_match", Regexp: "^any-(.*)$" };
   const query = JSON.stringify({ Name: "any-", Template, Service: { Service: "${match(1)}" } });
   assert.equal((await worker.fetch("/v1/query", { method: "POST", body: query })).status, 200);
   assert.equal((await worker.json<{ Service: string }>("/v1/query/any-web/execute")).Service, "web");
+  const document = JSON.parse(readFileSync(join(root, "src/http/openapi.json"), "utf8"));
+  assert.equal(await worker.text("/v1/openapi.json"), JSON.stringify(document));
 });
 
 test("the Wrangler settings allow fetches to other Workers and past Cloudflare's cache", () => {

@@ -1,7 +1,7 @@
 // `npm install git+…` and `bun add --trust git+…` of a clone, in an empty folder: the command, the exports and the web
 // page work.
 import assert from "node:assert/strict";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -82,6 +82,8 @@ console.log(typeof createClient, typeof createAgent);`;
       await succeed([...words, address], path);
       assert.match(await succeed([join(path, "node_modules/.bin/proconsul"), "version"], path), /^Proconsul v\d/);
       assert.equal(await succeed([...runtimeCommand(runtime), "program.js"], path), "function function\n");
+      for (const file of ["monitoring/grafana/cluster.json", "systemd/proconsul.service"])
+        assert.ok(existsSync(join(path, "node_modules/proconsul", file)), file);
       await checkPage([...runtimeCommand(runtime), join(path, "node_modules/proconsul/dist/cli.js")]);
     });
 });

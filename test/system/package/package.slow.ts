@@ -34,7 +34,7 @@ describe("package", () => {
 
   test("package: it contains only the built files and the documentation", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
@@ -46,6 +46,8 @@ describe("package", () => {
       "src/http/openapi.json",
       "README.md",
       "LICENSE",
+      "monitoring/alerts.yml",
+      "systemd/proconsul.service",
     ])
       assert.ok(built.files.includes(path), path);
     assert.ok(built.unpackedBytes < UNPACKED_BYTES_MAX, `${built.unpackedBytes} bytes`);
