@@ -15,20 +15,24 @@ export const alone = (file: string): Batch => ({ title: file, path: file });
 /** The first folder below test/. */
 export const topFolder = (file: string): string => dirname(file).split("/").slice(0, 2).join("/");
 
-/** Node starts tests while modules still load, and runs the `after` hooks as soon as it has no test left. */
-const HOLD = `import { before } from "node:test";
-export const loaded = Promise.withResolvers();
+/**
+ * A file that cannot load fails as a test of its own. No test starts until all files have loaded, because Node runs the
+ * `after` hooks as soon as it has no test left.
+ */
+const joined = (files: readonly string[]): string => `import { before, test } from "node:test";
+const loaded = Promise.withResolvers();
 before(() => loaded.promise);
+for (const url of ${JSON.stringify(files.map((file) => pathToFileURL(file)))})
+  await import(url).catch((error) => void test("loading " + url, () => Promise.reject(error)));
+loaded.resolve();
 `;
 
 /** Writes the joined modules into `scratch`. @param kind says in their titles what the files are */
 export function batchesOf(files: readonly string[], scratch: string, kind: string): Batch[] {
-  writeFileSync(join(scratch, "hold.mjs"), HOLD);
   return [...Map.groupBy(files, topFolder)].map(([folder, group]) => {
     if (group.length === 1) return alone(group[0]!);
     const path = join(scratch, `${folder.replaceAll("/", "-")}-${kind}.mjs`);
-    const imports = group.map((file) => `import ${JSON.stringify(pathToFileURL(file))};\n`).join("");
-    writeFileSync(path, `import { loaded } from "./hold.mjs";\n${imports}loaded.resolve();\n`);
+    writeFileSync(path, joined(group));
     return { title: `${folder} (${group.length} ${kind} files)`, path };
   });
 }
