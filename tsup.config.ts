@@ -2,6 +2,7 @@
 import { readFile } from "node:fs/promises";
 import type { Plugin } from "esbuild";
 import type { Options } from "tsup";
+import { loadedAfter } from "./scripts/loaded-after.ts";
 import { sharedJson } from "./scripts/shared-json.ts";
 
 const shared: Options = {
@@ -63,7 +64,8 @@ const builds: Options[] = [
     ...shared,
     entry: commandEntry,
     noExternal: [/./],
-    esbuildPlugins: [sharedJson],
+    // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
+    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), sharedJson],
     dts: false,
     // The command is a second copy of the code. Its names stay, so that stack traces can be read.
     minifyWhitespace: true,

@@ -6,29 +6,13 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import remapping from "@jridgewell/remapping";
-import { build, type Plugin } from "esbuild";
+import { build } from "esbuild";
 import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
 import { sharedJson } from "./shared-json.ts";
-import { afterStart } from "./worker-chunks.ts";
+import { afterStart, withoutMachineCode, withoutSummaries } from "./worker-plugins.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-
-/** The text of a route's summary, as a property or as the second argument of an ACL route. */
-const SUMMARY = /(\bsummary:\s+|\bacl(?:Read)?Route\(\s*[^,()]+,\s+)("[^"\\\n]*"|`[^`\\\n]*`)(?=,)/g;
-
-/**
- * Only the generators of the documentation read the summaries of routes, so they become empty. Padding keeps the
- * source map's columns right.
- */
-const withoutSummaries: Plugin = {
-  name: "without-summaries",
-  setup: (bundle) =>
-    bundle.onLoad({ filter: /[/\\]src[/\\](?:http|features)[/\\].*\.ts$/ }, ({ path }) => ({
-      contents: readFileSync(path, "utf8").replace(SUMMARY, (_, start, text) => start + '""'.padEnd(text.length)),
-      loader: "ts",
-    })),
-};
 
 /** Writes index.js and what it imports into an empty folder. */
 export async function buildWorker(main: string, outdir: string): Promise<void> {
@@ -45,9 +29,8 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     external: ["cloudflare:*"],
-    plugins: [afterStart, sharedJson, withoutSummaries],
+    plugins: [afterStart, sharedJson, withoutMachineCode, withoutSummaries],
     logLevel: "warning",
-    logOverride: { "ignored-bare-import": "silent" },
   });
   for (const name of readdirSync(outdir)) if (name.endsWith(".js")) minifyAgain(outdir, name);
 }
