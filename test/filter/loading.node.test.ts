@@ -1,0 +1,29 @@
+// What happens before RE2 is loaded. Test files share a process, so this needs one of its own.
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { test } from "node:test";
+import { promisify } from "node:util";
+
+const PROGRAM = `
+  import assert from "node:assert/strict";
+  import { encodeEvent, Events } from "./src/agent/events.ts";
+  import { nodeFields } from "./src/filter/fields.ts";
+  import { compileFilter } from "./src/filter/filter.ts";
+  import { loadPatterns, matchesPattern } from "./src/filter/pattern.ts";
+  assert.throws(() => matchesPattern("n", "n"), /RE2 is not loaded/);
+  assert.throws(() => compileFilter("Node not matches n", nodeFields), /RE2 is not loaded/);
+  const events = new Events();
+  events.start("n1", new Map());
+  for (const [Name, NodeFilter] of [["mine", "n."], ["other", "x"], ["all", ""]]) {
+    const event = { ID: crypto.randomUUID(), Name, Payload: null, NodeFilter, ServiceFilter: "", TagFilter: "" };
+    events.receive(encodeEvent({ ...event, Version: 1 }), 1);
+  }
+  assert.deepEqual(events.list(""), []);
+  await loadPatterns();
+  console.log(events.list("").map(({ Name }) => Name).join());`;
+
+test("before RE2 is loaded, a pattern gives no answer, and events wait in their order", async () => {
+  const cwd = new URL("../../", import.meta.url);
+  const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", PROGRAM], { cwd });
+  assert.equal(stdout, "mine,all\n");
+});
