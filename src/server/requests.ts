@@ -95,5 +95,7 @@ export class ServerRequests {
 
 /** Loads RE2 if the request may need it. The arguments may come from another agent, and are not checked yet. */
 function patternsFor({ endpoint, args }: Pick<AnyRequest, "endpoint" | "args">): Promise<void> | null {
-  return endpoint.usesPatterns ? loadPatterns() : loadPatternsFor((args as { filter?: unknown } | null)?.filter);
+  if (endpoint.usesPatterns) return loadPatterns();
+  // Some lists take a filter as their only argument.
+  return loadPatternsFor(typeof args === "string" ? args : (args as { filter?: unknown } | null)?.filter);
 }

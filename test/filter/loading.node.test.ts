@@ -27,3 +27,17 @@ test("before RE2 is loaded, a pattern gives no answer, and events wait in their 
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", PROGRAM], { cwd });
   assert.equal(stdout, "mine,all\n");
 });
+
+for (const args of ['"Node matches a"', '{ filter: "Node matches a" }'])
+  test(`a server loads RE2 before it runs a forwarded query whose argument is ${args}`, async () => {
+    const program = `
+      import { matchesPattern } from "./src/filter/pattern.ts";
+      import { ServerRequests } from "./src/server/requests.ts";
+      const server = { aclDuties: { settingUp: null }, reads: { after: (hold) => hold } };
+      const meter = new Proxy({}, { get: () => () => ({}) });
+      await new ServerRequests(server, { meter }).query({ endpoint: {}, args: ${args} });
+      console.log(matchesPattern("a", "a"));`;
+    const cwd = new URL("../../", import.meta.url);
+    const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { cwd });
+    assert.equal(stdout, "true\n");
+  });
