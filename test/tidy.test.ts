@@ -147,12 +147,12 @@ function layerOf(path: string): string | null {
 }
 const rankOf = (layer: string | null): number => ORDER.indexOf(layer ?? "");
 
-test("imports: every folder of src has its place in the order", () => {
+test("every folder of src has a place in the import order", () => {
   const strangers = product.filter((path) => rankOf(layerOf(path)) === -1 && !path.endsWith(".d.ts"));
   assert.deepEqual(strangers, []);
 });
 
-test("imports: none climbs the order of the folders, so the core imports no feature", () => {
+test("no import goes against the order of the folders, so the core imports no feature", () => {
   const climbing = imports.filter(({ from, to }) => {
     const [above, below] = [layerOf(from), layerOf(to)];
     return below !== null && above !== below && rankOf(below) <= rankOf(above);
@@ -163,7 +163,7 @@ test("imports: none climbs the order of the folders, so the core imports no feat
   );
 });
 
-test("imports: a feature imports only the features before it in the list", () => {
+test("a feature imports only the features before it in the list", () => {
   const order = /features: .* = \[(.*), onDemand\]/.exec(read("src/features/all.ts"))![1]!.split(", ");
   const rank = (path: string): number => order.indexOf(/^src\/features\/([\w-]+)\//.exec(path)?.[1] ?? "");
   const folders = readdirSync(join(root, "src/features")).filter((name) => !name.includes("."));
@@ -175,7 +175,7 @@ test("imports: a feature imports only the features before it in the list", () =>
   );
 });
 
-test("names: the core names no feature, beyond the store, the settings and what users type and read", () => {
+test("the core names no feature, beyond the store, the settings and what users type and read", () => {
   const named = /\b(?:journal|migration\b|continuous ?backup|discovery ?chain|authenticator|ca(?:Roots|Sign))/i;
   const others = new Set(["features", "state", "config", "types", "client", "cli"]);
   const core = product.filter((path) => path.startsWith("src/") && !others.has(layerOf(path)!));
@@ -186,7 +186,7 @@ test("names: the core names no feature, beyond the store, the settings and what 
   );
 });
 
-test("imports: none climbs the order of src/agent, types included", () => {
+test("no import goes against the order within src/agent, not even of a type", () => {
   const rank = (path: string): number => AGENT_ORDER.indexOf(path.split("/")[2]!);
   const inside = imports.filter(({ from, to }) => layerOf(from) === "agent" && layerOf(to) === "agent");
   const wrong = inside.filter(({ from, to }) => rank(from) === -1 || rank(to) < rank(from));
@@ -196,7 +196,7 @@ test("imports: none climbs the order of src/agent, types included", () => {
   );
 });
 
-test("imports: none leads out of the product, to a file that is not there, or leaves out its extension", () => {
+test("every import stays within the product, names an existing file and has its extension", () => {
   const lost = imports.filter(({ from, to }) => {
     if (!to.includes("/") || /^(?:@|node:)/.test(to) || to === from) return false;
     return layerOf(to) === null || !existsSync(join(root, to));
@@ -207,7 +207,7 @@ test("imports: none leads out of the product, to a file that is not there, or le
   );
 });
 
-test("imports: src uses no module of a runtime, and packages only where they belong", () => {
+test("src uses no module of a runtime, and packages only where they belong", () => {
   const wrong = imports.filter(({ from, to }) => {
     if (!from.startsWith("src/") || to.startsWith("src/") || to.startsWith("runtimes/")) return false;
     const name = /^(?:@[^/]+\/)?[^/]+/.exec(to)?.[0] ?? "";
@@ -219,7 +219,7 @@ test("imports: src uses no module of a runtime, and packages only where they bel
   );
 });
 
-test("imports: raft and gossip know no Consul record, and not each other", () => {
+test("raft and gossip know no Consul record, and not each other", () => {
   const wrong = imports.filter(({ from, to }) => {
     if (layerOf(from) !== "raft" && layerOf(from) !== "gossip") return false;
     return (
@@ -232,7 +232,7 @@ test("imports: raft and gossip know no Consul record, and not each other", () =>
   );
 });
 
-test("imports: the client needs nothing beside it but types and helpers", () => {
+test("the client imports nothing outside its folder but types and helpers", () => {
   const allowed = ["client", "util", "types"];
   const wrong = imports.filter(
     ({ from, to }) => from.startsWith("src/client/") && !allowed.includes(layerOf(to) ?? ""),
@@ -263,11 +263,11 @@ function cyclesOf(edges: readonly Import[]): string[][] {
   return cycles;
 }
 
-test("imports: no values form a cycle", () => {
+test("imports of values form no cycle", () => {
   assert.deepEqual(cyclesOf(imports.filter(({ typeOnly }) => !typeOnly)), []);
 });
 
-test("imports: few types form a cycle, and none of those leaves its folder", () => {
+test("imports of types form few cycles, and each stays within one folder", () => {
   const cycles = cyclesOf(imports);
   assert.deepEqual(
     cycles.filter((group) => new Set(group.map(dirname)).size > 1),
@@ -276,14 +276,14 @@ test("imports: few types form a cycle, and none of those leaves its folder", () 
   assert.ok(cycles.flat().length <= IN_TYPE_CYCLES_MAX, JSON.stringify(cycles));
 });
 
-test("files: none in src or runtimes passes 500 lines", () => {
+test("no file in src or runtimes is longer than 500 lines", () => {
   const long = product
     .map((path) => ({ path, lines: read(path).split("\n").length - 1 }))
     .filter(({ path, lines }) => lines > (LONG_FILES[path] ?? LINES_MAX));
   assert.deepEqual(long, []);
 });
 
-test("files: each begins with a comment that says what it is, save tests, whose titles do", () => {
+test("every file but a test begins with a comment that says what it is", () => {
   const others = ["test", "bench", "examples", "scripts"]
     .filter((folder) => existsSync(join(root, folder)))
     .flatMap(sourcesIn);
@@ -293,7 +293,7 @@ test("files: each begins with a comment that says what it is, save tests, whose 
   assert.deepEqual(silent, []);
 });
 
-test("files: names are kebab-case", () => {
+test("file names are kebab-case", () => {
   const all = [...product, ...sourcesIn("test")];
   assert.deepEqual(
     all.filter(
@@ -304,7 +304,7 @@ test("files: names are kebab-case", () => {
   );
 });
 
-test("tests: those that start agents in processes of their own run once, under Node", () => {
+test("tests that start agents in separate processes run once, under Node", () => {
   const starts = new Set(["test/system/conformance/agent-process.ts", "test/support/process.ts"]);
   const tests = sourcesIn("test");
   // A file also counts as starting agents if it imports one that does.
@@ -317,7 +317,7 @@ test("tests: those that start agents in processes of their own run once, under N
   assert.deepEqual(thrice, [], "name them *.node.test.ts");
 });
 
-test("tests: folders mirror the sources, or are suites that test/README.md lists", () => {
+test("test folders mirror the sources, or are suites that test/README.md lists", () => {
   const guide = read("test/README.md");
   const folders = new Set(sourcesIn("test").map((path) => dirname(path).slice("test/".length)));
   const lost = [...folders].filter((folder) => {
@@ -328,7 +328,7 @@ test("tests: folders mirror the sources, or are suites that test/README.md lists
   assert.deepEqual(lost, []);
 });
 
-test("tests: files share a process, so none has a hook for each test at its top", () => {
+test("no test file has a top-level hook for each test, since files share a process", () => {
   assert.deepEqual(
     sourcesIn("test").filter((path) => /^(?:before|after)Each\(/m.test(read(path))),
     [],
@@ -336,7 +336,7 @@ test("tests: files share a process, so none has a hook for each test at its top"
   );
 });
 
-test("comments: exports have one", () => {
+test("exports have a comment", () => {
   const counts: Record<string, string[]> = {};
   for (const path of product) {
     const lines = read(path).split("\n");
@@ -364,14 +364,14 @@ const comments = product.flatMap((path) =>
 const commentsWhere = (isWrong: (line: string) => boolean) =>
   comments.filter(({ line }) => isWrong(line)).map(({ path, line }) => `${path}: ${line.trim()}`);
 
-test("comments: they wrap at 120 columns, like code", () => {
+test("comments wrap at 120 columns, like code", () => {
   assert.deepEqual(
     commentsWhere((line) => line.length > 120 && !/^\W*https:\S+$/.test(line)),
     [],
   );
 });
 
-test("comments: the files that they name exist", () => {
+test("the files that comments name exist", () => {
   const all = [...product, ...["test", "bench", "scripts"].flatMap(sourcesIn), ...readdirSync(root)].map(
     (path) => `/${path}`,
   );
@@ -382,7 +382,7 @@ test("comments: the files that they name exist", () => {
   );
 });
 
-test("comments: they avoid phrases that are not plain English", () => {
+test("comments avoid phrases that are not plain English", () => {
   const riddle = /\b(?:anew|(?:of|for|by|to) who|of before|how-manieth|what it works with)\b/i;
   assert.deepEqual(
     commentsWhere((line) => riddle.test(line)),
@@ -390,7 +390,7 @@ test("comments: they avoid phrases that are not plain English", () => {
   );
 });
 
-test("names: no class name stands for two things", () => {
+test("no class name stands for two things", () => {
   const names = product.flatMap((path) => read(path).match(/(?<=^(?:export )?(?:abstract )?class )\w+/gm) ?? []);
   assert.deepEqual(
     names.filter((name, at) => names.indexOf(name) !== at),
@@ -398,7 +398,7 @@ test("names: no class name stands for two things", () => {
   );
 });
 
-test("words: no path of somebody's machine and no host of a package registry is written anywhere", () => {
+test("no file contains a path of somebody's machine or the host of a package registry", () => {
   // Put together here, so that this file does not contain them.
   const forbidden = [
     ["/wo", "rk/"],
@@ -426,7 +426,7 @@ test("words: no path of somebody's machine and no host of a package registry is 
   assert.deepEqual(found, []);
 });
 
-test("documents: links between them lead somewhere", () => {
+test("links between documents lead somewhere", () => {
   const pages = [...readdirSync(root), ...filesIn("docs"), ...filesIn("src"), ...filesIn("runtimes")].filter((path) =>
     path.endsWith(".md"),
   );
@@ -439,7 +439,7 @@ test("documents: links between them lead somewhere", () => {
   assert.deepEqual(dead, []);
 });
 
-test("runtimes: each folder has the same files, and none that Node's lacks", () => {
+test("each runtime's folder has the same files, and none that Node's lacks", () => {
   const nodes = new Set(readdirSync(join(root, "runtimes/node")));
   for (const runtime of RUNTIMES) {
     const there = readdirSync(join(root, "runtimes", runtime));
@@ -463,7 +463,7 @@ interface PackageFile {
   files: string[];
 }
 
-test("package: exports, command and build agree", () => {
+test("the package's exports, command and build agree", () => {
   const { exports, bin, files } = JSON.parse(read("package.json")) as PackageFile;
   const wanted = Object.keys(libraryEntries).map((name) => [
     name === "index" ? "." : `./${name}`,
@@ -480,12 +480,12 @@ test("package: exports, command and build agree", () => {
     assert.ok(existsSync(join(root, path)), path);
 });
 
-test("package: its version is what the agent says", () => {
+test("the package's version is the one that the agent reports", () => {
   const { version } = JSON.parse(read("package.json")) as PackageFile;
   assert.equal(/VERSION = "([^"]+)"/.exec(read("src/version.ts"))?.[1], version);
 });
 
-test("types: each pure folder that exists is checked as one", () => {
+test("each platform-neutral folder is type-checked as one", () => {
   const pure = [...read("src/tsconfig.pure.json").matchAll(/"(\w+)"(?=[^:]*\])/g)].map(([, name]) => name);
   const folders = [
     "types",

@@ -185,7 +185,7 @@ filledTest("a query's own token is used until it is deleted, and is never shown"
   );
 });
 
-filledTest("calls: a name must be a string, and only a read can be stale", async (dc) => {
+filledTest("a call between agents must give names as strings, and only a read can be stale", async (dc) => {
   await dc.must("GET kv/hush");
   await assert.rejects(
     dc.call({ name: "kv.get", args: ["hush"], token: await dc.token("key_prefix::read key:hush:deny") }),

@@ -12,7 +12,7 @@ import { hex } from "../../src/util/bytes.ts";
 import { aclOn, withServer } from "../agent/acl/fixture.ts";
 import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
-test("forged calls: a cursor cannot leave the prefix that was authorized", () =>
+test("forged RPC: a cursor cannot leave the prefix that was authorized", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("key_prefix:z/:read");
     await dc.must("PUT kv/z/own", "1");
@@ -27,7 +27,7 @@ test("forged calls: a cursor cannot leave the prefix that was authorized", () =>
       }
   }));
 
-test("forged calls: an argument of the wrong type does not poison other callers' answers", () =>
+test("forged RPC: an argument of the wrong type does not poison other callers' answers", () =>
   FilledDatacenter.use(async (dc) => {
     for (const [name, args] of [
       ["coordinate.nodes", ""],
@@ -39,13 +39,13 @@ test("forged calls: an argument of the wrong type does not poison other callers'
     }
   }));
 
-test("forged calls: a transaction has the same limit as over HTTP", () =>
+test("forged RPC: a transaction has the same limit as over HTTP", () =>
   FilledDatacenter.use(async (dc) => {
     const args = Array.from({ length: 129 }, () => ({ kind: "kv", verb: "get-tree", key: "" }));
     for (const name of ["txn.read", "txn.apply"]) await assert.rejects(dc.call({ name, args }), /too many operations/);
   }));
 
-test("forged calls: another caller's call id does not fetch its result", () =>
+test("forged RPC: another caller's call id does not fetch its result", () =>
   FilledDatacenter.use(async (dc) => {
     const { AccessorID } = (await dc.must("GET acl/token/self")).json();
     const call = { id: ["1".repeat(24), 1], name: "acl.token-clone", args: { id: AccessorID, description: "" } };
@@ -54,14 +54,14 @@ test("forged calls: another caller's call id does not fetch its result", () =>
     assert.deepEqual(await dc.call({ ...call, token: ROOT }), clone);
   }));
 
-test("forged calls: a malformed config entry is not stored", () =>
+test("forged RPC: a malformed config entry is not stored", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("service:own:write");
     const entry = { Kind: "service-defaults", Name: "own", ExternalSNI: [{}] };
     await assert.rejects(dc.call({ name: "config-entry.set", args: { entry, cas: null }, token }), /ExternalSNI/);
   }));
 
-test("forged calls: a bootstrap's token cannot be fetched by replaying its call ID or write name", () =>
+test("forged RPC: a bootstrap's token cannot be fetched by replaying its call ID or write name", () =>
   withServer(
     async (agent) => {
       const dc = new FilledDatacenter(agent);
@@ -77,19 +77,19 @@ test("forged calls: a bootstrap's token cannot be fetched by replaying its call 
     { config: { acl: aclOn({}, { initialManagement: "" }) } },
   ));
 
-test("forged calls: another spelling of a node does not reveal its coordinates", () =>
+test("forged RPC: another spelling of a node does not reveal its coordinates", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("node_prefix::read node:hush:deny");
     assert.equal((await dc.ask(token, "GET coordinate/node/HUSH")).status, 403);
   }));
 
-test("forged calls: long names count against the capacity of the read cache", () => {
+test("forged RPC: long names count against the capacity of the read cache", () => {
   const [cache, state] = [new ReadCache(new Watches(), 100), new StateStore()];
   const [first] = ["a", "b", "c"].map((letter) => cache.run(state, kvList, letter.repeat(100_000)));
   assert.equal(first?.fresh, false);
 });
 
-test("forged calls: the call ids that client agents see do not reveal the names of a server's writes", () =>
+test("forged RPC: the call ids that client agents see do not reveal the names of a server's writes", () =>
   withServer(async ({ agent: { config, platform, timers, log } }) => {
     const { client, memberClient } = new PeerNetwork({
       config,

@@ -227,7 +227,7 @@ async function callFaults(dc: FilledDatacenter, token: string, known: Map<string
   return [...new Set(faults)];
 }
 
-test("no rights: every route, stream and endpoint refuses or filters, and nothing changes", () =>
+test("for a token without rights, every route, stream and endpoint refuses or filters, and nothing changes", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
@@ -251,7 +251,7 @@ test("no rights: every route, stream and endpoint refuses or filters, and nothin
     assert.deepEqual(await state(), before);
   }));
 
-test("no rights: DNS shows nothing, even after the same questions were answered for another token", () =>
+test("DNS shows nothing to a token without rights, even after it answered the same for another token", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
     for (const question of [

@@ -35,11 +35,11 @@ const ACCEPTED: [string, string][] = [
   ['key "a" { policy = "deny" } key = { b { policy = "read" } } x = 1 x { }', "key=a deny, key=b read"],
 ];
 
-test("policy: accepts both syntaxes and Consul's oddities", () => {
+test("the ACL policy parser accepts both syntaxes and Consul's oddities", () => {
   for (const [source, rules] of ACCEPTED) assert.equal(summary(source), rules, source);
 });
 
-test("policy: refuses invalid rules and says why", () => {
+test("the ACL policy parser refuses invalid rules and says why", () => {
   const cases: [string, RegExp][] = [
     [
       'key "a" { policy = "sideways" }',
@@ -60,7 +60,7 @@ test("policy: refuses invalid rules and says why", () => {
   for (const [source, message] of cases) assert.throws(() => parsePolicy(source), { code: "refused", message }, source);
 });
 
-test("policy: a duplicate HCL argument is refused in a new policy; in a stored one the last wins", () => {
+test("a duplicate HCL argument is refused in a new policy; in a stored one the last wins", () => {
   const cases: [string, string][] = [
     ['operator = "write"\noperator = "read"', "operator* read"],
     ['key "a" { policy = "deny" Policy = "write" policy = "read" }', "key=a read"],
@@ -73,7 +73,7 @@ test("policy: a duplicate HCL argument is refused in a new policy; in a stored o
   for (const [source] of ACCEPTED) parsePolicy(source, { isNew: true });
 });
 
-test("policy: corrupted text is parsed or refused, and never causes another error", () => {
+test("a corrupted ACL policy is parsed or refused, and never causes another error", () => {
   const random = new Random(1);
   const pieces = [...'{}[]",:=\\#\n\0\ud800', "", "/*", "<<E\n", "${", "null", "1e999", "key", "[".repeat(99)];
   const outcomes = { parsed: 0, refused: 0 };

@@ -6,7 +6,7 @@ import { isIdentityName, validateAuthMethodName, validatePolicyName, validateRol
 import { mergePolicies, parsePolicy, targetOf } from "../../src/acl/policy.ts";
 import { POLICY_TEMPLATES, previewTemplate, renderTemplate } from "../../src/acl/templates.ts";
 
-test("built-in records: have the hashes that Consul gives them", () => {
+test("the built-in ACL records have the same hashes as in Consul", () => {
   assert.deepEqual(
     [...builtinPolicies(), anonymousToken(0)].map((record) => record.Hash),
     [
@@ -17,7 +17,7 @@ test("built-in records: have the hashes that Consul gives them", () => {
   );
 });
 
-test("templates: each gives its documented rules", () => {
+test("each templated policy produces its documented rules", () => {
   const rulesOf = (name: string): string =>
     mergePolicies([parsePolicy(previewTemplate(name, { name: "x" }).Rules)])
       .filter((rule) => rule.resource !== "intention")
@@ -33,7 +33,7 @@ test("templates: each gives its documented rules", () => {
   });
 });
 
-test("templates: an invalid name gives no rules", () => {
+test("a templated policy with an invalid name produces no rules", () => {
   for (const name of ["", "Upper", 'x" { policy = "write" } service "y']) {
     assert.throws(() => previewTemplate("builtin/service", { name }), { code: "invalid-request" });
     assert.equal(renderTemplate("builtin/service", name), "");
@@ -41,13 +41,13 @@ test("templates: an invalid name gives no rules", () => {
   assert.throws(() => previewTemplate("none", undefined), /"none" does not exist/);
 });
 
-test("templates: a gateway may have any name that adds no rule", () => {
+test("a gateway's templated policy accepts any name that injects no rule", () => {
   assert.match(renderTemplate("builtin/api-gateway", "Edge.1 é"), /^service "Edge.1 é" \{$/m);
   for (const name of ["", "*", 'x" { policy = "write" } service "y', "x\\", "$`", "${x}", "x\ny"])
     assert.equal(renderTemplate("builtin/api-gateway", name), "", name);
 });
 
-test("names: the length and the characters are validated", () => {
+test("the names of ACL records are validated for length and characters", () => {
   for (const [validate, most] of [
     [validatePolicyName, 128],
     [validateRoleName, 256],
@@ -63,7 +63,7 @@ test("names: the length and the characters are validated", () => {
   assert.ok(!["", "-a", "a_", "A", "a.b", "a".repeat(257)].some(isIdentityName));
 });
 
-test("identities: duplicates are merged and mistakes are refused", () => {
+test("duplicate ACL identities are merged, and invalid ones are refused", () => {
   const web = { ServiceName: "web", Datacenters: ["dc1"] };
   const dns = { TemplateName: "builtin/dns" };
   const given = { ServiceIdentities: [{ ServiceName: "web" }, web], NodeIdentities: [], TemplatedPolicies: [dns, dns] };

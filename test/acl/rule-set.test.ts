@@ -13,20 +13,20 @@ const LIST: Need = { resource: "key", name: "a", access: "list" };
 const READ_A = 'key "a" { policy = "read" }';
 const DENY_A = 'key "a" { policy = "deny" }';
 
-test("rule set: CVE-2019-12291: a rule below a prefix protects its key from a tree delete", () => {
+test("CVE-2019-12291: a rule below a prefix protects its key from a tree delete", () => {
   const rules = new RuleCache().compile(['key_prefix "" { policy = "write" } key "a/b" { policy = "deny" }'], DENY);
   assert.equal(rules.meets({ ...toWrite("key", "a"), scope: "prefix" }), false);
   assert.equal(rules.meets({ ...toWrite("key", "a/c"), scope: "prefix" }), true);
 });
 
-test("rule set: listing needs the list right only with enable_key_list_policy", () => {
+test("listing keys needs the list right only with enable_key_list_policy", () => {
   const cache = new RuleCache();
   assert.equal(cache.compile([], DENY).meets(LIST), true);
   assert.equal(cache.compile([], DENY).allows("key", "a", "list"), false);
   assert.equal(cache.compile([], { ...DENY, enableKeyListPolicy: true }).meets(LIST), false);
 });
 
-test("rule set: agent recovery, allow-all and deny-all grant the expected rights", () => {
+test("the built-in rule sets for agent recovery, allow-all and deny-all grant the expected rights", () => {
   const needs = [
     toWrite("agent", 'N"1'),
     toRead("node", "x"),
@@ -46,7 +46,7 @@ test("rule set: agent recovery, allow-all and deny-all grant the expected rights
   assert.ok(!needs.some((need) => DENY_ALL.meets(need)));
 });
 
-test("rule cache: equal rules share a rule set, whose fingerprint survives eviction", () => {
+test("equal ACL rules share one cached rule set, whose fingerprint is the same after an eviction", () => {
   const cache = new RuleCache(8);
   const first = cache.compile([READ_A, DENY_A], DENY);
   assert.equal(cache.compile([DENY_A, READ_A], DENY), first);
@@ -73,13 +73,13 @@ const RECORDS: TokenRecords = {
   policies: [reads, denies, { ID: "6", Name: "unlinked", Rules: 'acl = "write"' }],
 };
 
-test("rule sources: only linked policies and identities that apply to the datacenter count", () => {
+test("a token's rules come only from linked policies and identities that apply to the datacenter", () => {
   const names = (datacenter: string): string[] => ruleSources(RECORDS, datacenter).map(({ origin }) => origin.name);
   assert.deepEqual(names("dc1"), ["reads", "web", "denies"]);
   assert.deepEqual(names("dc2"), ["reads", "builtin/dns", "n1"]);
 });
 
-test("explain: it names the deciding rule and its origin, or the setting", () => {
+test("an ACL explanation names the deciding rule and its origin, or else the deciding setting", () => {
   const cases: [Need, boolean, string][] = [
     [toRead("key", "a"), false, `${DENY_A} in policy "denies" of role "ops"`],
     [
@@ -99,7 +99,7 @@ test("explain: it names the deciding rule and its origin, or the setting", () =>
   assert.deepEqual(overridden, [{ kind: "policy", name: "reads", rule: READ_A }]);
 });
 
-test("refusal: the messages match Consul's", () => {
+test("the messages for denied permissions match Consul's", () => {
   assert.equal(
     permissionDenied("id", toWrite("key", "a/")).message,
     `Permission denied: token with AccessorID 'id' lacks permission 'key:write' on "a/"`,

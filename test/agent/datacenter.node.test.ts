@@ -56,7 +56,7 @@ async function memberLists(cluster: Cluster): Promise<Map<string, string>> {
   return lists;
 }
 
-test("datacenter: every agent lists the same members, and the catalog has them all", async () => {
+test("every agent of a datacenter lists the same members, and the catalog has them all", async () => {
   await withDatacenter(2, 31, async (cluster) => {
     for (const list of (await memberLists(cluster)).values()) assert.equal(list, "c4:1,c5:1,s1:1,s2:1,s3:1");
     const consul = (await json(cluster, cluster.nodes[4] as Node, "/v1/catalog/service/consul")) as { Node: string }[];
@@ -64,7 +64,7 @@ test("datacenter: every agent lists the same members, and the catalog has them a
   });
 });
 
-test("datacenter: a client agent gives the same answers as a server", async () => {
+test("a client agent gives the same answers as a server", async () => {
   await withDatacenter(1, 32, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const put = await cluster.run(client.fetch("PUT", "/v1/kv/a", "1"));
@@ -101,7 +101,7 @@ test("datacenter: a client agent gives the same answers as a server", async () =
   });
 });
 
-test("datacenter: a client agent's blocking query wakes, and survives the death of its server", async () => {
+test("a client agent's blocking query wakes, and survives the death of its server", async () => {
   await withDatacenter(1, 33, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.run(client.fetch("PUT", "/v1/kv/a", "1"));
@@ -125,7 +125,7 @@ test("datacenter: a client agent's blocking query wakes, and survives the death 
   });
 });
 
-test("datacenter: a dead agent is failed in gossip and critical in the catalog until it returns", async () => {
+test("a dead agent is failed in gossip and critical in the catalog until it returns", async () => {
   await withDatacenter(2, 34, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await client.crash();
@@ -143,7 +143,7 @@ test("datacenter: a dead agent is failed in gossip and critical in the catalog u
   });
 });
 
-test("datacenter: leave and force-leave remove a node and its services from the catalog", async () => {
+test("leave and force-leave remove a node and its services from the catalog", async () => {
   await withDatacenter(2, 35, async (cluster, [first, second]) => {
     assert.ok(first !== undefined && second !== undefined);
     await cluster.run(first.fetch("PUT", "/v1/agent/service/register", { Name: "web" }));
@@ -178,7 +178,7 @@ test("datacenter: leave and force-leave remove a node and its services from the 
   });
 });
 
-test("datacenter: a failed member that the pool reaps is removed from the catalog", async () => {
+test("a failed member that the pool reaps is removed from the catalog", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 42, reconnectTimeoutMs: 20_000 });
   try {
     const client = await cluster.join("client");
@@ -194,7 +194,7 @@ test("datacenter: a failed member that the pool reaps is removed from the catalo
   }
 });
 
-test("datacenter: client agents find the servers within seconds after a long partition heals", async () => {
+test("client agents find the servers within seconds after a long partition heals", async () => {
   await withDatacenter(2, 41, async (cluster, clients) => {
     cluster.cut(clients);
     await untilHealth(cluster, [
@@ -213,7 +213,7 @@ test("datacenter: client agents find the servers within seconds after a long par
   });
 });
 
-test("datacenter: a leaf is a full member, survives its anchor's death, and is detected if it dies", async () => {
+test("a leaf agent is a full member, survives its anchor's death, and is detected if it dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const leaf = await cluster.join("leaf");
@@ -249,7 +249,7 @@ test("datacenter: a leaf is a full member, survives its anchor's death, and is d
   });
 });
 
-test("datacenter: an event fired at one agent is listed at all of them, once", async () => {
+test("an event fired at one agent is listed at all of them, once", async () => {
   await withDatacenter(1, 36, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const fired = await cluster.run(client.fetch("PUT", "/v1/event/fire/deploy", "v1"));
@@ -266,7 +266,7 @@ test("datacenter: an event fired at one agent is listed at all of them, once", a
   });
 });
 
-test("datacenter: a restarting agent gets an event for a service that it has not loaded yet", async () => {
+test("a restarting agent gets an event for a service that it has not loaded yet", async () => {
   const cluster = await Cluster.start(1, { seed: 45, config: { dataDir: "/data" } });
   try {
     const client = await cluster.join("client");
@@ -294,7 +294,7 @@ test("datacenter: a restarting agent gets an event for a service that it has not
   }
 });
 
-test("datacenter: a client agent saves and restores snapshots", async () => {
+test("a client agent saves and restores snapshots", async () => {
   await withDatacenter(1, 37, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.run(client.fetch("PUT", "/v1/kv/a", "saved"));
@@ -307,7 +307,7 @@ test("datacenter: a client agent saves and restores snapshots", async () => {
   });
 });
 
-test("datacenter: an abandoned snapshot download leaves nothing on the server", async () => {
+test("an abandoned snapshot download leaves nothing on the server", async () => {
   await withDatacenter(1, 44, async (cluster, [client]) => {
     assert.ok(client?.running);
     // Enough data for several chunks.
@@ -350,7 +350,7 @@ test("datacenter: an abandoned snapshot download leaves nothing on the server", 
   });
 });
 
-test("datacenter: a client agent reports that it has no server, and recovers when one returns", async () => {
+test("a client agent reports that it has no server, and recovers when one returns", async () => {
   await withDatacenter(1, 38, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     for (const server of cluster.servers) await server.crash();
@@ -365,7 +365,7 @@ test("datacenter: a client agent reports that it has no server, and recovers whe
   });
 });
 
-test("datacenter: agents that probe each other store distinct coordinates in the catalog", async () => {
+test("agents that probe each other store distinct coordinates in the catalog", async () => {
   await withDatacenter(1, 39, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await cluster.advance(60_000);

@@ -17,12 +17,12 @@ const event: Omit<ReceivedEvent, "LTime"> = {
   Version: 1,
 };
 
-test("events: an event survives a round trip, and gets the pool's Lamport time", () => {
+test("a user event survives encoding and decoding, and gets the gossip pool's Lamport time", () => {
   assert.deepEqual(decodeEvent(encodeEvent(event), 7), { ...event, LTime: 7 });
   assert.deepEqual(decodeEvent(encodeEvent({ ...event, Payload: null }), 7), { ...event, Payload: null, LTime: 7 });
 });
 
-test("events: malformed events and those of another version are rejected", () => {
+test("malformed user events and those of another version are rejected", () => {
   const rows: [string, unknown][] = [
     ["a number", 7],
     ["null", null],
@@ -45,7 +45,7 @@ test("events: malformed events and those of another version are rejected", () =>
   assert.match(events.index(""), /^\d+$/);
 });
 
-test("events: the receiving agent applies the filters", () => {
+test("the agent that receives a user event applies the event's filters", () => {
   const services = [
     { Service: "web", Tags: ["v1", "blue"] },
     { Service: "db", Tags: null },

@@ -53,7 +53,7 @@ async function crashServers(cluster: Cluster): Promise<void> {
   for (const server of cluster.servers) await server.crash();
 }
 
-test("cache: with all servers down, ?cached returns the last answer and its age", async () => {
+test("agent cache: with all servers down, ?cached returns the last answer and its age", async () => {
   await withClient(51, {}, async (cluster, client) => {
     const ask = (path: string, headers?: Record<string, string>) =>
       cluster.run(client.fetch("GET", path, undefined, headers));
@@ -96,7 +96,7 @@ test("cache: with all servers down, ?cached returns the last answer and its age"
   });
 });
 
-test("cache: answers follow changes before and after an outage, and wake blocking queries", async () => {
+test("agent cache: answers follow changes before and after an outage, and wake blocking queries", async () => {
   await withClient(52, {}, async (cluster, client) => {
     const ports = async (path = "/v1/health/service/web?cached"): Promise<[string, number[]]> => {
       const reply = await cluster.run(client.fetch("GET", path));
@@ -126,7 +126,7 @@ test("cache: answers follow changes before and after an outage, and wake blockin
   });
 });
 
-test("cache: DNS keeps answering without servers only with dns_config.use_cache", async () => {
+test("agent cache: DNS keeps answering without servers only with dns_config.use_cache", async () => {
   for (const [dns, rcode] of [
     [{ useCache: true }, "NOERROR"],
     [{ useCache: true, cacheMaxAgeMs: 1000 }, "NOERROR"],
@@ -148,7 +148,7 @@ test("cache: DNS keeps answering without servers only with dns_config.use_cache"
     });
 });
 
-test("cache: answers keep updating when one of several servers dies", async () => {
+test("agent cache: answers keep updating when one of several servers dies", async () => {
   const cluster = await Cluster.start(3, { seed: 55 });
   try {
     await cluster.untilLeader();
@@ -175,7 +175,7 @@ test("cache: answers keep updating when one of several servers dies", async () =
   }
 });
 
-test("cache: a server without a leader answers from its store, and reports the answer's age", async () => {
+test("agent cache: a server without a leader answers from its store, and reports the answer's age", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 54 });
   try {
     await cluster.untilLeader();

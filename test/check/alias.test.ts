@@ -70,7 +70,7 @@ const rows: [
 ];
 
 for (const [situation, serviceId, checks, exists, status, output] of rows) {
-  test(`alias: ${situation}: ${status}`, () => {
+  test(`an alias check is ${status} in this case: ${situation}`, () => {
     const outcome = aliasOutcome("me", { node: "n2", serviceId }, checks.map(checkOf), exists);
     assert.deepEqual(outcome, { status, output });
   });

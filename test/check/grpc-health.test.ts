@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { healthOutcome, healthRequest } from "../../src/check/grpc-health.ts";
 
-test("request: the service name is encoded with a protobuf length prefix", () => {
+test("a gRPC health request encodes the service name with a protobuf length prefix", () => {
   assert.deepEqual([...healthRequest("")], [0, 0, 0, 0, 0]);
   assert.deepEqual([...healthRequest("é")], [0, 0, 0, 0, 4, 10, 2, 0xc3, 0xa9]);
   assert.deepEqual([...healthRequest("a".repeat(200)).subarray(0, 9)], [0, 0, 0, 0, 203, 10, 0xc8, 1, 97]);
@@ -20,7 +20,7 @@ const answers: [string, Record<string, string>, number[], string, string][] = [
   ["a web server", { ":status": "404" }, [60], "critical", "no gRPC server: HTTP status 404"],
 ];
 for (const [what, headers, body, status, said] of answers)
-  test(`answer: ${what}`, () => {
+  test(`gRPC health response: ${what}`, () => {
     const output = `gRPC check a:1: ${said}`;
     assert.deepEqual(healthOutcome("a:1", headers, Uint8Array.from(body)), { status, output });
   });

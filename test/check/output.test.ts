@@ -22,16 +22,16 @@ const pushed: [string, number, string][] = [
   ["äöü", 3, "ä\uFFFD ... (captured 3 of 6 bytes)"],
 ];
 for (const [output, max, kept] of pushed) {
-  test(`pushed: ${JSON.stringify(output)} is truncated at the end to fit ${max} bytes`, () =>
+  test(`the check output ${JSON.stringify(output)} is truncated at the end to fit ${max} bytes`, () =>
     assert.equal(pushedOutput(output, max), kept));
 }
 
-test("expired: the message includes the last output, if there was one", () => {
+test("an expired TTL check's message includes its last output, if there was one", () => {
   assert.equal(expiredOutput(""), "TTL expired");
   assert.equal(expiredOutput("all good"), "TTL expired (last output before timeout follows): all good");
 });
 
-test("captured: a truncated output states its full size", () => {
+test("a check's captured output states its full size when it is truncated", () => {
   assert.equal(capturedOutput(utf8("all"), 3), "all");
   assert.equal(capturedOutput(utf8("tail"), 10), "Captured 4 of 10 bytes\n...\ntail");
 });
@@ -48,20 +48,20 @@ const answers: [number, string, string, string][] = [
   [599, "", "critical", "599 "],
 ];
 for (const [code, reason, status, shown] of answers) {
-  test(`http: ${code} is ${status}`, () => {
+  test(`an HTTP check that gets ${code} is ${status}`, () => {
     const outcome = httpOutcome("GET", "http://a/", code, reason, "body");
     assert.deepEqual(outcome, { status, output: `HTTP GET http://a/: ${shown} Output: body` });
   });
 }
 
-test("http: no answer is critical and says why", () => {
+test("an HTTP check that gets no answer is critical and says why", () => {
   assert.deepEqual(httpFailure("POST", "http://a/", "refused"), {
     status: "critical",
     output: 'Post "http://a/": refused',
   });
 });
 
-test("tcp: a successful connection is passing", () =>
+test("a TCP check that connects is passing", () =>
   assert.deepEqual(tcpSuccess("[::1]:80", false), { status: "passing", output: "TCP connect [::1]:80: Success" }));
 
 const codes: [number | null, string][] = [
@@ -72,11 +72,11 @@ const codes: [number | null, string][] = [
   [null, "critical"],
 ];
 for (const [code, status] of codes) {
-  test(`script: exit code ${code} is ${status}`, () =>
+  test(`a script check that exits with ${code} is ${status}`, () =>
     assert.deepEqual(scriptOutcome(code, utf8("said"), 4), { status, output: "said" }));
 }
 
-test("script: a timeout reports its duration and the output so far", () => {
+test("a script check that times out reports the duration and the output so far", () => {
   assert.equal(scriptTimeout(30_000, utf8(""), 0).output, "Timed out (30s) running check");
   assert.equal(scriptTimeout(1500, utf8("half"), 4).output, "Timed out (1.5s) running check\n\nhalf");
   assert.equal(scriptTimeout(1500, utf8("half"), 4).status, "critical");
@@ -99,5 +99,5 @@ const addresses: [string, ReturnType<typeof splitAddress>][] = [
   ["a:-1", 'invalid port "-1"'],
 ];
 for (const [address, parts] of addresses) {
-  test(`address: ${address}`, () => assert.deepEqual(splitAddress(address), parts));
+  test(`the check address ${address} is split as expected`, () => assert.deepEqual(splitAddress(address), parts));
 }

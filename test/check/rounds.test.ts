@@ -109,7 +109,7 @@ test("at most five checks run at a time, and a slow check is not started twice",
   assert.equal(rounds.deadline, 6000);
 });
 
-test("threshold counts survive sleeps, and unchanged state is not written", () => {
+test("a checker remembers consecutive results across sleeps, and writes nothing while they stay the same", () => {
   const world = new World();
   world.set("a", spec(10_000, { failuresBeforeCritical: 3, successBeforePassing: 2 }));
   world.ring();
@@ -155,7 +155,7 @@ test("a late alarm runs each due check once, and a repeated alarm runs nothing",
   assert.equal(world.ran.length, 2);
 });
 
-test("the age of a check's last result is still known after a sleep", () => {
+test("the age of a check's last result is still known after its checker has slept", () => {
   const world = new World();
   world.set("a", spec(10_000));
   assert.deepEqual([...world.rounds.ages(world.now)], [{ id: "a", revision: 1, agoMs: null }]);
@@ -167,7 +167,7 @@ test("the age of a check's last result is still known after a sleep", () => {
   assert.ok(old !== undefined && old.agoMs !== null && old.agoMs >= 3_600_000);
 });
 
-test("a run's result is dropped if its check was changed or removed meanwhile", () => {
+test("a probe's result is dropped if its check was changed or removed meanwhile", () => {
   const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   rounds.step(1000, task("a", spec(10_000), 5));
   const [run] = rounds.step(1000, { type: "timeout" });

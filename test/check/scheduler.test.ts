@@ -82,7 +82,7 @@ function shown(effect: CheckEffect): string {
   }
 }
 
-test("interval: a check first runs within its interval, then an interval after each run ends", () => {
+test("a check first runs within its interval, then an interval after each run ends", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   const first = clock.machine.deadline as number;
@@ -99,7 +99,7 @@ test("interval: a check first runs within its interval, then an interval after e
   assert.deepEqual(clock.taken(), ["70000 run c #2"]);
 });
 
-test("interval: first runs are spread over the interval, deterministically for a seed", () => {
+test("the first runs of checks are spread over the interval, the same way for the same seed", () => {
   const offsets = (seed: number): number[] => {
     const clock = new Clock(0, seed);
     for (let i = 0; i < 1000; i += 1) clock.add(`c${i}`, tcp());
@@ -114,7 +114,7 @@ test("interval: first runs are spread over the interval, deterministically for a
   assert.notDeepEqual(offsets(8), found);
 });
 
-test("interval: runs of one check never overlap, whatever happens to it", () => {
+test("runs of one check never overlap, whatever happens to it", () => {
   const random = new Random(99);
   const clock = new Clock(1000, 3);
   const running = new Map<string, number>();
@@ -153,7 +153,7 @@ test("interval: runs of one check never overlap, whatever happens to it", () => 
   assert.ok(clock.effects.some(({ effect }) => effect.type === "cancel"));
 });
 
-test("interval: a late wake-up runs each due check once", () => {
+test("a scheduler that wakes up late runs each due check once", () => {
   const clock = new Clock();
   clock.add("a", tcp());
   clock.add("b", tcp());
@@ -162,7 +162,7 @@ test("interval: a late wake-up runs each due check once", () => {
   assert.equal(clock.taken().length, 2);
 });
 
-test("results: thresholds delay a change of status, unless the result bypasses them", () => {
+test("thresholds delay a check's change of status, unless the result bypasses them", () => {
   const clock = new Clock();
   clock.add("c", tcp({ failuresBeforeCritical: 2 }));
   clock.advance(10_000, () => "passing");
@@ -179,7 +179,7 @@ test("results: thresholds delay a change of status, unless the result bypasses t
   assert.deepEqual(clock.taken(), [`${clock.now} status c critical "Timed out" now`]);
 });
 
-test("results: a late result is dropped", () => {
+test("a check result that arrives too late is dropped", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.advance(10_000);
@@ -193,7 +193,7 @@ test("results: a late result is dropped", () => {
   assert.equal(clock.machine.dropped, 4);
 });
 
-test("results: the result of a superseded run is dropped", () => {
+test("the result of a check's run is dropped if a newer run has replaced it", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.advance(10_000);
@@ -206,7 +206,7 @@ test("results: the result of a superseded run is dropped", () => {
   assert.deepEqual(clock.taken(), ['20000 status c passing "new" now']);
 });
 
-test("add again: an unchanged check keeps its schedule and its run, and a changed one restarts", () => {
+test("a check that is added again keeps its schedule and its run if unchanged, and restarts if changed", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   const due = clock.machine.deadline as number;
@@ -223,7 +223,7 @@ test("add again: an unchanged check keeps its schedule and its run, and a change
   assert.equal(clock.machine.size, 1);
 });
 
-test("remove: the schedule is cleared, and a run is cancelled", () => {
+test("removing a check clears its schedule and cancels its run", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.input({ type: "remove", id: "c" });
@@ -238,7 +238,7 @@ test("remove: the schedule is cleared, and a run is cancelled", () => {
   assert.equal(clock.machine.size, 0);
 });
 
-test("ttl: an expired check turns critical once, with the last output, and can recover", () => {
+test("an expired TTL check turns critical once, with the last output, and can recover", () => {
   const clock = new Clock();
   clock.add("t", ttl(15_000));
   clock.advance(15_000);
@@ -256,7 +256,7 @@ test("ttl: an expired check turns critical once, with the last output, and can r
   ]);
 });
 
-test("ttl: a long output is truncated at the end", () => {
+test("a TTL check's long output is truncated at the end", () => {
   const clock = new Clock();
   clock.add("t", ttl(1000, { outputBytesMax: 4 }));
   clock.input({ type: "ttl-update", id: "t", status: "warning", output: "abcdef" });
@@ -266,7 +266,7 @@ test("ttl: a long output is truncated at the end", () => {
   ]);
 });
 
-test("ttl: adding a check again restarts its TTL and keeps its status", () => {
+test("adding a check again restarts its TTL and keeps its status", () => {
   const clock = new Clock();
   clock.add("t", ttl(1000));
   clock.advance(900);
@@ -277,7 +277,7 @@ test("ttl: adding a check again restarts its TTL and keeps its status", () => {
   assert.deepEqual(clock.taken(), ['1900 status t critical "TTL expired" now']);
 });
 
-test("output: a change of only the output is deferred by 0.5 to 1.5 update intervals", () => {
+test("a change of only a check's output is deferred by 0.5 to 1.5 update intervals", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const clock = new Clock(300_000, seed);
     clock.add("t", ttl(10_000_000), { status: "passing" });
@@ -295,7 +295,7 @@ test("output: a change of only the output is deferred by 0.5 to 1.5 update inter
   }
 });
 
-test("output: a change of status is reported at once, together with any deferred output", () => {
+test("a check's change of status is reported at once, together with any deferred output", () => {
   const clock = new Clock(300_000);
   clock.add("t", ttl(10_000_000), { status: "passing" });
   clock.input({ type: "ttl-update", id: "t", status: "passing", output: "1" });
@@ -307,7 +307,7 @@ test("output: a change of status is reported at once, together with any deferred
   );
 });
 
-test("deregister: a service is removed at the first 30-second sweep after its timeout", () => {
+test("a critical service is deregistered at the first 30-second sweep after its timeout", () => {
   const clock = new Clock();
   clock.now = 5000;
   clock.add("c", ttl(1000, { deregisterCriticalServiceAfterMs: 90_000 }), { serviceId: "web" });
@@ -322,7 +322,7 @@ test("deregister: a service is removed at the first 30-second sweep after its ti
   ]);
 });
 
-test("deregister: a brief recovery restarts the timeout, and a node's check removes nothing", () => {
+test("a brief recovery restarts the deregistration timeout, and a node's check deregisters nothing", () => {
   const clock = new Clock();
   clock.add("c", ttl(10_000_000, { deregisterCriticalServiceAfterMs: 60_000 }), {
     serviceId: "web",
@@ -344,7 +344,7 @@ test("deregister: a brief recovery restarts the timeout, and a node's check remo
   assert.deepEqual(clock.taken(), ["120000 deregister web by c after 60000"]);
 });
 
-test("deregister: a service that recovers stays", () => {
+test("a critical service that recovers is not deregistered", () => {
   const clock = new Clock();
   clock.add("c", ttl(10_000_000, { deregisterCriticalServiceAfterMs: 60_000 }), { serviceId: "web" });
   for (const status of ["critical", "warning"] as const)
@@ -354,7 +354,7 @@ test("deregister: a service that recovers stays", () => {
   assert.deepEqual(clock.taken(), []);
 });
 
-test("deregister: two critical checks of one service cause one deregistration", () => {
+test("two critical checks of one service cause one deregistration", () => {
   const clock = new Clock();
   for (const id of ["a", "b"])
     clock.add(id, ttl(1000, { deregisterCriticalServiceAfterMs: 60_000 }), { serviceId: "web" });
@@ -365,7 +365,7 @@ test("deregister: two critical checks of one service cause one deregistration", 
   );
 });
 
-test("alias: the target is watched from the start, and its status is shown", () => {
+test("an alias check watches its target from the start, and shows the target's status", () => {
   const clock = new Clock();
   const check: AliasedCheck = { CheckID: "x", Name: "x", ServiceID: "web", Status: "warning", Output: "hm" };
   clock.add("a", alias("web"));
@@ -387,7 +387,7 @@ test("alias: the target is watched from the start, and its status is shown", () 
   assert.deepEqual(clock.taken(), ["0 cancel a #2", "0 run a #3"]);
 });
 
-test("replay: the same inputs give the same effects", () => {
+test("the check scheduler produces the same effects for the same inputs", () => {
   const run = (): string[] => {
     const clock = new Clock(1000, 42);
     for (let i = 0; i < 20; i += 1) clock.add(`c${i}`, tcp({ intervalMs: 1000 + i * 100 }));
@@ -399,7 +399,7 @@ test("replay: the same inputs give the same effects", () => {
   assert.deepEqual(run(), first);
 });
 
-test("times: changed deadlines are reported, and a check added with saved ones resumes from them", () => {
+test("the check scheduler reports changed deadlines, and resumes a check from its saved ones", () => {
   const machine = new CheckScheduler({ random: new Random(1), updateIntervalMs: 0, tellsTimes: true });
   const times = (effects: CheckEffect[]): unknown[] => effects.flatMap((e) => (e.type === "times" ? [e.times] : []));
   const add = (id: string, given: CheckSpec, more: object = {}): CheckEffect[] =>

@@ -22,7 +22,7 @@ const http: CheckSpec = {
 const ttl: CheckSpec = { ...noTiming, kind: "ttl", ttlMs: 15_000 };
 const script: CheckSpec = { ...noTiming, intervalMs: 1, kind: "script", args: ["true"] };
 
-test("bounded: defaults are filled in", () => {
+test("a check's omitted settings get their defaults", () => {
   const { spec, warnings } = boundedSpec(http, 0);
   assert.deepEqual(
     [spec.intervalMs, spec.timeoutMs, spec.outputBytesMax, spec.failuresBeforeWarning],
@@ -36,34 +36,34 @@ test("bounded: defaults are filled in", () => {
   );
 });
 
-test("bounded: short intervals are raised with a warning, and scripts time out after 30 seconds", () => {
+test("short check intervals are raised with a warning, and scripts time out after 30 seconds", () => {
   const { spec, warnings } = boundedSpec(script, 0);
   assert.deepEqual([spec.intervalMs, spec.timeoutMs], [1000, 30_000]);
   assert.equal(warnings.length, 1);
 });
 
-test("bounded: a huge timeout is capped to fit a runtime's timer", () => {
+test("a check's huge timeout is capped to fit a runtime's timer", () => {
   const { spec } = boundedSpec({ ...script, timeoutMs: 1000 * 3_600_000 }, 0);
   assert.equal(spec.timeoutMs, 2 ** 31 - 1);
 });
 
-test("bounded: a TTL has no interval to raise", () => {
+test("the minimum check interval does not apply to a TTL check", () => {
   const { spec, warnings } = boundedSpec(ttl, 0);
   assert.deepEqual([spec.intervalMs, warnings], [0, []]);
 });
 
-test("bounded: the deregistration timeout is at least a minute", () => {
+test("a check's deregistration timeout is at least a minute", () => {
   const { spec, warnings } = boundedSpec({ ...ttl, deregisterCriticalServiceAfterMs: 1000 }, 0);
   assert.deepEqual([spec.deregisterCriticalServiceAfterMs, warnings.length], [60_000, 1]);
 });
 
-test("bounded: the smaller output limit wins", () => {
+test("a check's output is limited by the smaller of its own limit and the agent's", () => {
   assert.equal(boundedSpec({ ...ttl, outputBytesMax: 10 }, 100).spec.outputBytesMax, 10);
   assert.equal(boundedSpec({ ...ttl, outputBytesMax: 1000 }, 100).spec.outputBytesMax, 100);
   assert.equal(boundedSpec(ttl, 100).spec.outputBytesMax, 100);
 });
 
-test("same: the comparison ignores the order of headers, but no value", () => {
+test("comparing two checks ignores the order of their headers, but detects any changed value", () => {
   assert.equal(isSameSpec(http, { ...http, headers: { B: ["2"], A: ["1"] } }), true);
   assert.equal(isSameSpec(http, { ...http, headers: { B: ["2"], A: ["2"] } }), false);
   assert.equal(isSameSpec(http, { ...http, intervalMs: 10_001 }), false);
@@ -118,7 +118,7 @@ const definitions: [Record<string, unknown>, Partial<Record<string, unknown>>][]
   ],
 ];
 for (const [body, wanted] of definitions) {
-  test(`definition: ${JSON.stringify(body)}`, () => {
+  test(`the check definition ${JSON.stringify(body)} gives the expected settings`, () => {
     const spec = checkSpec(decodeCheckDefinition({ Name: "c", ...body }, { source: "http" })) as unknown as Record<
       string,
       unknown
@@ -127,7 +127,7 @@ for (const [body, wanted] of definitions) {
   });
 }
 
-test("definition: a check without a type is refused", () => {
+test("a check definition without a type is refused", () => {
   const definition = decodeCheckDefinition({ Name: "c", TTL: "1s" }, { source: "http" });
   const none: CheckDefinition = { ...definition, type: "" };
   assert.throws(() => checkSpec(none), OperationalError);

@@ -28,7 +28,7 @@ const counters: [number, number, number, string, string][] = [
 ];
 
 for (const [success, warning, critical, results, shown] of counters) {
-  test(`counter: thresholds ${success}/${warning}/${critical} show ${shown} for ${results}`, () => {
+  test(`check thresholds ${success}/${warning}/${critical} show ${shown} for ${results}`, () => {
     const counter = new ResultCounter({
       ...noTiming,
       successBeforePassing: success,
@@ -52,7 +52,7 @@ const aggregates: [string[], string][] = [
 ];
 
 for (const [checks, worst] of aggregates) {
-  test(`aggregate: the status of ${checks.join(", ") || "no checks"} is ${worst}`, () => {
+  test(`the combined status of ${checks.join(", ") || "no checks"} is ${worst}`, () => {
     const records = checks.map((each) => {
       const at = each.lastIndexOf(":");
       return { CheckID: each.slice(0, at), Status: each.slice(at + 1) };
@@ -61,7 +61,7 @@ for (const [checks, worst] of aggregates) {
   });
 }
 
-test("maintenance: the check IDs match Consul's", () => {
+test("the IDs of maintenance checks match Consul's", () => {
   assert.equal(serviceMaintenanceId("a/b"), "_service_maintenance:a/b");
   assert.equal(isMaintenanceId("_node_maintenance"), true);
   assert.equal(isMaintenanceId("_service_maintenance:x"), true);

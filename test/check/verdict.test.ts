@@ -56,7 +56,7 @@ const TABLE: [string, CheckStatus | null, boolean][] = [
   ["PPPcc", "critical", true],
 ];
 
-test("the statuses of several regions combine into one verdict", () => {
+test("a check's statuses from several regions combine into one status", () => {
   for (const [said, status, uneasy] of TABLE) {
     assert.equal(verdict(reports(said))?.status ?? null, status, said);
     assert.equal(isUneasy(reports(said)), uneasy, said);

@@ -29,13 +29,13 @@ test("an app's token can discover, register, write and lock, and nothing more", 
     for (const key of ["flags/on", "shopping"]) assert.equal(await ask("PUT", `kv/${key}`, "1"), 403);
   }));
 
-test("-no-locks leaves out sessions", () =>
+test("an app token made with -no-locks has no rights to sessions", () =>
   withServer(async (agent) => {
     const { secret } = await createApp(agent, "shop", "-no-locks");
     assert.equal(await asking(agent, secret)("PUT", "session/create", {}), 403);
   }));
 
-test("a second token shares the policy, and other rules never change it", () =>
+test("a second app token shares the first one's policy, and different rules never change that policy", () =>
   withServer(async (agent) => {
     const [first, second] = [await createApp(agent, "shop"), await createApp(agent, "shop")];
     assert.deepEqual([first.code, second.code], [0, 0]);
@@ -44,7 +44,7 @@ test("a second token shares the policy, and other rules never change it", () =>
     assert.equal(await asking(agent, first.secret)("PUT", "kv/other/a", "1"), 403);
   }));
 
-test("an empty prefix and an invalid name are refused", () =>
+test("an app token with an empty prefix or an invalid name is refused", () =>
   withServer(async (agent) => {
     assert.match((await createApp(agent, "shop", "-write-keys=")).err, /-write-keys is empty/);
     assert.match((await createApp(agent, "my shop")).err, /NAME takes up to 124 letters/);

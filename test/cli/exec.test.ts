@@ -37,7 +37,7 @@ async function fired({ io, events }: { io: FakeIo; events: string[] }): Promise<
   await until(() => events.length === 1);
 }
 
-test("the job is uploaded under a session and announced by an event, and ends if no node responds", async () => {
+test("`exec` uploads its job under a session, announces it by an event, and ends if no node responds", async () => {
   const run = start(["-node=^n", "echo", "hi"]);
   const { io, store, done, events } = run;
   await until(() => store.entries.has(`${dir}job`));
@@ -53,7 +53,7 @@ test("the job is uploaded under a session and announced by an event, and ends if
   assert.deepEqual([store.entries.size, store.sessions.size], [0, 0]);
 });
 
-test("the nodes' output is shown, and a failure on one node makes the exit code 2", async () => {
+test("`exec` shows the nodes' output, and exits with 2 if one node fails", async () => {
   const run = start(["-verbose", "-shell=false", "uptime", "-p"]);
   const { io, store, done } = run;
   await until(() => store.entries.has(`${dir}job`));
@@ -93,7 +93,7 @@ Fired remote execution event: e1
   );
 });
 
-test("a node that has started gets twice the wait, and fails if it does not finish", async () => {
+test("`exec` gives a node that has started twice the wait, and fails if the node does not finish", async () => {
   const run = start(["-wait=1s", "true"]);
   const { io, store, done } = run;
   await until(() => store.entries.has(`${dir}job`));

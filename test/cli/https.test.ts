@@ -52,7 +52,7 @@ async function expect(base: Env, rows: [flags: string, env: Env, error?: RegExp]
   }
 }
 
-test("the agent's certificate must have a trusted CA and the right name", () =>
+test("the CLI requires the agent's certificate to have a trusted CA and the right name", () =>
   withServer("dc1", {}, (env) =>
     expect(env, [
       ["", {}],
@@ -71,10 +71,10 @@ test("the agent's certificate must have a trusted CA and the right name", () =>
     ]),
   ));
 
-test("an expired certificate is refused", () =>
+test("the CLI refuses an agent's expired certificate", () =>
   withServer("expired", {}, (env) => expect(env, [["", {}, /x509: .*certificate has expired/]])));
 
-test("a client certificate is checked and presented", () =>
+test("the CLI checks its client certificate and presents it to the agent", () =>
   withServer("dc1", MUTUAL, (env) =>
     expect(env, [
       [`-client-cert=${CERT} -client-key=${KEY}`, {}],
@@ -86,7 +86,7 @@ test("a client certificate is checked and presented", () =>
     ]),
   ));
 
-test("loadClientOptions gives the typed client the same connection", () =>
+test("loadClientOptions gives the typed client the same TLS connection as the CLI", () =>
   withServer("dc1", MUTUAL, async (env) => {
     const directory = mkdtempSync(join(tmpdir(), "proconsul-https-"));
     try {
@@ -119,7 +119,7 @@ test("with CONSUL_HTTP_SSL, no token is sent in plain text to an http:// address
   }
 });
 
-test("the environment variables mean the same as in Consul", async () => {
+test("the CLI's environment variables mean the same as in Consul", async () => {
   const rows: [Env, address: string, token?: string][] = [
     [{ CONSUL_HTTP_ADDR: ":8600" }, "http://127.0.0.1:8600"],
     [{ CONSUL_HTTP_ADDR: "unix:///run/c.sock", CONSUL_HTTP_SSL: "T" }, "https://localhost"],

@@ -28,7 +28,7 @@ function start(
 }
 const ok: ChildExit = { code: 0, signal: null };
 
-test("the command runs in a shell while the lock is held, and the lock is cleaned up afterwards", async () => {
+test("`lock` runs its command in a shell while it holds the lock, and cleans up afterwards", async () => {
   const { io, store, done } = start(["jobs/a", "echo", "held now"], { env: { SHELL: "/bin/dash", HOME: "/h" } });
   await until(() => io.children.length === 1);
   const [child] = io.children;
@@ -45,7 +45,7 @@ test("the command runs in a shell while the lock is held, and the lock is cleane
   assert.deepEqual([io.out, io.err, store.entries.size, store.sessions.size], ["", "", 0, 0]);
 });
 
-test("-shell=false runs the command directly, -pass-stdin forwards input, -name names the session", async () => {
+test("`lock` obeys -shell=false, -pass-stdin and -name", async () => {
   const { io, store, done } = start(["-shell=false", "-pass-stdin", "-name=mine", "a", "prog", "-h"]);
   await until(() => io.children.length === 1);
   assert.deepEqual(io.children[0]?.args, ["prog", "-h"]);
@@ -55,14 +55,14 @@ test("-shell=false runs the command directly, -pass-stdin forwards input, -name 
   assert.equal(await done, 0);
 });
 
-test("a failing command affects the exit code only with -child-exit-code", async () => {
+test("`lock` reflects a failing command in its exit code only with -child-exit-code", async () => {
   const exit = { code: 7, signal: null };
   assert.equal(await start(["a", "false"], { exit }).done, 0);
   assert.equal(await start(["-child-exit-code", "a", "false"], { exit }).done, 2);
   assert.equal(await start(["-child-exit-code", "a", "true"], { exit: ok }).done, 0);
 });
 
-test("a command that cannot be started is an error, and the lock is released", async () => {
+test("`lock` reports a command that cannot be started, and releases the lock", async () => {
   const store = new FakeStore();
   const io = new FakeIo(["lock", "a", "x"]);
   Object.defineProperty(io, "fetch", { value: store.agent.fetch });
@@ -74,7 +74,7 @@ test("a command that cannot be started is an error, and the lock is released", a
   assert.deepEqual([store.entries.size, store.sessions.size], [0, 0]);
 });
 
-test("a lost lock ends the command: SIGTERM, and SIGKILL five seconds later", async () => {
+test("`lock` ends its command when the lock is lost: SIGTERM, and SIGKILL five seconds later", async () => {
   const { io, store, done } = start(["-verbose", "a", "sleep"]);
   await until(() => io.children.length === 1 && store.blocked === 1);
   const [child] = io.children;
@@ -90,7 +90,7 @@ test("a lost lock ends the command: SIGTERM, and SIGKILL five seconds later", as
   assert.match(io.err, /Lock lost, killing child/);
 });
 
-test("an interrupted command that ends by itself is not killed", async () => {
+test("`lock` does not kill an interrupted command that ends by itself", async () => {
   const { io, store, done } = start(["a", "sleep"]);
   await until(() => io.children.length === 1);
   io.signal("SIGINT");
@@ -102,7 +102,7 @@ test("an interrupted command that ends by itself is not killed", async () => {
   assert.deepEqual([store.entries.size, store.sessions.size], [0, 0]);
 });
 
-test("-try gives up, and an interrupt ends the waiting", async () => {
+test("`lock` stops waiting when -try runs out or when it is interrupted", async () => {
   const first = start(["a", "sleep"]);
   await until(() => first.io.children.length === 1 && first.store.blocked === 1);
   const trying = start(["-try=3s", "a", "x"], { store: first.store });
@@ -121,7 +121,7 @@ test("-try gives up, and an interrupt ends the waiting", async () => {
   assert.equal(await first.done, 0);
 });
 
-test("-n admits several holders, and blocks others until one is done", async () => {
+test("`lock -n` admits several holders, and blocks others until one is done", async () => {
   const store = new FakeStore();
   const started = ["1", "2", "3"].map((name) => start(["-n=2", "sem", name], { store }));
   const running = (): Started[] => started.filter(({ io }) => io.children.length === 1);
@@ -135,7 +135,7 @@ test("-n admits several holders, and blocks others until one is done", async () 
   assert.deepEqual([...store.entries.keys()], []);
 });
 
-test("invalid arguments are refused before any request", async () => {
+test("`lock` refuses invalid arguments before any request", async () => {
   const rows: [string[], RegExp][] = [
     [[], /Key prefix and child command/],
     [["a"], /Key prefix and child command/],
@@ -151,7 +151,7 @@ test("invalid arguments are refused before any request", async () => {
   }
 });
 
-test("a key that is not a lock is an error", async () => {
+test("`lock` refuses a key that is not a lock", async () => {
   const store = new FakeStore();
   store.put("a/.lock", "x");
   const { io, done } = start(["a", "b"], { store });

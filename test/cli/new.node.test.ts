@@ -88,7 +88,7 @@ test("new worker: wrong input is refused before anything is written", async () =
   assert.deepEqual([readdirSync(at("used")), existsSync(at("none"))], [["notes.txt"], false]);
 });
 
-test("own package: an install by npm or Bun gives its URL, without a password", async () => {
+test("a CLI installed by npm or Bun finds its own package's URL, without a password", async () => {
   const resolved = URL_OF_GIT.replace("//", "//user:password@");
   write({
     "npm/node_modules/proconsul/package.json": DESCRIBED,
@@ -100,7 +100,7 @@ test("own package: an install by npm or Bun gives its URL, without a password", 
     assert.deepEqual(await ownPackage(at(manager, "node_modules/proconsul/dist/cli.js")), { url: URL_OF_GIT });
 });
 
-test("own package: a clone gives its commit, with the origin's URL if the origin has that commit", async () => {
+test("a CLI run from a clone finds its commit, and the origin's URL if the origin has that commit", async () => {
   write({ "clone/package.json": DESCRIBED });
   const git = (...words: string[]): string =>
     execFileSync("git", ["-c", "user.name=test", "-c", "user.email=test@localhost", ...words], {
@@ -122,7 +122,7 @@ test("own package: a clone gives its commit, with the origin's URL if the origin
   assert.match((await source()).warning ?? "", /changes that are not committed/);
 });
 
-test("own package: a program inside another project has no package of its own", async () => {
+test("a CLI inside another project does not take that project for its own package", async () => {
   write({ "other/package.json": '{ "name": "other" }', "other/dist/cloudflare.js": "" });
   assert.equal(await ownPackage(at("other/dist/cli.js")), null);
 });

@@ -89,7 +89,7 @@ test("a debug archive has every target, and no secret", async (t) => {
   );
 });
 
-test("an interrupted debug saves what it has, and says what is missing", async (t) => {
+test("an interrupted `debug` command saves what it has, and says what is missing", async (t) => {
   const agent = await start(t, { settings: { enable_debug: false } });
   const { io, exit } = command(agent, ["debug", "-archive=false", "-output=out", "-capture=logs,pprof"]);
   await until(() => io.err.includes("set enable_debug"));
@@ -102,7 +102,7 @@ test("an interrupted debug saves what it has, and says what is missing", async (
   assert.match(text(await io.readFile("out/index.json")), /"profile.prof": "404/);
 });
 
-test("wrong flags are refused before any request", async () => {
+test("`debug` and `operator usage` refuse wrong flags before any request", async () => {
   for (const [line, message] of [
     ["debug -duration=1s", /at least 10s/],
     ["debug -interval=1h", /between 5s and the duration/],

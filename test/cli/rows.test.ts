@@ -9,7 +9,7 @@ const ODD = "a\nFORGED";
 const ROOT = "11111111-2222-3333-4444-555555555555";
 const TOKEN = "21111111-2222-3333-4444-555555555555";
 
-test("a cell has no line break or tab, and its width counts the escapes", () => {
+test("a cell of a CLI table has no line break or tab, and its width counts the escapes", () => {
   assert.equal(
     columns([
       ["a\tb\r\n", "c"],

@@ -8,7 +8,7 @@ import type { TransportOptions } from "../../src/cli/io.ts";
 import { FakeIo, run } from "./fake-io.ts";
 import { commandTable, runCli } from "../support/commands.ts";
 
-test("running without a command prints the list of commands and exits with 127", async () => {
+test("running the CLI without a command prints the list of commands and exits with 127", async () => {
   const { code, out, err } = await run("");
   assert.deepEqual([code, out], [127, ""]);
   assert.match(err, /^Usage: proconsul /);
@@ -53,7 +53,7 @@ test("--version prints the version", async () => {
   }
 });
 
-test("a group lists its subcommands, and exits with 0 with -help or 1 without", async () => {
+test("a command group lists its subcommands, and exits with 0 with -help or 1 without", async () => {
   for (const line of ["kv", "operator", "operator raft", "catalog -x"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""]);
@@ -227,7 +227,7 @@ test("an option after the arguments is refused, and the error shows the right or
   assert.equal((await run("kv put a -stale", { "PUT /v1/kv/a": "true" })).code, 0, "a value may look like an option");
 });
 
-test("commands that this build does not have say so", async () => {
+test("a command that this build lacks says that it is not available", async () => {
   for (const line of ["peering list", "connect proxy -service=x", "troubleshoot", "operator utilization"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""], line);
@@ -235,7 +235,7 @@ test("commands that this build does not have say so", async () => {
   }
 });
 
-test("flags override the environment, which overrides the default", async () => {
+test("the CLI's flags override the environment, which overrides the default", async () => {
   const asked = async (line: string, env: Record<string, string>): Promise<[string, string | null, string | null]> => {
     const { io } = await run(line, { "GET /v1/catalog/datacenters": ["dc1"] }, (fake) => {
       fake.env = env;
@@ -269,7 +269,7 @@ test("flags override the environment, which overrides the default", async () => 
   assert.equal((await asked(`${line} -datacenter=dc2`, {}))[0], `http://127.0.0.1:8500${path}?dc=dc2`);
 });
 
-test("invalid addresses and files are reported before any request", async () => {
+test("the CLI reports invalid addresses and files before any request", async () => {
   const rows: [string, Record<string, string>, RegExp][] = [
     ["info -http-addr=ftp://x", {}, /Unknown protocol scheme: ftp/],
     ["info -http-addr=http://[", {}, /bad address/],
@@ -291,7 +291,7 @@ test("invalid addresses and files are reported before any request", async () => 
   }
 });
 
-test("sockets and certificates go to the runtime's own transport", async () => {
+test("the CLI uses the runtime's own HTTP transport when given a Unix socket or TLS certificates", async () => {
   const given: TransportOptions[] = [];
   const through = async (line: string): Promise<string[]> => {
     const io = new FakeIo(line.split(" "), { "GET /v1/catalog/datacenters": ["dc1"] });
@@ -318,7 +318,7 @@ test("sockets and certificates go to the runtime's own transport", async () => {
   ]);
 });
 
-test("a failed connection is reported in Go's wording on every runtime", async () => {
+test("the CLI reports a failed connection in Go's wording on every runtime", async () => {
   const failures: [unknown, string][] = [
     [{ cause: { code: "ECONNREFUSED", message: "connect ECONNREFUSED 127.0.0.1:1" } }, "connect: connection refused"],
     [{ code: "ConnectionRefused" }, "connect: connection refused"],

@@ -34,7 +34,7 @@ const snapshotOf = (state: Uint8Array[]): Promise<Uint8Array> => gzip(concat(pac
 const good = await snapshotOf(frames());
 const answer = (body: unknown, status = 200) => ({ "GET /v1/snapshot": { status, body } });
 
-test("a snapshot is saved unchanged, readable only by its owner", async () => {
+test("`snapshot save` writes the snapshot unchanged, readable only by its owner", async () => {
   const { code, out, err, io } = await run("snapshot save -stale s.snap", {
     "GET /v1/snapshot?stale=": { body: good },
   });
@@ -62,13 +62,13 @@ test("a snapshot that arrives damaged is not saved", async () => {
   }
 });
 
-test("a refused snapshot is an error", async () => {
+test("`snapshot save` fails if the agent refuses the request", async () => {
   const { code, err } = await run("snapshot save s.snap", answer("Permission denied", 403));
   assert.equal(code, 1);
   assert.match(err, /Error saving snapshot: .*Permission denied/);
 });
 
-test("-append-filename adds the version, datacenter, node and status to the file's name", async () => {
+test("-append-filename adds the version, datacenter, node and status to a saved snapshot's name", async () => {
   const self = {
     "GET /v1/agent/self": {
       body: { Config: { Version: "1.2.3", Datacenter: "dc1", NodeName: "n1" }, Stats: { raft: { state: "Leader" } } },
@@ -82,7 +82,7 @@ test("-append-filename adds the version, datacenter, node and status to the file
   assert.match((await run("snapshot save -append-filename=size s.snap")).err, /Unknown part "size"/);
 });
 
-test("a proxy's refusal of a large file is explained, and an agent's own reason is shown", async () => {
+test("`snapshot restore` explains a proxy's refusal of a large file, and shows an agent's own reason", async () => {
   const refusal = async (body: string): Promise<string> => {
     const put = { "PUT /v1/snapshot": { status: 413, body } };
     return (await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good))).err;
@@ -91,7 +91,7 @@ test("a proxy's refusal of a large file is explained, and an agent's own reason 
   assert.match(await refusal("its catalog is too large"), /its catalog is too large/);
 });
 
-test("a file is restored as it is", async () => {
+test("`snapshot restore` sends the file unchanged", async () => {
   const put = { "PUT /v1/snapshot": {} };
   const { code, out, io } = await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good));
   assert.deepEqual([code, out], [0, "Restored snapshot\n"]);
@@ -108,7 +108,7 @@ test("a file is restored as it is", async () => {
   assert.match(bad.err, /Error restoring snapshot: .*no gzip/);
 });
 
-test("inspect shows what a file holds", async () => {
+test("`snapshot inspect` shows what a file holds", async () => {
   const { code, out, err } = await run(
     "snapshot inspect -kvdetails s.snap",
     {},
@@ -142,7 +142,7 @@ test("inspect shows what a file holds", async () => {
   ]);
 });
 
-test("inspect in JSON counts and filters", async () => {
+test("`snapshot inspect` counts and filters records in its JSON output", async () => {
   const { out } = await run(
     "snapshot inspect -format=json -kvdetails -kvdepth=3 -kvfilter=app s.snap",
     {},
@@ -177,7 +177,7 @@ test("inspect in JSON counts and filters", async () => {
   assert.deepEqual([StatsKV, TotalSizeKV], [null, 0]);
 });
 
-test("inspect shows a snapshot from another program without its records", async () => {
+test("`snapshot inspect` shows a snapshot from another program without its records", async () => {
   const foreign = await snapshotOf([utf8("\x84\xa5"), utf8("msgpack records")]);
   const { code, out, err } = await run("snapshot inspect s.snap", {}, (io) => void io.files.set("s.snap", foreign));
   assert.equal(code, 0);
@@ -186,7 +186,7 @@ test("inspect shows a snapshot from another program without its records", async 
   assert.equal((await run("snapshot decode s.snap", {}, (io) => void io.files.set("s.snap", foreign))).code, 1);
 });
 
-test("inspect and decode refuse a file that is not a snapshot", async () => {
+test("`snapshot inspect` and `snapshot decode` refuse a file that is not a snapshot", async () => {
   const torn = await snapshotOf(frames().slice(0, 2));
   for (const line of ["snapshot inspect s.snap", "snapshot decode s.snap"])
     for (const bytes of [utf8("this is no snapshot"), good.subarray(0, 100), torn]) {
@@ -196,7 +196,7 @@ test("inspect and decode refuse a file that is not a snapshot", async () => {
     }
 });
 
-test("decode prints every record", async () => {
+test("`snapshot decode` prints every record", async () => {
   const { code, out } = await run("snapshot decode s.snap", {}, (io) => void io.files.set("s.snap", good));
   assert.equal(code, 0);
   const tables = out
@@ -209,7 +209,7 @@ test("decode prints every record", async () => {
   );
 });
 
-test("a file name is required", async () => {
+test("the snapshot commands require a file name", async () => {
   for (const command of ["save", "restore", "inspect", "decode"]) {
     const { code, err } = await run(`snapshot ${command}`);
     assert.equal(code, 1);
@@ -254,7 +254,7 @@ test("a storage URL is an error if the upload is corrupted, or the snapshot or t
   for (const { code } of [lost, none, unnamed, unable]) assert.equal(code, 1);
 });
 
-test("a file: URL is written like any other file", async () => {
+test("a snapshot saved to a file: URL is written like any other file", async () => {
   const { code, io } = await run("snapshot save file:///var/back%20up/s.snap", answer(good));
   assert.equal(code, 0);
   assert.deepEqual([...io.files.keys()], ["/var/back up/s.snap"]);

@@ -96,7 +96,7 @@ const nested = (path: string, value: unknown): unknown =>
 const TLS_KEY = /tls|https|verify_|^(?:ca|cert|key)_|^auto_(?:config|encrypt)/;
 
 for (const server of [true, false])
-  test(`validate and a ${server ? "server" : "client agent"} agree on every key`, async () => {
+  test(`the validate command and a ${server ? "server" : "client agent"} agree on every config key`, async () => {
     const base = JSON.stringify({ ...BASE, server });
     const disagreements: string[] = [];
     let [started, refused] = [0, 0];

@@ -99,7 +99,7 @@ test("an agent that cannot be reached ends the watch at once", async () => {
   assert.match(err, /Error querying Consul agent/);
 });
 
-test("the command runs at the start and on each change, with JSON on stdin and the index in a variable", async () => {
+test("`watch` runs its command at the start and on each change, with JSON on stdin and the index set", async () => {
   const values = ["MQ==", "MQ==", "Mg=="];
   let at = 0;
   const io = new FakeIo(["watch", "-type=key", "-key=k", "./handle", "-h"], (asked) => {
@@ -154,7 +154,7 @@ test("an event watch delivers each event once, starting with those that the agen
   assert.deepEqual(given, [[a, b], [c], [d]]);
 });
 
-test("a command that fails ends the watch", async () => {
+test("`watch` ends when its command fails", async () => {
   const { code, err, io } = await run(
     "watch -shell=false -type=nodes prog",
     { ...self, "GET /v1/catalog/nodes": [] },
@@ -170,7 +170,7 @@ test("a command that fails ends the watch", async () => {
   assert.match(err, /Error executing handler: exit status 3/);
 });
 
-test("a failing query is reported and retried", async () => {
+test("`watch` reports a failing query and retries it", async () => {
   let asked = 0;
   const io = new FakeIo(["watch", "-type=nodes"], ({ line }) => {
     if (line.startsWith("GET /v1/agent/self")) return { body: {} };

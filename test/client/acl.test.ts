@@ -28,7 +28,7 @@ function withAcl(name: string, body: (acl: AclArea, agent: TestAgent) => Promise
   });
 }
 
-withAcl("records can be written back, and a blocking query sees renamed and deleted links", async (acl, agent) => {
+withAcl("ACL records can be written back, and a blocking query sees renamed and deleted links", async (acl, agent) => {
   const policy = await acl.policy.create({ Name: "team/app" });
   const role = await acl.role.create({ Name: "r", Policies: [{ Name: "team/app" }] });
   const token = await acl.token.create({ Policies: [{ ID: policy.ID }], Roles: [{ Name: "r" }], ExpirationTTL: "1h" });
@@ -53,7 +53,7 @@ withAcl("records can be written back, and a blocking query sees renamed and dele
   assert.equal((await acl.replication()).value.Enabled, false);
 });
 
-withAcl("acl:read sees no secrets, even in answers that are cached", async (acl, agent) => {
+withAcl("a token with acl:read sees no secrets, even in answers that are cached", async (acl, agent) => {
   const { AccessorID: id, SecretID: token } = await acl.token.create({
     Policies: [{ Name: "builtin/global-read-only" }],
   });
@@ -101,7 +101,7 @@ withAcl("a login's token is revoked by logout, by expiry and by deleting its aut
   assert.deepEqual((await acl.bindingRule.list()).value, []);
 });
 
-withAcl("explain names the deciding rule", async (acl, agent) => {
+withAcl("the client's ACL explain call names the deciding rule", async (acl, agent) => {
   await acl.policy.create({ Name: "app", Rules: 'key_prefix "app/" { policy = "read" }' });
   const { AccessorID: accessorId, SecretID: token } = await acl.token.create({ Policies: [{ Name: "app" }] });
   const needs = [{ Resource: "key", Segment: "app/x", Access: "write" }];

@@ -289,7 +289,7 @@ const rows: Record<string, Row> = {
 };
 
 for (const [name, row] of Object.entries(rows))
-  test(`${name} sends its request and reads the answer`, async () => {
+  test(`the client's ${name} sends its request and reads the answer`, async () => {
     const { client, agent } = clientOf(row.answer ?? {});
     const result = await row.call(client);
     assert.deepEqual(agent.lines, [row.line]);
@@ -297,7 +297,7 @@ for (const [name, row] of Object.entries(rows))
     if ("result" in row) assert.deepEqual(result, row.result);
   });
 
-test("flags, lock indexes and indexes above 2^53 are sent and received exactly", async () => {
+test("the client sends and receives flags, lock indexes and indexes above 2^53 exactly", async () => {
   const { client } = clientOf({
     headers: { "X-Consul-Index": "17293822569102704643" },
     body: '[{"Key":"k","Flags":3304740253564472344,"LockIndex":18446744073709551615,"ModifyIndex":12}]',
@@ -309,7 +309,7 @@ test("flags, lock indexes and indexes above 2^53 are sent and received exactly",
   assert.equal(index, 17293822569102704643n);
 });
 
-test("metadata from the headers is returned beside the value", async () => {
+test("the client returns the metadata from the headers beside the value", async () => {
   const headers = {
     "X-Consul-Index": "42",
     "X-Consul-KnownLeader": "true",
@@ -394,14 +394,14 @@ test("an aborted request rejects with the signal's reason", async () => {
   await assert.rejects(client.kv.get("a", { signal: AbortSignal.abort(reason) }), reason);
 });
 
-test("a key that a URL would rewrite is refused", async () => {
+test("the client refuses a key that a URL would rewrite", async () => {
   const { client, agent } = clientOf({});
   await assert.rejects(async () => client.kv.get("a/../b"), ClientError);
   await assert.rejects(async () => client.agent.deregisterService(".."), ClientError);
   assert.deepEqual(agent.lines, []);
 });
 
-test("a snapshot and the log are returned as streams", async () => {
+test("the client returns a snapshot and the log as streams", async () => {
   const { client, agent } = clientOf({ headers: { "X-Consul-Index": "8" }, body: "bytes" });
   const saved = await client.snapshot.save({ consistency: "stale" });
   assert.equal(await new Response(saved.value).text(), "bytes");

@@ -77,7 +77,7 @@ test("an instance's address is its service's address, or else its node's", async
   }
 });
 
-test("the method, headers and body are forwarded, but the client's own options are not", async () => {
+test("load balancer: the method, headers and body are forwarded, but the client's own options are not", async () => {
   const it = world(named("a"));
   await it.web.fetch("/", { method: "POST", headers: { A: "b" }, body: "text", retries: 1, timeoutMs: 1_000 });
   const { signal, ...init } = it.calls[0]?.init ?? {};
@@ -86,7 +86,7 @@ test("the method, headers and body are forwarded, but the client's own options a
   assert.equal(it.clock.sleeps.size, 0);
 });
 
-test("equal instances get equal shares", async () => {
+test("load balancer: equal instances get equal shares", async () => {
   const it = world(named("a", "b", "c", "d"));
   it.answer = async () => {
     await it.clock.sleep(10);
@@ -98,7 +98,7 @@ test("equal instances get equal shares", async () => {
   for (const share of Object.values(shares(hostsOf(it)))) assert.ok(share >= 10 && share <= 45, String(share));
 });
 
-test("the faster of two instances gets more requests", async () => {
+test("load balancer: the faster of two instances gets more requests", async () => {
   const it = world(named("fast", "slow"));
   it.answer = async ({ host }) => {
     await it.clock.sleep(host === "fast" ? 5 : 100);
@@ -111,7 +111,7 @@ test("the faster of two instances gets more requests", async () => {
   assert.ok(fast > slow * 4, `${fast} to ${slow}`);
 });
 
-test("concurrent requests are spread by the number in flight", async () => {
+test("load balancer: concurrent requests are spread by the number in flight", async () => {
   const it = world(named("a", "b", "c"));
   await it.web.ready();
   it.answer = () => it.clock.sleep(1_000).then(() => new Response("ok"));
@@ -124,7 +124,7 @@ test("concurrent requests are spread by the number in flight", async () => {
   await Promise.all(sent);
 });
 
-test("requests are shared according to the weights", async () => {
+test("load balancer: requests are shared according to the weights", async () => {
   const it = world([
     { id: "a", address: "a", weight: 3 },
     { id: "b", address: "b", weight: 1 },
@@ -139,7 +139,7 @@ test("requests are shared according to the weights", async () => {
   await Promise.all(sent);
 });
 
-test("a failing instance is ejected and returns, and each ejection lasts longer", async () => {
+test("load balancer: a failing instance is ejected and returns, and each ejection lasts longer", async () => {
   const it = world(named("good", "bad"));
   it.answer = ({ host }) => (host === "bad" ? new Response("", { status: 500 }) : new Response("ok"));
   while (it.web.ejected.length === 0) await send(it, 1);
@@ -161,7 +161,7 @@ test("a failing instance is ejected and returns, and each ejection lasts longer"
   assert.ok((shares(hostsOf(it)).bad ?? 0) > 20);
 });
 
-test("at most half of the instances are ejected", async () => {
+test("load balancer: at most half of the instances are ejected", async () => {
   const it = world(named("a", "b", "c", "d", "e"));
   it.answer = () => new Response("", { status: 500 });
   await send(it, 200);
@@ -172,7 +172,7 @@ test("at most half of the instances are ejected", async () => {
   assert.deepEqual([alone.web.ejected.length, alone.calls.length], [0, 20]);
 });
 
-test("an instance that fails fast does not attract requests when the ejection limit is reached", async () => {
+test("load balancer: an instance that fails fast attracts no requests once no more can be ejected", async () => {
   const it = world(named("good", "bad", "worse"));
   it.answer = async ({ host }) => {
     await it.clock.sleep(host === "good" ? 20 : 1);
@@ -183,7 +183,7 @@ test("an instance that fails fast does not attract requests when the ejection li
   assert.ok((shares(hostsOf(it)).good ?? 0) > 40, JSON.stringify(shares(hostsOf(it))));
 });
 
-test("a request is retried only if it is idempotent or cannot have arrived", async () => {
+test("load balancer: a request is retried only if it is idempotent or cannot have arrived", async () => {
   const stream = (): ReadableStream => new Response("x").body as ReadableStream;
   // Node takes these, and its own streams, as bodies too.
   const generated = async function* generated(): AsyncGenerator<string> {
@@ -215,7 +215,7 @@ test("a request is retried only if it is idempotent or cannot have arrived", asy
   }
 });
 
-test("the caller gets the successful retry, or else the last response", async () => {
+test("load balancer: the caller gets the successful retry, or else the last response", async () => {
   const it = world(named("a", "b", "c"));
   it.answer = () => (it.calls.length < 3 ? new Response("", { status: 502 }) : new Response("third"));
   assert.equal(await (await it.web.fetch("/")).text(), "third");
@@ -229,14 +229,14 @@ test("the caller gets the successful retry, or else the last response", async ()
   assert.equal(dead.calls.length, 3);
 });
 
-test("at most a fifth of the requests are retried once the initial budget is spent", async () => {
+test("load balancer: at most a fifth of the requests are retried once the initial budget is spent", async () => {
   const it = world(named("a", "b", "c"));
   it.answer = refused;
   for (let request = 0; request < 100; request += 1) await it.web.fetch("/").catch(() => {});
   assert.ok(it.calls.length >= 125 && it.calls.length <= 131, String(it.calls.length));
 });
 
-test("an instance that sends no headers in time counts as failed, and the next is tried", async () => {
+test("load balancer: an instance that sends no headers in time counts as failed, and the next is tried", async () => {
   const it = world(named("a", "b"));
   const silent = new Set<string>();
   it.answer = ({ host, init }) => {
@@ -253,7 +253,7 @@ test("an instance that sends no headers in time counts as failed, and the next i
   assert.equal(new Set(hostsOf(it)).size, 2);
 });
 
-test("an abort works before and after the response starts, and does not count against the instance", async () => {
+test("load balancer: an abort before or during the response works, and is not held against the instance", async () => {
   const it = world(named("a"));
   const controller = new AbortController();
   const reason = new Error("enough");
@@ -271,7 +271,7 @@ test("an abort works before and after the response starts, and does not count ag
   assert.equal(it.calls.at(-1)?.init.signal?.aborted, true);
 });
 
-test("the local zone is preferred, and other zones are used when it is overloaded or down", async () => {
+test("load balancer: the local zone is preferred, and other zones are used when it is overloaded or down", async () => {
   const instances = [
     { id: "a1", address: "a1", zone: "a" },
     { id: "a2", address: "a2", zone: "a" },
@@ -306,14 +306,14 @@ test("the local zone is preferred, and other zones are used when it is overloade
   assert.equal(Object.keys(shares(hostsOf(elsewhere))).length, 4);
 });
 
-test("with a location, the nearest half of the instances is preferred", async () => {
+test("load balancer: with a location, the nearest half of the instances is preferred", async () => {
   const it = world(named("n1", "n2", "n3", "n4", "n5", "n6"), { near: "_agent" });
   await send(it, 40);
   assert.deepEqual(Object.keys(shares(hostsOf(it))).sort(), ["n1", "n2", "n3"]);
   assert.match(it.consul.agent.lines[0] ?? "", /near=_agent/);
 });
 
-test("the error distinguishes no instances from no answer yet", async () => {
+test("load balancer: the error distinguishes no instances from no answer yet", async () => {
   await assert.rejects(world([]).web.fetch("/"), new NoInstanceError("no instance of web is known"));
   const it = world(named("a"));
   it.consul.gone = 500;
@@ -321,7 +321,7 @@ test("the error distinguishes no instances from no answer yet", async () => {
   assert.equal(it.calls.length, 0);
 });
 
-test("a request waits for a refresh only if no instance is known", async () => {
+test("load balancer: a request waits for a refresh only if no instance is known", async () => {
   const it = world([], { freshMs: 5_000 });
   const waitUntil = (promise: Promise<unknown>): void => void promise;
   await assert.rejects(it.web.fetch("/", { waitUntil }), NoInstanceError);
@@ -334,7 +334,7 @@ test("a request waits for a refresh only if no instance is known", async () => {
   assert.deepEqual(hostsOf(it), ["a", "a"]);
 });
 
-test("the discovery options are sent to the server", async () => {
+test("load balancer: the discovery options are sent to the server", async () => {
   const it = world(named("a"), {
     tag: ["x", "y"],
     passing: false,
@@ -350,7 +350,7 @@ test("the discovery options are sent to the server", async () => {
   assert.equal(asked?.headers.get("X-Consul-Token"), "t");
 });
 
-test("remaining instances keep their statistics when others are added or removed", async () => {
+test("load balancer: remaining instances keep their statistics when others are added or removed", async () => {
   const it = world(named("a", "b"), { freshMs: 0 });
   it.answer = ({ host }) => new Response("", { status: host === "a" ? 500 : 200 });
   while (it.web.ejected.length === 0) await send(it, 1);

@@ -31,7 +31,7 @@ async function held({ clock, consul }: ReturnType<typeof world>, count: number):
   }
 }
 
-test("100,000 handler calls share one watch per query, and decode each answer once", async () => {
+test("100,000 request handlers share one watch per query, and decode each answer once", async () => {
   const it = world();
   let decoded = 0;
   const counted: Codec<string> = { ...text, decode: (bytes) => `${(decoded += 1)}:${bytes.length}` };
@@ -51,7 +51,7 @@ test("100,000 handler calls share one watch per query, and decode each answer on
   assert.deepEqual([it.consul.held, it.clock.sleeps.size], [0, 0]);
 });
 
-test("concurrent calls share one request, at the start and after a long pause", async () => {
+test("concurrent client lookups share one request, at the start and after a long pause", async () => {
   const { clock, consul, client } = world();
   const burst = (): Promise<unknown[]> =>
     Promise.all(

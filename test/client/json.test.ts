@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBase64, encodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
 
-test("integers above 2^53 are exact in any position, and strings are never mistaken for them", () => {
+test("the client's JSON keeps integers above 2^53 exact in any position, and never mistakes strings for them", () => {
   const text = `{"a":18446744073709551615,"b":[-9223372036854775808,9007199254740991,9007199254740993],"c":1234567890123456,
     "s":"18446744073709551615","n18446744073709551615":"n18446744073709551615","q":"a \\"12345678901234567890\\\\","e":1.2345678901234567890e3,
     "t":"s","k" : "12345678901234567890: ","empty":""}`;
@@ -22,7 +22,7 @@ test("integers above 2^53 are exact in any position, and strings are never mista
   assert.deepEqual(parseJson('[1,"a",null,true]'), [1, "a", null, true]);
 });
 
-test("__proto__ is an ordinary key", () => {
+test("the client's JSON parser treats __proto__ as an ordinary key", () => {
   for (const text of ['{"__proto__":{"a":1}}', '{"__proto__":{"a":12345678901234567890}}']) {
     const parsed = parseJson(text) as object;
     assert.deepEqual(Object.keys(parsed), ["__proto__"]);
@@ -30,20 +30,20 @@ test("__proto__ is an ordinary key", () => {
   }
 });
 
-test("a large value among long integers is read", () => {
+test("the client's JSON parser reads a large value among long integers", () => {
   const value = "QUJD".repeat(200_000);
   assert.deepEqual(parseJson(`[{"Flags":12345678901234567890,"Value":"${value}"}]`), [
     { Flags: 12345678901234567890n, Value: value },
   ]);
 });
 
-test("invalid JSON is an error", () => {
+test("the client's JSON parser throws on invalid JSON", () => {
   for (const text of ["", "{", "[12345678901234567890", "No cluster leader", '"1234567890123456789']) {
     assert.throws(() => parseJson(text), SyntaxError, text);
   }
 });
 
-test("bigints are written as numbers and bytes as base64, and undefined is omitted", () => {
+test("the client writes bigints as numbers and bytes as base64 in JSON, and omits undefined", () => {
   assert.equal(
     stringifyJson({
       a: 18446744073709551615n,
@@ -63,7 +63,7 @@ test("any bytes survive a base64 round trip", () => {
   assert.equal(encodeBase64(new Uint8Array(0)), "");
 });
 
-test("json: the digits of a long fraction are not read as an integer", () => {
+test("the client's JSON parser does not read the digits of a long fraction as an integer", () => {
   for (const value of [[-0.0001453205348066095, 1.2453270541388703, 1e-7], 0.1234567890123456, -12.345678901234567])
     assert.deepEqual(parseJson(JSON.stringify(value)), value);
   assert.deepEqual(parseJson("[0.0001453205348066095,-9223372036854775808,18446744073709551615]"), [

@@ -14,7 +14,7 @@ const checked = json((value: unknown): Settings => {
   return value as Settings;
 });
 
-test("values are written and read with the type of their codec", async () => {
+test("the client writes and reads KV values with the type of their codec", async () => {
   const { agent } = new FakeStore();
   const { kv } = createClient({ fetch: agent.fetch });
   assert.equal(await kv.entry("j", checked).set({ color: "blue" }), true);
@@ -35,7 +35,7 @@ test("reading a value that the codec cannot decode throws", async () => {
   await assert.rejects(kv.entry("j", checked).get(), TypeError);
 });
 
-test("set with cas writes only if the key is unchanged since the read", async () => {
+test("a KV set with cas writes only if the key is unchanged since the read", async () => {
   const store = new FakeStore();
   const entry = createClient({ fetch: store.agent.fetch }).kv.entry("k", text);
   assert.equal(await entry.set("a", { cas: 0 }), true);
@@ -46,7 +46,7 @@ test("set with cas writes only if the key is unchanged since the read", async ()
   assert.equal((await entry.get()).value, "b");
 });
 
-test("update retries after a conflict, and keeps the flags", async () => {
+test("a KV update retries after a conflict, and keeps the flags", async () => {
   const store = new FakeStore();
   const entry = createClient({ fetch: store.agent.fetch }).kv.entry("n", json<number>());
   assert.equal(await entry.update((value) => (value ?? 0) + 1), 1);
@@ -70,7 +70,7 @@ test("update retries after a conflict, and keeps the flags", async () => {
   );
 });
 
-test("no concurrent update is lost", async () => {
+test("no concurrent update of a key is lost", async () => {
   const store = new FakeStore();
   const { kv } = createClient({ fetch: store.agent.fetch });
   await Promise.all(Array.from({ length: 8 }, () => kv.entry("n", json<number>()).update((value) => (value ?? 0) + 1)));

@@ -52,7 +52,7 @@ test("a contender waits for a held lock, and cleanup leaves the lock to its new 
   await second.release();
 });
 
-test("an attempt with a timeout ends without the lock when the time is up", async () => {
+test("a lock attempt with a timeout ends without the lock when the time is up", async () => {
   const { store, client, clock, options } = world();
   const first = await acquireLock(client, "k", options);
   assert.ok(first);
@@ -66,7 +66,7 @@ test("an attempt with a timeout ends without the lock when the time is up", asyn
   await first.release();
 });
 
-test("an aborted attempt ends without the lock and without its session", async () => {
+test("an aborted attempt to lock ends without the lock and without its session", async () => {
   const { store, client, options } = world();
   const first = await acquireLock(client, "k", options);
   const controller = new AbortController();
@@ -78,7 +78,7 @@ test("an aborted attempt ends without the lock and without its session", async (
   await first?.release();
 });
 
-test("a contender waits for the lock delay to pass", async () => {
+test("a contender for a lock waits for the lock delay to pass", async () => {
   const { store, client, clock, options } = world();
   store.delayed.add("k");
   const trying = acquireLock(client, "k", options);
@@ -100,7 +100,7 @@ test("losing the session during a lock delay is an error, not a timeout", async 
   await trying;
 });
 
-test("a key that is not a lock is refused", async () => {
+test("the client refuses to lock a key that is not a lock", async () => {
   const { store, client, options } = world();
   store.put("k", "a value");
   await assert.rejects(acquireLock(client, "k", options), LockConflict);
@@ -162,7 +162,7 @@ test("a session is renewed at half its TTL, and is lost when the agent does not 
   await aborted(lock.lost);
 });
 
-test("failed reads lose the lock only when consecutive failures exceed the retries", async () => {
+test("a lock is lost to failed reads only when consecutive failures exceed the retries", async () => {
   for (const [failures, isLost] of [
     [2, false],
     [3, true],
@@ -237,7 +237,7 @@ test("a semaphore with another limit, or a key that is not a semaphore, is refus
   await assert.rejects(acquireSemaphore(client, "t", 3, options), LockConflict);
 });
 
-test("an agent's refusal is thrown, and no session is left behind", async () => {
+test("locking throws an agent's refusal, and leaves no session behind", async () => {
   const { store, client, options } = world();
   store.failReads = 403;
   await assert.rejects(acquireLock(client, "k", options), ClientError);

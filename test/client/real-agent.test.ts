@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts";
 
 const echo = async (url: string): Promise<Response> => new Response(url);
 
-test("a URL is registered as a host and a port, checked by the agent, and called below its path", async () => {
+test("a service URL is registered as host and port, checked by the agent, and called below its path", async () => {
   const checked = new Set<string>();
   let status = 200;
   await using agent = await startTestAgent({
@@ -34,7 +34,7 @@ test("a URL is registered as a host and a port, checked by the agent, and called
   assert.deepEqual((await client.agent.services()).value, {});
 });
 
-test("each form of URL is called as given, even if it was registered as the address", async () => {
+test("each form of service URL is called as given, even if it was registered as the address", async () => {
   await using agent = await startTestAgent({ fetch: () => new Response() });
   const { client } = agent;
   const rows: [given: string, called: string, address: string][] = [
@@ -111,7 +111,7 @@ test("answers with a lock can be passed to JSON.stringify, and keep their exact 
   assert.match(stringifyJson(list), /"Flags":3304740253564472344,/);
 });
 
-test("JSON may begin with a byte order mark, and text keeps it", async () => {
+test("the client skips a byte order mark in a JSON value, and keeps it in a text value", async () => {
   await using agent = await startTestAgent();
   const { kv } = agent.client;
   await kv.put("flag", '\uFEFF{"on":true}');

@@ -35,14 +35,14 @@ class MemoryStorage implements ClientStorage {
 }
 const ids = (lookup: { value: readonly { id: string }[] }): string[] => lookup.value.map(({ id }) => id);
 
-test("a lookup before the first answer reports that nothing is known yet", async () => {
+test("client cache: a lookup before the first answer reports that nothing is known yet", async () => {
   const { client, web } = world();
   const { value, ageMs, stale, error, source } = web().lookup();
   assert.deepEqual([value, ageMs, stale, error, source], [[], Infinity, true, null, "none"]);
   await client.close();
 });
 
-test("the watch keeps the instances up to date", async () => {
+test("client cache: the watch keeps the instances up to date", async () => {
   const { consul, client, web } = world();
   const first = await web().ready();
   assert.deepEqual([ids(first), first.stale, first.error, first.source], [["a"], false, null, "server"]);
@@ -55,7 +55,7 @@ test("the watch keeps the instances up to date", async () => {
   await client.close();
 });
 
-test("identical queries share one watch, and different queries do not", async () => {
+test("client cache: identical queries share one watch, and different queries do not", async () => {
   const { client, consul, web } = world();
   assert.equal(web(), web());
   assert.notEqual(web(), web({ tag: "x" }));
@@ -66,7 +66,7 @@ test("identical queries share one watch, and different queries do not", async ()
   await client.close();
 });
 
-test("the wait times of blocking queries vary between clients", async () => {
+test("client cache: the wait times of blocking queries vary between clients", async () => {
   const waits = new Set<string | null>();
   const { client, consul, web } = world();
   for (let at = 0; at < 5; at += 1) await web({ tag: String(at) }).ready();
@@ -77,7 +77,7 @@ test("the wait times of blocking queries vary between clients", async () => {
   await client.close();
 });
 
-test("after an error the last value is kept, with its age, its staleness and the reason", async () => {
+test("client cache: after an error the last value is kept, with its age, its staleness and the reason", async () => {
   const { clock, consul, client, web } = world();
   await web().ready();
   await held(consul, 1);
@@ -96,7 +96,7 @@ test("after an error the last value is kept, with its age, its staleness and the
   await client.close();
 });
 
-test("an answer's age includes the server's time since its last contact with the leader", async () => {
+test("client cache: an answer's age includes the server's time since its last contact with the leader", async () => {
   const { consul, client, web } = world();
   consul.lastContactMs = 120_000;
   const { ageMs, stale } = await web().ready();
@@ -104,7 +104,7 @@ test("an answer's age includes the server's time since its last contact with the
   await client.close();
 });
 
-test("a malformed last-contact header is ignored, and the lookup still ages", async () => {
+test("client cache: a malformed last-contact header is ignored, and the lookup still ages", async () => {
   const { clock, consul, client, web } = world();
   consul.lastContactMs = "0, 0" as unknown as number;
   await web({ background: false }).ready();
@@ -114,7 +114,7 @@ test("a malformed last-contact header is ignored, and the lookup still ages", as
   await client.close();
 });
 
-test("an index that goes backwards is reset", async () => {
+test("client cache: an index that goes backwards is reset", async () => {
   const { consul, client, web } = world();
   consul.index = 500;
   await web().ready();
@@ -127,7 +127,7 @@ test("an index that goes backwards is reset", async () => {
   await client.close();
 });
 
-test("a server that does not block queries is not polled in a tight loop", async () => {
+test("client cache: a server that does not block queries is not polled in a tight loop", async () => {
   const { clock, consul, client, web } = world();
   consul.isImpatient = true;
   await web().ready();
@@ -140,7 +140,7 @@ test("a server that does not block queries is not polled in a tight loop", async
   await client.close();
 });
 
-test("a constantly changing value is fetched at most ten times a second", async () => {
+test("client cache: a constantly changing value is fetched at most ten times a second", async () => {
   const { clock, consul, client, web } = world();
   await web().ready();
   for (let step = 0; step < 100; step += 1) {
@@ -152,7 +152,7 @@ test("a constantly changing value is fetched at most ten times a second", async 
   await client.close();
 });
 
-test("failures are retried with a capped, jittered backoff", async () => {
+test("client cache: failures are retried with a capped, jittered backoff", async () => {
   const { clock, consul, client, web } = world();
   consul.gone = "refused";
   web();
@@ -166,7 +166,7 @@ test("failures are retried with a capped, jittered backoff", async () => {
   await client.close();
 });
 
-test("a silent connection is dropped after the query's wait time", async () => {
+test("client cache: a silent connection is dropped after the query's wait time", async () => {
   const { clock, consul, client, web } = world();
   await web().ready();
   await held(consul, 1);
@@ -180,7 +180,7 @@ test("a silent connection is dropped after the query's wait time", async () => {
   await client.close();
 });
 
-test("no lookup fails while all servers are down for an hour", async () => {
+test("client cache: no lookup fails while all servers are down for an hour", async () => {
   for (const gone of ["refused", "silent", 500] as const) {
     const { clock, consul, client, web } = world();
     const flag = client.kv.follow("flag", json<{ on: boolean }>(), { background: true });
@@ -209,7 +209,7 @@ test("no lookup fails while all servers are down for an hour", async () => {
   }
 });
 
-test("without a background watch: no lookup fails while all servers are down for an hour", async () => {
+test("client cache without a watch: no lookup fails while all servers are down for an hour", async () => {
   for (const gone of ["refused", "silent", 500] as const) {
     const { clock, consul, client, web } = world();
     await web({ background: false }).ready();
@@ -233,7 +233,7 @@ test("without a background watch: no lookup fails while all servers are down for
   }
 });
 
-test("each change is reported once, as it arrives", async () => {
+test("client cache: each change is reported once, as it arrives", async () => {
   const { consul, client, web } = world();
   const seen: string[][] = [];
   const watching = (async (): Promise<void> => {
@@ -251,7 +251,7 @@ test("each change is reported once, as it arrives", async () => {
   assert.deepEqual(seen, [["a"], ["a", "b"]]);
 });
 
-test("closing ends the requests and timers, and keeps the last value", async () => {
+test("client cache: closing ends the requests and timers, and keeps the last value", async () => {
   const { clock, consul, web, client } = world();
   const service = web();
   await service.ready();
@@ -271,7 +271,7 @@ test("closing ends the requests and timers, and keeps the last value", async () 
   assert.equal(clock.sleeps.size, 0);
 });
 
-test("a waiting lookup ends on its signal or its timeout, and says why", async () => {
+test("client cache: a waiting lookup ends on its signal or its timeout, and says why", async () => {
   const { clock, consul, client, web } = world();
   consul.gone = "silent";
   const reason = new Error("enough");
@@ -290,7 +290,7 @@ test("a waiting lookup ends on its signal or its timeout, and says why", async (
   await client.close();
 });
 
-test("without a background watch: a cached value is served, refreshed or replaced, depending on age", async () => {
+test("client cache without a watch: a cached value is served, refreshed or replaced, depending on age", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   const pending: Promise<unknown>[] = [];
@@ -319,7 +319,7 @@ test("without a background watch: a cached value is served, refreshed or replace
   await client.close();
 });
 
-test("without a background watch: lookups share one request, and a cancelled one blocks nobody", async () => {
+test("client cache without a watch: lookups share one request, and a cancelled one blocks nobody", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   await web(options).ready();
@@ -337,7 +337,7 @@ test("without a background watch: lookups share one request, and a cancelled one
   await client.close();
 });
 
-test("without a background watch: a failure starts a backoff, even if nothing is cached", async () => {
+test("client cache without a watch: a failure starts a backoff, even if nothing is cached", async () => {
   const { clock, consul, client, web } = world();
   consul.gone = 500;
   const service = web({ background: false });
@@ -350,7 +350,7 @@ test("without a background watch: a failure starts a backoff, even if nothing is
   await client.close();
 });
 
-test("a new process starts from the storage while all servers are down", async () => {
+test("client cache: a new process starts from the storage while all servers are down", async () => {
   for (const background of [true, false]) {
     const storage = new MemoryStorage();
     const first = world({ storage, token: "t" });
@@ -373,7 +373,7 @@ test("a new process starts from the storage while all servers are down", async (
   }
 });
 
-test("stored answers are not shared between tokens or agent addresses", async () => {
+test("client cache: stored answers are not shared between tokens or agent addresses", async () => {
   const storage = new MemoryStorage();
   const first = world({ storage, token: "secret" });
   await first.web().ready();
@@ -389,7 +389,7 @@ test("stored answers are not shared between tokens or agent addresses", async ()
   }
 });
 
-test("a storage that fails, hangs or holds garbage does not break lookups", async () => {
+test("client cache: a storage that fails, hangs or holds garbage does not break lookups", async () => {
   const broken: ClientStorage[] = [
     { get: () => Promise.reject(new Error("no")), set: () => Promise.reject(new Error("no")) },
     { get: () => new Promise(() => {}), set: () => new Promise(() => {}) },
@@ -411,7 +411,7 @@ test("a storage that fails, hangs or holds garbage does not break lookups", asyn
   }
 });
 
-test("an undecodable value does not replace the last good one in the storage", async () => {
+test("client cache: an undecodable value does not replace the last good one in the storage", async () => {
   const storage = new MemoryStorage();
   for (const [at, written] of ['{"on":true}', "{on:}", "{on:}"].entries()) {
     const { consul, client } = world({ storage }, new FakeClock(1_700_000_000_000 + at * HOUR_MS));
@@ -431,7 +431,7 @@ test("an undecodable value does not replace the last good one in the storage", a
   assert.ok(new TextDecoder().decode(kept).includes(btoa('{"on":false}')));
 });
 
-test("without a background watch: an interrupted write to the storage blocks nobody", async () => {
+test("client cache without a watch: an interrupted write to the storage blocks nobody", async () => {
   const storage = new MemoryStorage();
   const { clock, consul, client, web } = world({ storage });
   const options = { background: false };
@@ -453,7 +453,7 @@ test("without a background watch: an interrupted write to the storage blocks nob
   await client.close();
 });
 
-test("without a background watch: a lookup's result is in the storage when the lookup ends", async () => {
+test("client cache without a watch: a lookup's result is in the storage when the lookup ends", async () => {
   const storage = new MemoryStorage();
   const { clock, consul, client, web } = world({ storage });
   const { set } = storage;
@@ -467,7 +467,7 @@ test("without a background watch: a lookup's result is in the storage when the l
   await client.close();
 });
 
-test("a lookup takes microseconds", async () => {
+test("client cache: a lookup takes microseconds", async () => {
   const { consul, client, web } = world();
   consul.instances = Array.from({ length: 1_000 }, (_, at) => ({ id: `i${at}` }));
   const service = web();

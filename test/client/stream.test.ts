@@ -73,7 +73,7 @@ async function seen(client: ReturnType<typeof createClient>, count: number): Pro
   return values;
 }
 
-test("the value is always complete after a state in several parts, a put or a delete", async () => {
+test("watch stream: the value is always complete after a state in several parts, a put or a delete", async () => {
   const { client, asked } = served({
     says: [
       event("state", "", { Part: 0, More: true, Changes: [put("p/b", "1")] }),
@@ -86,7 +86,7 @@ test("the value is always complete after a state in several parts, a put or a de
   await client.close();
 });
 
-test("a broken stream resumes from its last ID without duplicates", async () => {
+test("watch stream: a broken stream resumes from its last ID without duplicates", async () => {
   const { client, asked } = served(
     { says: [state("1.x", put("p/a", "1"))], end: "breaks" },
     new TypeError("fetch failed"),
@@ -116,7 +116,7 @@ test("a broken stream resumes from its last ID without duplicates", async () => 
   await client.close();
 });
 
-test("a stream that breaks in the middle of a state restarts, and discards the partial state", async () => {
+test("a watch stream that breaks in the middle of a state restarts, and discards the partial state", async () => {
   const { client, asked } = served(
     { says: [state("1.x", put("p/a", "1"), put("p/b", "1"))], end: "breaks" },
     {
@@ -133,7 +133,7 @@ test("a stream that breaks in the middle of a state restarts, and discards the p
   await client.close();
 });
 
-test("a large message in many chunks is joined once, not once per chunk", async () => {
+test("watch stream: a large message in many chunks is joined once, not once per chunk", async () => {
   const says = state("1.x", put("p/a", "x".repeat(30_000)));
   const { client } = served({ says: [says], end: "open" });
   const own = Object.getOwnPropertyDescriptor(String.prototype, "split") as PropertyDescriptor;
@@ -154,7 +154,7 @@ test("a large message in many chunks is joined once, not once per chunk", async 
   await client.close();
 });
 
-test("the end of a message is found wherever the chunks are split", async () => {
+test("watch stream: the end of a message is found wherever the chunks are split", async () => {
   const whole = state("1.x", put("p/a", "1")) + event("change", "2.x", { Changes: [put("p/b", "é")] });
   const bytes = new TextEncoder().encode(whole);
   for (const size of [1, 2, 3, bytes.length]) {
@@ -171,7 +171,7 @@ test("the end of a message is found wherever the chunks are split", async () => 
   }
 });
 
-test("a comment before the first state does not count as an answer", async () => {
+test("watch stream: a comment before the first state does not count as an answer", async () => {
   const { client, asked } = served({ says: [": alive\n\n"], end: "open" });
   const tree = client.kv.followTree("p/", text, { background: true });
   while (asked.length === 0) await new Promise((resolve) => setTimeout(resolve, 1));
@@ -219,7 +219,7 @@ test("the client falls back to long polls after ten seconds if a proxy buffers t
   }
 });
 
-test("a typed key is watched through the stream, but a query with `near` is polled", async () => {
+test("watch stream: a typed key is watched through the stream, but a query with `near` is polled", async () => {
   const { client, asked } = served({
     says: [state("1.x"), event("change", "2.x", { Changes: [put("k", "v")] })],
     end: "open",

@@ -58,18 +58,18 @@ test("a watch yields the first answer and each different one, but no duplicates"
   assert.equal(asked[0]?.wait, "9s");
 });
 
-test("an index that goes backwards is reset", async () => {
+test("a watch resets an index that goes backwards", async () => {
   const { asked, seen } = await observe([answer(50, "a"), answer(3, "b"), answer(3, "b"), answer(4, "c")]);
   assert.deepEqual(indexes(asked), [undefined, 50, undefined, 3]);
   assert.deepEqual(seen, ["a", "b", "c"]);
 });
 
-test("indexes above 2^53 are exact", async () => {
+test("a watch keeps indexes above 2^53 exact", async () => {
   const { asked } = await observe([answer(17293822569102704643n, "a"), answer(17293822569102704644n, "b")]);
   assert.deepEqual(indexes(asked), [undefined, 17293822569102704643n]);
 });
 
-test("an endpoint that returns a content hash blocks on that hash", async () => {
+test("a watch blocks on the content hash if the endpoint returns one", async () => {
   const { asked, seen } = await observe([answer(1, "a", "h1"), answer(1, "b", "h2")]);
   assert.deepEqual(
     asked.map(({ index, hash }) => [index, hash]),
@@ -81,7 +81,7 @@ test("an endpoint that returns a content hash blocks on that hash", async () => 
   assert.deepEqual(seen, ["a", "b"]);
 });
 
-test("failures are retried with a growing backoff until a request succeeds", async () => {
+test("a watch retries failures with a growing backoff until a request succeeds", async () => {
   const { asked, retries, slept } = await observe([
     answer(5, "a"),
     ...Array.from({ length: 7 }, () => new Error("no")),
@@ -93,7 +93,7 @@ test("failures are retried with a growing backoff until a request succeeds", asy
   assert.deepEqual(indexes(asked), [undefined, 5, ...Array.from({ length: 7 }, () => undefined), 6]);
 });
 
-test("an endpoint that cannot block is polled at intervals", async () => {
+test("a watch polls at intervals if the endpoint cannot block", async () => {
   const { slept } = await observe([answer(0, "a"), answer(0, "a")]);
   assert.deepEqual(slept, [5_000, 5_000]);
 });

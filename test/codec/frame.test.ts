@@ -22,7 +22,7 @@ function read(stream: Uint8Array, size: number): Uint8Array[] {
 
 const payloads = [utf8("first"), utf8(""), new Uint8Array(1000).fill(7), utf8("last")];
 
-test("frames: payloads survive a round trip, however the bytes are split", () => {
+test("binary frames: payloads survive a round trip, however the bytes are split", () => {
   const stream = written(payloads);
   for (const size of [1, 2, 3, 7, 8, 9, 100, 1013, stream.length]) {
     assert.deepEqual(read(stream, size).map(hex), payloads.map(hex), String(size));
@@ -30,7 +30,7 @@ test("frames: payloads survive a round trip, however the bytes are split", () =>
   assert.deepEqual(read(written([]), 5), []);
 });
 
-test("frames: the format matches the documentation", () => {
+test("binary frames: the format matches the documentation", () => {
   assert.equal(
     hex(written([utf8("123456789")])),
     "5043534e41500001" +
@@ -44,7 +44,7 @@ test("frames: the format matches the documentation", () => {
 
 const isDamage = (error: unknown): boolean => error instanceof OperationalError && error.code === "invalid-request";
 
-test("frames: truncation at any point is detected", () => {
+test("binary frames: truncation at any point is detected", () => {
   const stream = written(payloads);
   for (let length = 0; length < stream.length; length += length > 60 && length < 1000 ? 97 : 1) {
     assert.throws(() => read(stream.subarray(0, length), 64), isDamage, String(length));
@@ -55,7 +55,7 @@ test("frames: truncation at any point is detected", () => {
   assert.throws(() => reader.finish(), { message: "the snapshot is damaged: it is truncated after 2 whole frames" });
 });
 
-test("frames: any flipped bit is detected", () => {
+test("binary frames: any flipped bit is detected", () => {
   const stream = written(payloads);
   const random = new Random(3);
   for (let at = 0; at < stream.length; at += 1) {
@@ -65,7 +65,7 @@ test("frames: any flipped bit is detected", () => {
   }
 });
 
-test("frames: errors say what is wrong and where", () => {
+test("binary frames: errors say what is wrong and where", () => {
   const stream = written(payloads);
   const change = (at: number, value: number): Uint8Array => {
     const changed = stream.slice();
@@ -84,7 +84,7 @@ test("frames: errors say what is wrong and where", () => {
   for (const [bytes, message] of table) assert.throws(() => read(bytes, bytes.length), { message });
 });
 
-test("frames: the trailer detects a missing, duplicated or reordered frame", () => {
+test("binary frames: the trailer detects a missing, duplicated or reordered frame", () => {
   const writer = new FrameWriter();
   const [a, b, c] = [writer.push(utf8("aa")), writer.push(utf8("bb")), writer.push(utf8("cc"))];
   const end = writer.finish();
@@ -96,7 +96,7 @@ test("frames: the trailer detects a missing, duplicated or reordered frame", () 
   assert.throws(() => read(concat([a, c, b, end]), 11), { message: "the snapshot is damaged: its SHA-256 differs" });
 });
 
-test("FrameWriter: misuse fails an assertion", () => {
+test("misusing a frame writer fails an assertion", () => {
   const writer = new FrameWriter();
   assert.throws(() => writer.push(new Uint8Array(framePayloadBytesMax + 1)), AssertionError);
   writer.finish();

@@ -66,7 +66,7 @@ const forms: readonly [unknown, string][] = [
   [{ a: 1, b: null }, "82a16101a162c0"],
 ];
 
-test("encode and decode: each type uses its shortest encoding", () => {
+test("the binary codec uses the shortest encoding for each type", () => {
   for (const [value, bytes] of forms) {
     const label = bytes.slice(0, 20);
     const encoded = encode(value);
@@ -78,7 +78,7 @@ test("encode and decode: each type uses its shortest encoding", () => {
   }
 });
 
-test("encode and decode: maps of 16 and of 65,536 keys", () => {
+test("the binary codec round-trips maps of 16 and of 65,536 keys", () => {
   for (const [count, head] of [
     [15, "8f"],
     [16, "de0010"],
@@ -91,7 +91,7 @@ test("encode and decode: maps of 16 and of 65,536 keys", () => {
   }
 });
 
-test("encode: equal values have equal bytes", () => {
+test("the binary codec encodes equal values as equal bytes", () => {
   assert.deepEqual(encode(5n), encode(5));
   assert.deepEqual(encode(-5n), encode(-5));
   assert.deepEqual(encode(-0), encode(0));
@@ -111,7 +111,7 @@ test("encode: equal values have equal bytes", () => {
   assert.equal(hex(encode("\ud800")), "a3efbfbd");
 });
 
-test("encode: an unsupported value fails an assertion, and the encoder stays usable", () => {
+test("encoding an unsupported value fails an assertion, and the encoder stays usable", () => {
   const cyclic: unknown[] = [];
   cyclic.push(cyclic);
   for (const value of [
@@ -129,7 +129,7 @@ test("encode: an unsupported value fails an assertion, and the encoder stays usa
   assert.deepEqual(decode(encode({ a: [1] }), ordinary), { a: [1] });
 });
 
-test("decode: objects become user maps, or plain objects with __proto__ as an own key", () => {
+test("the binary decoder returns objects as user maps, or as plain objects with __proto__ as an own key", () => {
   const encoded = encode(
     toUserMap<unknown>([
       ["__proto__", { admin: true }],
@@ -145,7 +145,7 @@ test("decode: objects become user maps, or plain objects with __proto__ as an ow
   assert.equal(object["admin"], undefined);
 });
 
-test("decode: bytes are copies unless views are asked for", () => {
+test("the binary decoder copies bytes unless it is asked for views", () => {
   const encoded = encode(Uint8Array.from([1, 2, 3]));
   const copy = decode(encoded) as Uint8Array;
   const view = decode(encoded, { views: true }) as Uint8Array;
@@ -154,7 +154,7 @@ test("decode: bytes are copies unless views are asked for", () => {
   assert.deepEqual([...view], [9, 9, 9]);
 });
 
-test("Encoder and Decoder: several values in sequence reuse one buffer", () => {
+test("the binary codec reuses one buffer for several values in sequence", () => {
   const encoder = new Encoder();
   for (const round of [1, 2]) {
     encoder.reset();
@@ -171,7 +171,7 @@ test("Encoder and Decoder: several values in sequence reuse one buffer", () => {
   }
 });
 
-test("decode: field names that collide in the cache stay distinct", () => {
+test("the binary decoder keeps field names distinct when they collide in its cache", () => {
   const value = Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`field-${i * 7919}`, i]));
   const encoded = encode(value);
   for (let i = 0; i < 3; i += 1) assert.deepEqual(decode(encoded, ordinary), value);
@@ -181,7 +181,7 @@ function bytesOf(digits: string): Uint8Array {
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => Number.parseInt(pair, 16));
 }
 
-test("decode: malformed input is an operational error", () => {
+test("the binary decoder reports malformed input as an operational error", () => {
   const bad: readonly string[] = [
     "",
     "c1", // unused
@@ -249,7 +249,7 @@ function randomValue(random: Random, depth: number): unknown {
   }
 }
 
-test("encode and decode: random values survive a round trip, and have one canonical encoding", () => {
+test("binary codec: random values survive a round trip, and have one canonical encoding", () => {
   const random = new Random(17);
   for (let i = 0; i < 500; i += 1) {
     const value = randomValue(random, 0);
@@ -268,7 +268,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, plain(field)]));
 }
 
-test("decode: mutated bytes give a value or an operational error, nothing else", () => {
+test("decoding mutated bytes gives a value or an operational error, nothing else", () => {
   const random = new Random(23);
   let refused = 0;
   for (let i = 0; i < 20_000; i += 1) {

@@ -124,7 +124,7 @@ const expansions: readonly [string, string][] = [
 ];
 
 for (const [text, wanted] of expansions) {
-  test(`expandTemplate: ${text}`, () => assert.equal(expandTemplate(text, routed), wanted));
+  test(`the address template ${text} expands as expected`, () => assert.equal(expandTemplate(text, routed), wanted));
 }
 
 const faults: readonly [string, RegExp][] = [
@@ -165,7 +165,7 @@ const faults: readonly [string, RegExp][] = [
 ];
 
 for (const [text, message] of faults) {
-  test(`expandTemplate: ${text} is refused`, () => {
+  test(`the address template ${text} is refused`, () => {
     assert.throws(
       () => expandTemplate(text, more),
       (error) => error instanceof AddressTemplateError && message.test(error.message),
@@ -173,7 +173,7 @@ for (const [text, message] of faults) {
   });
 }
 
-test("expandTemplate: without a known default route, only templates that do not need it are expanded", () => {
+test("without a known default route, only address templates that do not need it are expanded", () => {
   const undecided = /no default route is known that decides between eth2 \(172\.16\.3\.4\) and eth0 \(10\.0\.0\.1\)/;
   for (const machine of [more, more.map((each) => ({ ...each, defaultRoute: false }))]) {
     for (const text of [
@@ -197,14 +197,14 @@ test("expandTemplate: without a known default route, only templates that do not 
   assert.equal(expandTemplate("{{ GetPrivateIP }}", []), "");
 });
 
-test("privateIpv4: loopback counts only when there is nothing else", () => {
+test("loopback counts as a private IPv4 address only when there is no other", () => {
   assert.deepEqual(privateIpv4(interfaces), ["10.0.0.1"]);
   assert.deepEqual(privateIpv4(more), ["10.0.0.1", "172.16.3.4"]);
   assert.deepEqual(privateIpv4(interfaces.filter(({ name }) => name === "eth1")), []);
   assert.deepEqual(privateIpv4(interfaces.filter(({ loopback }) => loopback)), ["127.0.0.1"]);
 });
 
-test("publicIpv6: loopback, link-local and unique local addresses are excluded", () => {
+test("loopback, link-local and unique local addresses do not count as public IPv6 addresses", () => {
   assert.deepEqual(publicIpv6(interfaces), ["2606:4700::1"]);
   assert.deepEqual(publicIpv6([{ name: "x", address: "fd00::1", prefixBits: 64, loopback: false }]), []);
 });

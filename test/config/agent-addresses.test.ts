@@ -105,7 +105,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
 ];
 
 for (const [name, given, pick, wanted] of readings) {
-  test(`addresses: ${name}`, () => assert.deepEqual(pick(built(given)), wanted));
+  test(`agent addresses: ${name}`, () => assert.deepEqual(pick(built(given)), wanted));
 }
 
 const refusals: readonly [string, Given, string][] = [
@@ -190,10 +190,10 @@ const refusals: readonly [string, Given, string][] = [
 ];
 
 for (const [name, given, message] of refusals) {
-  test(`addresses: ${name} is refused`, () => assert.deepEqual(errorsOf(given), [message]));
+  test(`agent addresses: ${name} is refused`, () => assert.deepEqual(errorsOf(given), [message]));
 }
 
-test("addresses: a runtime without interfaces needs an address, or a template that uses no interface", () => {
+test("agent addresses: a runtime without interfaces needs an address, or a template that uses no interface", () => {
   const unknown = { interfaces: null };
   assert.match(errorsOf({ ...client({}), ...unknown })[0] ?? "", /^Error detecting private IPv4 address: this runtime/);
   assert.match(
@@ -207,7 +207,7 @@ test("addresses: a runtime without interfaces needs an address, or a template th
   assert.ok("config" in build({ flags: ["-dev"], ...unknown }));
 });
 
-test("addresses: a template that cannot be evaluated gives one error, and an empty result a warning", () => {
+test("agent addresses: a template that cannot be evaluated gives one error, and an empty result a warning", () => {
   const two = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {
     const [name = "", address = ""] = each.split(" ");
     return { name, address, prefixBits: 16, loopback: false };

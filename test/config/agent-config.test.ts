@@ -10,30 +10,30 @@ const server = (more: Record<string, unknown>): Given => client({ server: true, 
 const NO_LAN_PORT = "serf-lan-port must be greater than zero (a client may use -1 to accept no incoming calls)";
 
 // The steps of `validate` in the recordings of Consul's command line.
-test("validate ok.json: valid, with the warning about bootstrap", () => {
+test("validating ok.json succeeds, with a warning about bootstrap", () => {
   const json = { server: true, bootstrap: true, data_dir: "x", node_name: "v" };
   assert.deepEqual(warningsOf({ json }), ["bootstrap = true: do not enable unless necessary"]);
 });
-test("validate ok.hcl: valid", () => {
+test("validating ok.hcl succeeds", () => {
   assert.equal(built({ hcl: 'server = true\nbootstrap = true\ndata_dir = "x"\n' }).nodeName, "host");
 });
-test("validate unknown.json: the key and the file are named", () => {
+test("validating unknown.json names the unknown key and the file", () => {
   assert.deepEqual(errorsOf({ json: { servr: true } }), [
     "failed to parse a.json: invalid config key servr (line 1, column 2)",
   ]);
 });
-test("validate broken.json: refused, with the position of the error", () => {
+test("validating broken.json fails with the position of the error", () => {
   const sources = [{ name: "broken.json", format: "json" as const, text: "{" }];
   assert.deepEqual(errorsOf({ sources }), [
     "failed to parse broken.json: At 1:2: expected a key in double quotes, got the end of the text",
   ]);
 });
-test("validate types.json: the key and the wrong value are named", () => {
+test("validating types.json names the key and its wrong value", () => {
   assert.deepEqual(errorsOf({ json: { server: "maybe", data_dir: "x" } }), [
     `failed to parse a.json: 'server' expected true or false, got the string "maybe" (line 1, column 2)`,
   ]);
 });
-test("validate nodata.json: data_dir is needed", () => {
+test("validating nodata.json says that data_dir is needed", () => {
   assert.deepEqual(errorsOf({ json: { server: true } }), ["data_dir cannot be empty"]);
 });
 
@@ -119,7 +119,7 @@ test("a server has different defaults for leaving, and a port for gRPC over TLS"
   assert.deepEqual([own.leaveOnTerminate, own.skipLeaveOnInterrupt, own.ports.grpcTls], [true, false, -1]);
 });
 
-test("-dev: a server in memory with short timings, without data_dir", () => {
+test("-dev configures an in-memory server with short timings and no data_dir", () => {
   const config = built({ flags: ["-dev"] });
   assert.deepEqual(
     [config.dev, config.server, config.bindAddress, config.logLevel, config.uiConfig.enabled, config.enableDebug],
@@ -327,7 +327,7 @@ const settings: readonly [string, Given, Pick, unknown][] = [
 ];
 
 for (const [name, given, pick, wanted] of settings) {
-  test(`buildConfig: ${name}`, () => assert.deepEqual(pick(built(given)), wanted));
+  test(`agent config: ${name}`, () => assert.deepEqual(pick(built(given)), wanted));
 }
 
 const refusals: readonly [string, Given, string][] = [
@@ -719,7 +719,7 @@ const refusals: readonly [string, Given, string][] = [
 ];
 
 for (const [name, given, message] of refusals) {
-  test(`buildConfig: ${name} is refused`, () => assert.deepEqual(errorsOf(given), [message]));
+  test(`agent config: ${name} is refused`, () => assert.deepEqual(errorsOf(given), [message]));
 }
 
 const hclOf = (value: unknown): string =>
@@ -729,7 +729,7 @@ const hclOf = (value: unknown): string =>
         .join("\n")} }`
     : JSON.stringify(value);
 
-test("buildConfig: errors inside services, checks and watches name the file and the line", () => {
+test("agent config: errors inside services, checks and watches name the file and the line", () => {
   const hcl = (text: string): string[] =>
     errorsOf({
       json: { data_dir: "d", services: [{ name: "good" }] },
@@ -771,12 +771,12 @@ test("buildConfig: errors inside services, checks and watches name the file and 
   }
 });
 
-test("buildConfig: a service in a file may have any address, as in Consul", () => {
+test("agent config: a service in a file may have any address, as in Consul", () => {
   for (const address of ["0.0.0.0", "::"])
     assert.deepEqual(errorsOf(client({ service: { name: "web", address } })), []);
 });
 
-test("buildConfig: numbers are refused for every duration of services, checks and watches, in JSON and HCL", () => {
+test("agent config: numbers are refused for every duration of services, checks and watches, in JSON and HCL", () => {
   const check = { name: "c", http: "http://localhost", interval: "1s" };
   for (const key of ["interval", "timeout", "ttl", "deregister_critical_service_after"]) {
     const faulty = { ...check, [key]: 86_400 };
@@ -804,13 +804,13 @@ test("buildConfig: numbers are refused for every duration of services, checks an
   );
 });
 
-test("buildConfig: a custom UI together with the built-in one is refused, except with -dev", () => {
+test("agent config: a custom UI together with the built-in one is refused, except with -dev", () => {
   const json = { data_dir: "d", ui_config: { enabled: true, dir: "x" } };
   assert.match(errorsOf({ json })[0] ?? "", /^Both the ui_config\.enabled and ui_config\.dir .+ were specified/);
   assert.deepEqual(errorsOf({ json, flags: ["-dev"] }), []);
 });
 
-test("buildConfig: all errors are reported at once", () => {
+test("agent config: all errors are reported at once", () => {
   assert.deepEqual(errorsOf({ json: { datacenter: "%", log_level: "x", bootstrap: true } }).length, 4);
 });
 
@@ -900,22 +900,22 @@ const doubts: readonly [string, Given, string[]][] = [
 ];
 
 for (const [name, given, warnings] of doubts) {
-  test(`buildConfig warns of ${name}`, () => assert.deepEqual(warningsOf(given), warnings));
+  test(`the agent config warns of ${name}`, () => assert.deepEqual(warningsOf(given), warnings));
 }
 
-test("buildConfig warns of scripts that anyone may register", () => {
+test("the agent config warns of scripts that anyone may register", () => {
   const given = client({ enable_script_checks: true });
   assert.match(warningsOf(given)[0] ?? "", /^using enable-script-checks without ACLs .+ is DANGEROUS/);
   const fenced = client({ enable_script_checks: true, http_config: { allow_write_http_from: ["127.0.0.0/8"] } });
   assert.deepEqual(warningsOf(fenced), []);
 });
 
-test("buildConfig: Enterprise keys cause a warning", () => {
+test("agent config: Enterprise keys cause a warning", () => {
   const json = { data_dir: "d", partition: "p" };
   assert.deepEqual(warningsOf({ json }), ['"partition" is a Consul Enterprise configuration and will have no effect']);
 });
 
-test("buildConfig: an unknown initial check status is only a warning", () => {
+test("agent config: an unknown initial check status is only a warning", () => {
   const check = (status: string): object => ({ name: "c", ttl: "1s", status });
   const json = { data_dir: "d", check: check("odd"), service: { name: "s", check: check("Passing") } };
   const { checks, services } = built({ json });
@@ -926,7 +926,7 @@ test("buildConfig: an unknown initial check status is only a warning", () => {
   ]);
 });
 
-test("buildConfig: hostile texts end in errors, not in exceptions", () => {
+test("agent config: hostile texts end in errors, not in exceptions", () => {
   for (const text of ["\u0000", "{".repeat(10_000), '{"a":'.repeat(10_000), '"', "a = <<", "[", "null", "\ud800 = 1"]) {
     for (const format of ["json", "hcl"] as const) {
       const result = build({ sources: [{ name: "x", format, text }] });

@@ -82,7 +82,7 @@ test("these tests cover every agent flag", () => {
 });
 
 for (const [word, key, value] of flags) {
-  test(`agent ${word}`, () => {
+  test(`the agent flag ${word} is parsed`, () => {
     for (const words of [[word], [`-${word}`], word.includes("=") ? word.split(/=(.*)/s).slice(0, 2) : [word]]) {
       const parsed = parseAgentFlags(words);
       assert.ok(!("error" in parsed), JSON.stringify(parsed));
@@ -94,7 +94,7 @@ for (const [word, key, value] of flags) {
   });
 }
 
-test("parseAgentFlags: the flags that name configuration sources are collected", () => {
+test("the agent flags that name configuration sources are collected", () => {
   const parsed = parseAgentFlags([
     "-config-file=a.hcl",
     "-config-dir",
@@ -114,14 +114,14 @@ test("parseAgentFlags: the flags that name configuration sources are collected",
   assert.deepEqual(parsed.hcl, ["x = 1", "y = 2"]);
 });
 
-test("parseAgentFlags: a flag's value that looks like another flag", () => {
+test("an agent flag's value is not mistaken for the flag that it looks like", () => {
   const parsed = parseAgentFlags(["-node", "-config-dir", "-config-dir=d"]);
   assert.ok(!("error" in parsed));
   assert.deepEqual(parsed.configPaths, ["d"]);
   assert.equal(parsed.values.string("node"), "-config-dir");
 });
 
-test("parseAgentFlags: invalid arguments are refused", () => {
+test("invalid agent arguments are refused", () => {
   assert.deepEqual(parseAgentFlags(["-nope"]), {
     error: "flag provided but not defined: -nope (did you mean -node?)",
     help: false,
@@ -137,7 +137,7 @@ test("parseAgentFlags: invalid arguments are refused", () => {
   assert.deepEqual(parseAgentFlags(["-h"]), { error: "flag: help requested", help: true });
 });
 
-test("agentUsage: names every flag", () => {
+test("the agent's usage text names every flag", () => {
   const help = agentUsage("proconsul");
   assert.ok(help.startsWith("Usage: proconsul agent [options]\n"));
   for (const { name } of agentFlagSpecs) assert.ok(new RegExp(`^  -${name}(=<value>)?$`, "m").test(help), name);

@@ -78,7 +78,7 @@ const readings: readonly [string[], Record<string, FlagValue>, string[]][] = [
 ];
 
 for (const [words, values, rest] of readings) {
-  test(`parseFlags: ${JSON.stringify(words)}`, () => assert.deepEqual(given(...words), [values, rest]));
+  test(`the flags ${JSON.stringify(words)} are parsed`, () => assert.deepEqual(given(...words), [values, rest]));
 }
 
 const faults: readonly [string[], string, boolean][] = [
@@ -104,12 +104,12 @@ const faults: readonly [string[], string, boolean][] = [
 ];
 
 for (const [words, error, help] of faults) {
-  test(`parseFlags: ${JSON.stringify(words)} is refused`, () => {
+  test(`the flags ${JSON.stringify(words)} are refused`, () => {
     assert.deepEqual(parseFlags(specs, words), { error, help });
   });
 }
 
-test("FlagValues: getters give their fallback for a flag that was not given", () => {
+test("reading a flag that was not given returns the fallback value", () => {
   const result = parseFlags(specs, ["-s=x"]);
   assert.ok("flags" in result);
   const { flags } = result;
@@ -124,13 +124,13 @@ test("FlagValues: getters give their fallback for a flag that was not given", ()
   assert.deepEqual(flags.map("m"), new Map());
 });
 
-test("parseBool: only Go's spellings are accepted", () => {
+test("a boolean flag accepts only Go's spellings", () => {
   for (const text of ["1", "t", "T", "true", "TRUE", "True"]) assert.equal(parseBool(text), true, text);
   for (const text of ["0", "f", "F", "false", "FALSE", "False"]) assert.equal(parseBool(text), false, text);
   for (const text of ["", "yes", "tRUE", "2"]) assert.equal(parseBool(text), null, text);
 });
 
-test("usageText: flags are grouped and shown with their values and wrapped descriptions", () => {
+test("the usage text groups flags, and shows their values and wrapped descriptions", () => {
   const help = usageText("\nUsage: x [options]\n", [
     { name: "zeta", type: "bool", usage: "Short." },
     { name: "alpha", type: "string", usage: "word ".repeat(30).trim(), placeholder: "path" },

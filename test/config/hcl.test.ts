@@ -72,7 +72,7 @@ const readings: readonly [string, string, unknown][] = [
 ];
 
 for (const [name, text, wanted] of readings) {
-  test(`parseHcl: ${name}`, () => assert.deepEqual(read(text), wanted));
+  test(`HCL parser: ${name}`, () => assert.deepEqual(read(text), wanted));
 }
 
 const faults: readonly [string, string, string][] = [
@@ -114,7 +114,7 @@ const faults: readonly [string, string, string][] = [
 ];
 
 for (const [name, text, message] of faults) {
-  test(`parseHcl: ${name} is refused with its position`, () => {
+  test(`HCL parser: ${name} is refused with its position`, () => {
     assert.throws(
       () => parseHcl(text),
       (error) => error instanceof ConfigSyntaxError && error.message.startsWith(message),
@@ -123,7 +123,7 @@ for (const [name, text, message] of faults) {
   });
 }
 
-test("parseHcl: 64 levels are read, 65 refused", () => {
+test("the HCL parser accepts 64 levels of nesting, and refuses 65", () => {
   const nested = (levels: number): string => "a {".repeat(levels) + "}".repeat(levels);
   assert.doesNotThrow(() => parseHcl(nested(64)));
   assert.throws(() => parseHcl(nested(65)), /nested deeper than 64/);
@@ -132,12 +132,12 @@ test("parseHcl: 64 levels are read, 65 refused", () => {
   assert.throws(() => parseHcl(`a ${labels} { }`), /nested deeper than 64/);
 });
 
-test("parseHcl: a text of 50,000 keys is read", () => {
+test("the HCL parser reads a text of 50,000 keys", () => {
   const line = "key = 1 ";
   assert.equal(Object.keys(parseHcl(line.repeat(50_000)).root).length, 1);
 });
 
-test("parseHcl: refuseDuplicates refuses an attribute given twice, not a repeated block", () => {
+test("HCL parser: refuseDuplicates refuses an attribute given twice, not a repeated block", () => {
   assert.throws(
     () => parseHcl("a = 1\na = 2", { refuseDuplicates: true }),
     /^ConfigSyntaxError: At 2:1: The argument "a" was already set\. Each argument can only be defined once$/,
@@ -145,14 +145,14 @@ test("parseHcl: refuseDuplicates refuses an attribute given twice, not a repeate
   assert.doesNotThrow(() => parseHcl('a "x" { b = 1 }\na "y" { b = 1 }', { refuseDuplicates: true }));
 });
 
-test("parseHcl: each key keeps the position of its first occurrence", () => {
+test("HCL parser: each key keeps the position of its first occurrence", () => {
   const { root, positions } = parseHcl('a = 1\n  b {\n    "c" = 2\n  }\na = 3');
   assert.deepEqual(positions.get(root)?.get("a"), { line: 1, column: 1 });
   assert.deepEqual(positions.get(root)?.get("b"), { line: 2, column: 3 });
   assert.deepEqual(positions.get(soleBlock(root["b"] ?? null) ?? {})?.get("c"), { line: 3, column: 5 });
 });
 
-test("blocksOf and soleBlock: blocks, objects and lists of objects are accepted", () => {
+test("a config block may be written as a block, an object or a list of objects", () => {
   const { root } = parseHcl(
     "one { a = 1 }\ntwo { a = 1 }\ntwo { a = 2 }\nlist = [{ a = 1 }]\nplain = 1\nmixed = [1, {}]",
   );
@@ -166,7 +166,7 @@ test("blocksOf and soleBlock: blocks, objects and lists of objects are accepted"
   assert.equal(soleBlock(root["one"])?.["a"], 1);
 });
 
-test("labelledBlocks: HCL and JSON give the same result", () => {
+test("labelled config blocks are read the same from HCL and JSON", () => {
   const rules = (text: string): unknown =>
     labelledBlocks(parseHcl(text).root["key"] ?? null)?.map(({ label, body }) => [label, body["policy"]]);
   const wanted = [

@@ -14,12 +14,12 @@ const texts = [
 ];
 
 for (const text of texts) {
-  test(`parseJson: ${JSON.stringify(text)} is read as by JSON.parse`, () => {
+  test(`the JSON config ${JSON.stringify(text)} is read as by JSON.parse`, () => {
     assert.deepEqual(JSON.parse(JSON.stringify(parseJson(text).root)), JSON.parse(text));
   });
 }
 
-test("parseJson: integers above 2^53 are exact", () => {
+test("integers above 2^53 in a JSON config are exact", () => {
   assert.equal(parseJson('{"a": 18446744073709551615}').root["a"], 18446744073709551615n);
 });
 
@@ -48,7 +48,7 @@ const faults: readonly [string, string][] = [
 ];
 
 for (const [text, message] of faults) {
-  test(`parseJson: ${JSON.stringify(text)} is refused with its position`, () => {
+  test(`the JSON config ${JSON.stringify(text)} is refused with its position`, () => {
     assert.throws(
       () => parseJson(text),
       (error) => error instanceof ConfigSyntaxError && error.message === message,
@@ -56,7 +56,7 @@ for (const [text, message] of faults) {
   });
 }
 
-test("parseJson: 64 levels are read, 65 refused", () => {
+test("a JSON config may have 64 levels of nesting, but not 65", () => {
   const nested = (levels: number): string => `${'{"a":'.repeat(levels)}1${"}".repeat(levels)}`;
   assert.doesNotThrow(() => parseJson(nested(64)));
   assert.throws(() => parseJson(nested(65)), /nested deeper than 64/);

@@ -96,7 +96,7 @@ const precedence: readonly [string, Given, string, unknown][] = [
 ];
 
 for (const [name, given, path, wanted] of precedence) {
-  test(`mergeSources: ${name}`, () => assert.deepEqual(valueOf(given, path), wanted));
+  test(`merging config sources: ${name}`, () => assert.deepEqual(valueOf(given, path), wanted));
 }
 
 const moved: readonly [string, string, unknown, string[]][] = [
@@ -166,20 +166,20 @@ const moved: readonly [string, string, unknown, string[]][] = [
 ];
 
 for (const [text, path, value, warnings] of moved) {
-  test(`mergeSources: the deprecated key in ${text} is translated`, () => {
+  test(`the deprecated key in ${text} is translated`, () => {
     assert.deepEqual(valueOf({ json: [text] }, path), value);
     assert.deepEqual(merged({ json: [text] }).warnings, warnings);
   });
 }
 
-test("mergeSources: deprecated flags cause a warning", () => {
+test("deprecated flags cause a warning", () => {
   assert.deepEqual(merged({ flags: ["-join=a", "-join-wan=b"] }).warnings, [
     "The flag '-join' is deprecated. Use the '-retry-join' flag instead.",
     "The flag '-join-wan' is deprecated. Use the '-retry-join-wan' flag instead.",
   ]);
 });
 
-test("mergeSources: errors of all sources are reported, each with its source", () => {
+test("the errors of all config sources are reported, each with its source", () => {
   assert.deepEqual(merge({ json: ["{", '{"servr": true}'], hcl: ["a = "], flags: ["-hcl", "b"] }), {
     errors: [
       "failed to parse 0.json: At 1:2: expected a key in double quotes, got the end of the text",
@@ -190,7 +190,7 @@ test("mergeSources: errors of all sources are reported, each with its source", (
   });
 });
 
-test("mergeSources: an empty file of any format sets nothing", () => {
+test("an empty config file of any format sets nothing", () => {
   assert.equal(merged({ json: [""], hcl: [""] }).userKeys.size, 0);
 });
 
@@ -207,26 +207,26 @@ const enterprise: readonly [string, string][] = [
 ];
 
 for (const [text, key] of enterprise) {
-  test(`mergeSources: ${text} is a warning`, () => {
+  test(`the config ${text} causes a warning`, () => {
     const { settings, warnings } = merged({ json: [text] });
     assert.deepEqual(warnings, [`"${key}" is a Consul Enterprise configuration and will have no effect`]);
     assert.equal(settings.has(key), false);
   });
 }
 
-test("mergeSources: segments are refused, in files and in flags", () => {
+test("network segments are refused, in config files and in flags", () => {
   for (const text of ['{"segment": "a"}', '{"segments": [{"name": "a"}]}']) {
     assert.ok("errors" in merge({ json: [text] }), text);
   }
   assert.ok("errors" in merge({ flags: ["-segment=a"] }));
 });
 
-test("mergeSources: empty Enterprise keys are ignored", () => {
+test("empty Enterprise keys in a config are ignored", () => {
   const text = '{"partition": "", "segment": "", "segments": [], "reporting": {"enabled": false}}';
   assert.deepEqual(merged({ json: [text] }).warnings, []);
 });
 
-test("orderConfigDir: .json and .hcl only, sorted by bytes", () => {
+test("only the .json and .hcl files of a config directory are read, in byte order", () => {
   assert.deepEqual(orderConfigDir("conf", ["b.hcl", "a.json", "README", "B.json", "10.hcl", "9.hcl", "a.json~"]), {
     files: ["10.hcl", "9.hcl", "B.json", "a.json", "b.hcl"],
     warnings: [
@@ -237,7 +237,7 @@ test("orderConfigDir: .json and .hcl only, sorted by bytes", () => {
   assert.deepEqual(orderConfigDir("conf", ["b", "a.txt"], "hcl"), { files: ["a.txt", "b"], warnings: [] });
 });
 
-test("configFormat: the extension decides, unless a format is forced", () => {
+test("a config file's extension decides its format, unless a format is forced", () => {
   assert.equal(configFormat("a/b.json"), "json");
   assert.equal(configFormat("a/b.hcl"), "hcl");
   assert.equal(configFormat("a/b.HCL"), null);

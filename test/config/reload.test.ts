@@ -35,12 +35,12 @@ const diffs: readonly [string, Record<string, unknown>, Record<string, unknown>,
 ];
 
 for (const [name, before, after, reloadable, restart] of diffs) {
-  test(`diffReloadable: ${name}`, () => {
+  test(`comparing configs on reload: ${name}`, () => {
     assert.deepEqual(diffReloadable(config(before), config(after)), { reloadable, restart });
   });
 }
 
-test("restartWarning: names the keys, or says nothing", () => {
+test("the warning about a needed restart names the changed keys, and is absent if there are none", () => {
   assert.equal(restartWarning({ reloadable: ["log_level"], restart: [] }), null);
   assert.equal(
     restartWarning({ reloadable: [], restart: ["node_name", "ports.http"] }),

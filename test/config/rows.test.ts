@@ -27,7 +27,7 @@ function read(given: Record<string, SettingValue>) {
   return { config, debugConfig, errors: reader.errors };
 }
 
-test("a new row yields a key, a default, a field and a line of DebugConfig", () => {
+test("declaring a setting yields a key, a default, a field and a line of DebugConfig", () => {
   const { type, support, reloadable, default: value } = keys.get("kettle.boil_time")!;
   assert.deepEqual([type, support, reloadable, value], ["duration", "supported", true, "90s"]);
   assert.deepEqual(read({}), {
@@ -37,7 +37,7 @@ test("a new row yields a key, a default, a field and a line of DebugConfig", () 
   });
 });
 
-test("a row reads the given value, and DebugConfig hides a secret", () => {
+test("a declared setting reads the given value, and DebugConfig hides it if it is secret", () => {
   assert.deepEqual(read({ "kettle.boil_time": "2m", "kettle.pin": "1234" }), {
     config: { kettle: { boilTimeMs: 120_000, pin: "1234", restTimeMs: 0 } },
     debugConfig: { Kettle: { BoilTime: "2m0s" }, KettlePIN: "hidden" },
@@ -45,13 +45,13 @@ test("a row reads the given value, and DebugConfig hides a secret", () => {
   });
 });
 
-test("errors name their keys, in the order of the rows", () => {
+test("config errors name their keys, in the order in which the settings are declared", () => {
   const { errors } = read({ "kettle.rest_time": "soon", "kettle.boil_time": "5ms" });
   assert.equal(errors[0], "kettle.boil_time: duration '5ms' cannot be less than: 1s");
   assert.match(errors[1] ?? "", /^kettle\.rest_time: invalid duration: "soon"/);
 });
 
-test("the reference takes a key's text from the comment on its row", () => {
+test("the config reference takes a key's text from the comment on its declaration", () => {
   const source = `
     // ---- Kitchen
     /**
@@ -72,7 +72,7 @@ test("the reference takes a key's text from the comment on its row", () => {
   ]);
 });
 
-test("no two rows declare the same key or the same top-level field", () => {
+test("no two settings declare the same key or the same top-level field", () => {
   assert.equal(keysOf([...agentFields.map(([, row]) => row), ...ignoredRows]).length, configKeys.size);
   assert.equal(new Map(agentFields).size, agentFields.length);
 });

@@ -47,14 +47,14 @@ const consulFields = `
   .trim()
   .split(/\s+/);
 
-test("sanitise: has Consul's fields, and is plain JSON", () => {
+test("DebugConfig has Consul's fields, and is plain JSON", () => {
   const shown = sanitise(built({ flags: ["-dev"] }), facts);
   for (const field of consulFields) assert.ok(field in shown, field);
   assert.deepEqual(Object.keys(shown).sort(), consulFields.toSorted());
   assert.deepEqual(JSON.parse(JSON.stringify(shown)), structuredClone(shown));
 });
 
-test("sanitise: values are formatted as in Consul", () => {
+test("DebugConfig formats values as Consul does", () => {
   const shown = sanitise(
     built({
       flags: ["-dev", "-node=n1"],
@@ -96,13 +96,13 @@ const config = built({
   `,
 });
 
-test("sanitise: no secret is shown", () => {
+test("DebugConfig shows no secret", () => {
   const text = JSON.stringify(sanitise(config, facts));
   assert.ok(!text.includes(secret), text.slice(text.indexOf(secret) - 80, text.indexOf(secret) + 20));
   assert.ok(!text.includes("AAAAAAAA"));
 });
 
-test("sanitise: values that are not secret are still shown", () => {
+test("DebugConfig still shows values that are not secret", () => {
   const shown = sanitise(config, facts);
   assert.deepEqual(shown["RetryJoinLAN"], ["provider=digitalocean api_token=hidden tag_name=eu"]);
   assert.deepEqual(shown["NodeMeta"], { api_key: "hidden", rack: "r1" });
@@ -116,7 +116,7 @@ test("sanitise: values that are not secret are still shown", () => {
   assert.deepEqual(service?.Checks[0]?.Header, { "X-Consul-Token": ["hidden"] });
 });
 
-test("sanitise: the credentials of checks and watches are not shown", () => {
+test("DebugConfig does not show the credentials of checks and watches", () => {
   const shown = JSON.stringify([
     hideSecrets("Header", { Authorization: ["Bearer abc"], Cookie: ["abc"], Accept: ["text/plain"] }),
     hideSecrets("path", "https://user:abc@hook.example/a?b=c@d"),

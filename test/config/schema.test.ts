@@ -32,7 +32,7 @@ const nested = (path: string, value: unknown): unknown =>
 
 const read = (value: unknown): ReturnType<typeof settingsOf> => settingsOf(parseJson(JSON.stringify(value)));
 
-test("settingsOf: every key takes a value of its type and refuses another, naming the key", () => {
+test("every config key takes a value of its type and refuses another, naming the key", () => {
   for (const { path, type } of configKeys.values()) {
     const { good, bad } = samples[type];
     const right = read(nested(path, good));
@@ -47,7 +47,7 @@ test("settingsOf: every key takes a value of its type and refuses another, namin
   }
 });
 
-test("the schema: no path is both a key and a block, defaults fit their types, and new names exist", () => {
+test("the config schema is consistent in its paths, its defaults and its renamed keys", () => {
   assert.ok(configKeys.size > 390);
   for (const { path, type, default: value, dev, replacedBy } of configKeys.values()) {
     assert.ok(!configBlocks.has(path), path);
@@ -61,7 +61,7 @@ test("the schema: no path is both a key and a block, defaults fit their types, a
   }
 });
 
-test("the schema: the expected keys are reloadable", () => {
+test("the expected config keys are reloadable", () => {
   const reloadable = [
     "acl.tokens.default acl.tokens.agent acl.tokens.replication checks services watches",
     "node_meta log_level discard_check_output dns_config.node_ttl dns_config.soa.min_ttl recursors",
@@ -99,25 +99,25 @@ const faults: readonly [string, string][] = [
 ];
 
 for (const [text, message] of faults) {
-  test(`settingsOf: ${JSON.stringify(text)} is refused`, () => {
+  test(`the config ${JSON.stringify(text)} is refused`, () => {
     assert.deepEqual(settingsOf(parseHcl(text)), { errors: [message] });
   });
 }
 
-test("settingsOf: all errors of a source are reported", () => {
+test("all errors of a config source are reported", () => {
   const result = settingsOf(parseHcl("a = 1\nserver = 1\nb { }"));
   assert.ok("errors" in result);
   assert.equal(result.errors.length, 3);
 });
 
-test("settingsOf: names are case-insensitive, and JSON's null means unset", () => {
+test("config keys are case-insensitive, and JSON's null means unset", () => {
   const result = read({ Server: true, PORTS: { Http: 1 }, node_name: null, Node_Meta: { Key: "V" } });
   assert.ok("settings" in result);
   assert.deepEqual([...result.settings.keys()], ["server", "ports.http", "node_meta"]);
   assert.deepEqual({ ...(result.settings.get("node_meta") as object) }, { Key: "V" });
 });
 
-test("settingsOf: HCL blocks become an object, a list or plain data, depending on the key", () => {
+test("HCL blocks become an object, a list or plain data, depending on the key", () => {
   const result = settingsOf(
     parseHcl(`
       service { name = "a" check { ttl = "1s" } }
@@ -140,7 +140,7 @@ test("settingsOf: HCL blocks become an object, a list or plain data, depending o
   });
 });
 
-test("mergeSettings: plain values replace, lists append, maps overlay", () => {
+test("when settings are merged, plain values replace, lists append and maps overlay", () => {
   const layer = (entries: Record<string, unknown>): Settings => new Map(Object.entries(entries)) as Settings;
   const merged = mergeSettings([
     layer({ datacenter: "a", retry_join: ["1"], node_meta: { x: "1", y: "1" }, services: [{ name: "a" }] }),
@@ -156,7 +156,7 @@ test("mergeSettings: plain values replace, lists append, maps overlay", () => {
   });
 });
 
-test("defaultSettings: -dev differs where Consul's does", () => {
+test("-dev changes the same defaults as in Consul", () => {
   const [usual, dev] = [defaultSettings(false), defaultSettings(true)];
   const changed = [...dev].filter(([path, value]) => usual.get(path) !== value);
   assert.deepEqual(Object.fromEntries(changed.sort(([a], [b]) => (a < b ? -1 : 1))), {
@@ -183,7 +183,7 @@ test("defaultSettings: -dev differs where Consul's does", () => {
   assert.equal(usual.size + 1, dev.size);
 });
 
-test("exactly the keys without an effect have a reason", () => {
+test("every config key without an effect has a stated reason, and no other key has one", () => {
   for (const { path, support } of configKeys.values())
     assert.equal(whyUnused(path) !== undefined, support === "accepted", path);
 });

@@ -264,10 +264,10 @@ const services: readonly [string, unknown, string][] = [
 ];
 
 for (const [name, body, message] of services) {
-  test(`decodeServiceDefinition: ${name} is refused`, () => assert.equal(service(body), `invalid-request: ${message}`));
+  test(`service definition: ${name} is refused`, () => assert.equal(service(body), `invalid-request: ${message}`));
 }
 
-test("decodeServiceDefinition: a tagged address of the wrong family is refused as Consul does, with 500", () => {
+test("service definition: a tagged address of the wrong family is refused as Consul does, with 500", () => {
   for (const [tag, family] of [
     ["lan_ipv4", 4],
     ["wan_ipv6", 6],
@@ -306,10 +306,10 @@ const accepted: readonly [string, unknown][] = [
 ];
 
 for (const [name, body] of accepted) {
-  test(`decodeServiceDefinition: ${name} is accepted`, () => assert.equal(service(body), "accepted"));
+  test(`service definition: ${name} is accepted`, () => assert.equal(service(body), "accepted"));
 }
 
-test("decodeServiceDefinition: a name alone gives the defaults", () => {
+test("service definition: a name alone gives the defaults", () => {
   assert.deepEqual(decodeServiceDefinition({ Name: "web" }, http), {
     kind: "",
     id: "web",
@@ -331,7 +331,7 @@ test("decodeServiceDefinition: a name alone gives the defaults", () => {
   });
 });
 
-test("decodeServiceDefinition: both spellings of a field are equivalent, in any letter case", () => {
+test("service definition: both spellings of a field are equivalent, in any letter case", () => {
   const camel = {
     ID: "web-1",
     Name: "web",
@@ -370,7 +370,7 @@ test("decodeServiceDefinition: both spellings of a field are equivalent, in any 
   );
 });
 
-test("decodeServiceDefinition: `Check` is numbered before `Checks` in requests, and after in files", () => {
+test("service definition: `Check` is numbered before `Checks` in requests, and after in files", () => {
   const body = { name: "x", check: { name: "one", ttl: "1s" }, checks: [{ name: "two", ttl: "1s" }] };
   const names = (source: typeof http | typeof file): string[] =>
     decodeServiceDefinition(body, source).checks.map(({ name }) => name);
@@ -378,13 +378,13 @@ test("decodeServiceDefinition: `Check` is numbered before `Checks` in requests, 
   assert.deepEqual(names(file), ["two", "one"]);
 });
 
-test("decodeServiceDefinition: in a file, an unknown kind is a plain service, and a missing weight is 1", () => {
+test("service definition: in a file, an unknown kind is a plain service, and a missing weight is 1", () => {
   const decoded = decodeServiceDefinition({ name: "x", kind: "odd", weights: { warning: 3 } }, file);
   assert.deepEqual([decoded.kind, decoded.weights], ["", { Passing: 1, Warning: 3 }]);
   assert.equal(decodeServiceDefinition({ Name: "x", Kind: "odd" }, http).kind, "odd");
 });
 
-test("decodeServiceDefinition: in a file, a single block counts as a list of one", () => {
+test("service definition: in a file, a single block counts as a list of one", () => {
   const decoded = decodeServiceDefinition(
     { name: "x", checks: { ttl: "1s" }, ports: { name: "a", port: 1, default: true } },
     file,
@@ -392,7 +392,7 @@ test("decodeServiceDefinition: in a file, a single block counts as a list of one
   assert.deepEqual([decoded.checks.length, decoded.ports], [1, [{ Name: "a", Port: 1, Default: true }]]);
 });
 
-test("decodeServiceDefinition: in a file, proxy modes are validated", () => {
+test("service definition: in a file, proxy modes are validated", () => {
   const fault = (proxy: unknown): string => refused(() => decodeServiceDefinition({ name: "x", proxy }, file));
   assert.equal(fault({ mode: "odd" }), 'invalid-request: Invalid Proxy Mode: "odd"');
   assert.equal(fault({ mesh_gateway: { mode: "odd" } }), 'invalid-request: Invalid Mesh Gateway Mode: "odd"');
@@ -402,7 +402,7 @@ test("decodeServiceDefinition: in a file, proxy modes are validated", () => {
   );
 });
 
-test("serviceChecks: IDs and names match Consul's", () => {
+test("the IDs and names of a service's checks match Consul's", () => {
   const named = (...checks: unknown[]): unknown =>
     serviceChecks(decodeServiceDefinition({ ID: "w-1", Name: "web", Checks: checks }, http)).map(({ id, name }) => [
       id,
@@ -416,14 +416,14 @@ test("serviceChecks: IDs and names match Consul's", () => {
   ]);
 });
 
-test("dnsWarnings: names that DNS cannot resolve cause a warning", () => {
+test("names that DNS cannot resolve cause a warning", () => {
   const warn = (body: object): number => dnsWarnings(decodeServiceDefinition({ Name: "web", ...body }, http)).length;
   assert.equal(warn({}), 0);
   assert.equal(warn({ Name: "a.b", Tags: ["v1.2", "ok", "x".repeat(64)] }), 3);
   assert.equal(warn({ Ports: [{ Name: "a_b", Port: 1, Default: true }] }), 1);
 });
 
-test("proxyRecord: empty fields are omitted, as in the catalog", () => {
+test("a proxy's record omits empty fields, as in the catalog", () => {
   assert.deepEqual(JSON.parse(JSON.stringify(proxyRecord(null))), { Expose: {}, MeshGateway: {}, Mode: "" });
   const { proxy } = decodeServiceDefinition(
     {
@@ -508,7 +508,7 @@ const checks: readonly [string, unknown, string][] = [
 ];
 
 for (const [name, body, message] of checks) {
-  test(`decodeCheckDefinition: ${name} is refused`, () => assert.equal(check(body), `invalid-request: ${message}`));
+  test(`check definition: ${name} is refused`, () => assert.equal(check(body), `invalid-request: ${message}`));
 }
 
 const types: readonly [unknown, string][] = [
@@ -528,12 +528,12 @@ const types: readonly [unknown, string][] = [
 ];
 
 for (const [body, type] of types) {
-  test(`decodeCheckDefinition: ${JSON.stringify(body)} is of type ${type}`, () => {
+  test(`check definition: ${JSON.stringify(body)} is of type ${type}`, () => {
     assert.equal(decodeCheckDefinition({ Name: "c", ...(body as object) }, http).type, type);
   });
 }
 
-test("decodeCheckDefinition: durations are kept both in Go's format and in milliseconds", () => {
+test("check definition: durations are kept both in Go's format and in milliseconds", () => {
   const decoded = decodeCheckDefinition({ Name: "c", HTTP: "x", Interval: "60s", Timeout: 1_500_000 }, http);
   assert.deepEqual(
     [decoded.interval, decoded.intervalMs, decoded.timeout, decoded.timeoutMs, decoded.ttl, decoded.ttlMs],
@@ -541,7 +541,7 @@ test("decodeCheckDefinition: durations are kept both in Go's format and in milli
   );
 });
 
-test("decodeCheckDefinition: defaults", () => {
+test("a check definition gets defaults for omitted fields", () => {
   const of = (body: object): ReturnType<typeof decodeCheckDefinition> =>
     decodeCheckDefinition({ Name: "c", ...body }, http);
   assert.equal(of({ TTL: "1s" }).id, "c");
@@ -553,7 +553,7 @@ test("decodeCheckDefinition: defaults", () => {
   assert.equal(of({ TTL: "1s", FailuresBeforeCritical: 3, FailuresBeforeWarning: 1 }).failuresBeforeWarning, 1);
 });
 
-test("decodeCheckDefinition: in a file, the ID can replace the name, and errors have no prefix", () => {
+test("check definition: in a file, the ID can replace the name, and errors have no prefix", () => {
   assert.equal(decodeCheckDefinition({ id: "i", ttl: "1s" }, file).id, "i");
   assert.equal(
     refused(() => decodeCheckDefinition({ name: "c" }, file)),

@@ -33,14 +33,14 @@ const refused: readonly [string, string[]][] = [
 ];
 
 for (const [line, wanted] of refused)
-  test(`refusalAdvice: agent ${line}`, () => assert.deepEqual(advice(...line.split(" ").filter(Boolean)), wanted));
+  test(`start-up advice: agent ${line}`, () => assert.deepEqual(advice(...line.split(" ").filter(Boolean)), wanted));
 
-test("refusalAdvice: the suggested command is accepted", () => {
+test("the command that is suggested after a refused start is accepted", () => {
   const [, command = ""] = advice();
   assert.deepEqual(errorsOf({ flags: command.split(" agent ")[1]?.split(" ") ?? [], interfaces }), []);
 });
 
-test("lonelyAdvice: an agent with no join address and no bootstrap setting gets advice", () => {
+test("an agent with no join address and no bootstrap setting gets advice", () => {
   const told = (line: string): string | null =>
     lonelyAdvice(built({ flags: `-data-dir=./d -bind=127.0.0.1 ${line}`.trim().split(" ") }));
   assert.match(told("") ?? "", /^This client knows no server.+-retry-join=.+-server -bootstrap-expect=1$/);

@@ -8,12 +8,12 @@ import { archiveAccess } from "../../runtimes/node/backup/open-archive.ts";
 import { shownUrl } from "../../src/config/backup.ts";
 import { hidePasswords } from "../../src/config/definitions/definition-display.ts";
 
-test("a password with an @ is hidden, and so is a token in place of the user", () => {
+test("a URL's password is hidden even if it has an @, and so is a token in place of the user", () => {
   assert.equal(hidePasswords("https://me@corp:p@ss@host/a@b"), "https://me@corp:hidden@host/a@b");
   assert.equal(hidePasswords("https://tok@host:1/ https://tok:@host"), "https://hidden@host:1/ https://hidden@host");
 });
 
-test("the URL of an archive is shown without secrets, even if they are not percent-encoded", () => {
+test("the URL of a backup archive is shown without secrets, even if they are not percent-encoded", () => {
   for (const [url, shown] of [
     ["s3://AKIA:se/cret@bucket/a?region=r", "s3://bucket/a?region=r"],
     ["s3://bucket/a@b?region=r&endpoint=http://u:p@host", "s3://bucket/a@b?region=r"],
@@ -25,7 +25,7 @@ test("the URL of an archive is shown without secrets, even if they are not perce
     assert.equal(shownUrl(url), shown);
 });
 
-test("an error of the archive does not repeat the secrets of its URL", async () => {
+test("an error of the backup archive does not repeat the secrets of its URL", async () => {
   const server = createServer((request, reply) =>
     reply.writeHead(403, { connection: "close" }).end(`Cannot GET ${request.url}`),
   );

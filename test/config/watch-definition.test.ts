@@ -71,7 +71,7 @@ const readings: readonly [Record<string, unknown>, Partial<WatchDefinition>][] =
 ];
 
 for (const [raw, wanted] of readings) {
-  test(`decodeWatchDefinition: ${JSON.stringify(raw)}`, () => {
+  test(`the watch definition ${JSON.stringify(raw)} is decoded`, () => {
     assert.deepEqual(decodeWatchDefinition(raw, false), { ...none, type: raw["type"], ...wanted });
   });
 }
@@ -96,7 +96,7 @@ const refusals: readonly [Record<string, unknown>, string][] = [
 ];
 
 for (const [raw, message] of refusals) {
-  test(`decodeWatchDefinition: ${JSON.stringify(raw)} is refused in a configuration`, () => {
+  test(`the watch ${JSON.stringify(raw)} is refused in a configuration`, () => {
     assert.throws(
       () => decodeWatchDefinition(raw, true),
       (error) => error instanceof OperationalError && error.code === "invalid-request" && error.message === message,

@@ -16,7 +16,7 @@ const build = (text: string, more: Record<string, unknown> = {}): ReturnType<typ
     interfaces: [{ name: "e", address: "10.0.0.1", prefixBits: 8, loopback: false }],
   });
 
-test("witness: its URL combines the Worker's address and the datacenter, and its token is hidden", () => {
+test("a witness's URL combines the Worker's address and the datacenter, and its token is hidden", () => {
   const built = build('witness { address = "HTTPS://W.example.com/" token = "secret-secret" }', { datacenter: "East" });
   assert.ok("config" in built, JSON.stringify(built));
   assert.deepEqual(built.config.witness, {
@@ -29,7 +29,7 @@ test("witness: its URL combines the Worker's address and the datacenter, and its
   assert.doesNotMatch(shown, /secret-secret/);
 });
 
-test("witness: two servers without a witness get a warning that they tolerate no failure", () => {
+test("two servers without a witness get a warning that they tolerate no failure", () => {
   const built = build("");
   assert.ok("config" in built, JSON.stringify(built));
   assert.equal(built.config.witness, null);
@@ -43,13 +43,13 @@ for (const [text, wanted] of [
   ['witness { token = "secret" }', /witness.token is set, but witness.address is not/],
   ['witness { address = "https://w.example.com" token = "a b" }', /printable ASCII/],
 ] as const)
-  test(`witness: ${text} is refused`, () => {
+  test(`the witness configuration ${text} is refused`, () => {
     const built = build(text);
     assert.ok("errors" in built, JSON.stringify(built));
     assert.match(built.errors.join(), wanted);
   });
 
-test("witness: a witness that has no effect causes a warning", () => {
+test("a witness that has no effect causes a warning", () => {
   const text = 'witness { address = "https://w.example.com" token = "t" }';
   assert.match(JSON.stringify(build(text, { bootstrap_expect: 3 })), /with another number it is not used/);
   assert.match(JSON.stringify(build(text, { server: false, bootstrap_expect: 0 })), /no effect on a client/);

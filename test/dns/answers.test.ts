@@ -21,7 +21,7 @@ const web = (node: string, address: string, service: object = {}, more: object =
   ...more,
 });
 
-test("a service's TTL comes from its exact name, else the longest prefix, else the wildcard", () => {
+test("DNS: a service's TTL comes from its exact name, else the longest prefix, else the wildcard", () => {
   const source = sourceOf(
     ...["db", "db-one", "db-one-two", "cache"].map((name) => ({
       Node: "n",
@@ -41,7 +41,7 @@ test("a service's TTL comes from its exact name, else the longest prefix, else t
   assert.equal(ask(serviceFor(source), "A", "db.service.consul").answers[0]?.ttl, 0);
 });
 
-test("instances in the warning state are returned with their warning weight, unless only_passing is set", () => {
+test("DNS: instances in the warning state are returned with their warning weight, unless only_passing is set", () => {
   const source = sourceOf(
     web("a", "10.0.0.1", { Weights: { Passing: 5, Warning: 2 } }),
     web(
@@ -60,7 +60,7 @@ test("instances in the warning state are returned with their warning weight, unl
   assert.deepEqual(lines(ask(strict, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.1"]);
 });
 
-test("instances that share an address, or a node and port, produce one record", () => {
+test("DNS: instances that share an address, or a node and port, produce one record", () => {
   const source = sourceOf(
     web("a", "10.0.0.1", { ID: "w1" }),
     web("a", "10.0.0.1", { ID: "w2" }),
@@ -76,7 +76,7 @@ test("instances that share an address, or a node and port, produce one record", 
   assert.deepEqual(lines(srv.additionals), ["A a.node.dc1.consul 0 10.0.0.1"]);
 });
 
-test("a_record_limit limits address records for every client, but never SRV records", () => {
+test("DNS: a_record_limit limits address records for every client, but never SRV records", () => {
   const source = new MemorySource();
   for (let i = 1; i <= 9; i += 1) source.register(web(`n${i}`, `10.0.0.${i}`));
   const service = serviceFor(source, { aRecordLimit: 2 });
@@ -86,7 +86,7 @@ test("a_record_limit limits address records for every client, but never SRV reco
   }
 });
 
-test("A and AAAA return their own family, ANY and SRV return both, and the tagged address wins", () => {
+test("DNS: A and AAAA return their own family, ANY and SRV return both, and the tagged address wins", () => {
   const source = sourceOf(
     web("four", "10.0.0.1"),
     web("six", "2001:db8::1"),
@@ -105,7 +105,7 @@ test("A and AAAA return their own family, ANY and SRV return both, and the tagge
   ]);
 });
 
-test("translate_wan_addrs uses WAN addresses and ports for other datacenters only", () => {
+test("DNS: translate_wan_addrs uses WAN addresses and ports for other datacenters only", () => {
   const tagged = { wan: { Address: "198.51.100.7", Port: 8080 } };
   const body = web("a", "10.0.0.1", { Address: "10.7.7.7", TaggedAddresses: tagged }, { Datacenter: "dc2" });
   const source = sourceOf(body);
@@ -125,7 +125,7 @@ test("translate_wan_addrs uses WAN addresses and ports for other datacenters onl
   assert.match(asked(true, "web.service.consul")[1]!, / 80 /);
 });
 
-test("translate_wan_addrs prefers the WAN address of the family that is asked for", () => {
+test("DNS: translate_wan_addrs prefers the WAN address of the family that is asked for", () => {
   const TaggedAddresses = {
     wan: "198.51.100.1",
     wan_ipv4: "198.51.100.4",
@@ -144,7 +144,7 @@ test("translate_wan_addrs prefers the WAN address of the family that is asked fo
     ]);
 });
 
-test("the WAN address of a remote node gets an SRV target that encodes the address", () => {
+test("DNS: the WAN address of a remote node gets an SRV target that encodes the address", () => {
   const source = sourceOf(web("a", "10.0.0.1", {}, { Datacenter: "dc2", TaggedAddresses: { wan: "198.51.100.1" } }));
   source.datacenters.add("dc2");
   const service = serviceFor(source, { translateWanAddresses: true });
@@ -153,7 +153,7 @@ test("the WAN address of a remote node gets an SRV target that encodes the addre
   assert.equal(srv, "SRV web.service.dc2.consul 0 1 1 80 c6336401.addr.dc2.consul");
 });
 
-test("a named port returns the instances that have it, and an unknown one is NXDOMAIN", () => {
+test("DNS: a named port returns the instances that have it, and an unknown one is NXDOMAIN", () => {
   const ports = (http: number) => [
     { Name: "http", Port: http, Default: true },
     { Name: "admin", Port: http + 1, Default: false },
@@ -172,7 +172,7 @@ test("a named port returns the instances that have it, and an unknown one is NXD
   assert.match(plain[0]!, /a\.node/);
 });
 
-test("one host name is returned as a CNAME, and only if no instance has an IP address", () => {
+test("DNS: one host name is returned as a CNAME, and only if no instance has an IP address", () => {
   const source = sourceOf(web("a", "10.0.0.1"), web("b", "b.example.org"), web("c", "c.example.org."));
   const service = serviceFor(source);
   assert.deepEqual(lines(ask(service, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.1"]);
@@ -188,7 +188,7 @@ test("one host name is returned as a CNAME, and only if no instance has an IP ad
   ]);
 });
 
-test("a CNAME into the catalog is resolved locally, with the TTL of the original answer", () => {
+test("DNS: a CNAME into the catalog is resolved locally, with the TTL of the original answer", () => {
   const source = sourceOf(
     { Node: "ext", Address: "10.9.9.9", Service: { Service: "front", Address: "web.service.consul", Port: 443 } },
     web("a", "10.0.0.1"),
@@ -212,7 +212,7 @@ test("a CNAME into the catalog is resolved locally, with the TTL of the original
   ]);
 });
 
-test("a CNAME loop in the catalog terminates", () => {
+test("DNS: a CNAME loop in the catalog terminates", () => {
   const source = sourceOf(
     { Node: "a", Address: "b.node.consul" },
     { Node: "b", Address: "a.node.consul" },
@@ -226,7 +226,7 @@ test("a CNAME loop in the catalog terminates", () => {
   assert.equal(ask(service, "SRV", "one.service.consul").rcode, "NOERROR");
 });
 
-test("a service whose address is its own DNS name resolves to its node's address", () => {
+test("DNS: a service whose address is its own DNS name resolves to its node's address", () => {
   const source = sourceOf(web("a", "10.0.0.1", { Address: "web.service.consul" }));
   const reply = ask(serviceFor(source), "A", "WEB.service.consul");
   assert.deepEqual(lines(reply.answers), ["A WEB.service.consul 0 10.0.0.1"]);
@@ -246,7 +246,7 @@ test("invalid DNS names are left out of answers, and nodes with such names use t
   assert.equal(ask(service, "PTR", "1.0.0.10.in-addr.arpa").rcode, "NXDOMAIN");
 });
 
-test("node metadata is returned as TXT where requested, with RFC 1464 quoting and long values split", () => {
+test("DNS: node metadata is returned as TXT where requested, with RFC 1464 quoting and long values split", () => {
   const meta = { "a=b": "v`w", "rfc1035-plain": "x=y", " pad ": "p", long: "l".repeat(400) };
   const source = sourceOf(web("a", "10.0.0.1", {}, { NodeMeta: meta }));
   const texts = [
@@ -265,7 +265,7 @@ test("node metadata is returned as TXT where requested, with RFC 1464 quoting an
   assert.equal(ask(without, "SRV", "web.service.consul", { transport: "tcp" }).additionals.length, 1);
 });
 
-test("a virtual IP is an answer for its own family, and an additional record for the other", () => {
+test("DNS: a virtual IP is an answer for its own family, and an additional record for the other", () => {
   const source = new MemorySource();
   source.virtualAddresses.set("web", "240.0.0.1").set("six", "2000::1");
   const service = serviceFor(source, { nodeTtlSeconds: 9 });
@@ -277,7 +277,7 @@ test("a virtual IP is an answer for its own family, and an additional record for
   assert.deepEqual([none.rcode, none.authorities.length], ["NOERROR", 0]);
 });
 
-test("a literal address is an additional record if the other family was requested", () => {
+test("DNS: a literal address is an additional record if the other family was requested", () => {
   const service = serviceFor(new MemorySource());
   const reply = ask(service, "AAAA", "0a000001.addr.consul");
   assert.deepEqual(
@@ -287,7 +287,7 @@ test("a literal address is an additional record if the other family was requeste
   assert.equal(ask(service, "ANY", "0a000001.addr.consul").answers.length, 1);
 });
 
-test("a prepared query uses its own TTL and order, and gets the client's address", () => {
+test("DNS: a prepared query uses its own TTL and order, and gets the client's address", () => {
   const source = new MemorySource();
   for (let i = 1; i <= 5; i += 1) source.register(web(`n${i}`, `10.0.0.${i}`));
   source.query({ Name: "near", Service: "web", ttlSeconds: 3, ordered: true });
@@ -310,7 +310,7 @@ test("a prepared query uses its own TTL and order, and gets the client's address
   assert.equal(source.queriedFrom, "");
 });
 
-test("the client subnet is echoed, with the scope for which the answer is valid", () => {
+test("DNS: the client subnet is echoed, with the scope for which the answer is valid", () => {
   const source = sourceOf(web("a", "10.0.0.1")).query({ Name: "q", Service: "web" });
   const service = serviceFor(source);
   const scope = (name: string, subnet: string) => {
@@ -324,7 +324,7 @@ test("the client subnet is echoed, with the scope for which the answer is valid"
   assert.deepEqual(scope("none.query.consul", "198.51.100.0/24"), ["198.51.100.0", 24, 0]);
 });
 
-test("NS answers list at most three random servers, and only those with valid host names", () => {
+test("DNS: NS answers list at most three random servers, and only those with valid host names", () => {
   const source = new MemorySource();
   for (const node of ["s1", "s2", "s3", "s4", "under_score"]) {
     source.register({ Node: node, Address: "10.0.0.1", Service: { Service: "consul", Port: 8300 } });
@@ -348,13 +348,13 @@ test("NS answers list at most three random servers, and only those with valid ho
   assert.deepEqual([lines(soa.answers), soa.authorities.length, soa.additionals.length], [[SOA], 3, 3]);
 });
 
-test("NS and SOA questions are answered even if no server is known", () => {
+test("DNS: NS and SOA questions are answered even if no server is known", () => {
   const service = serviceFor(new MemorySource());
   assert.deepEqual([ask(service, "NS", "consul").rcode, ask(service, "NS", "consul").answers], ["NOERROR", []]);
   assert.deepEqual(lines(ask(service, "SOA", "consul").answers), [SOA]);
 });
 
-test("the SOA's serial is the current time, even in cached answers, and its TTL is the minimum", () => {
+test("DNS: the SOA's serial is the current time, even in cached answers, and its TTL is the minimum", () => {
   const source = new MemorySource();
   const soa = { refreshSeconds: 1, retrySeconds: 2, expireSeconds: 3, minimumTtlSeconds: 4 };
   const service = serviceFor(source, { soa });
@@ -369,7 +369,7 @@ test("the SOA's serial is the current time, even in cached answers, and its TTL 
   }
 });
 
-test("the alternative domain answers under its own name", () => {
+test("DNS: the alternative domain answers under its own name", () => {
   const source = sourceOf(web("a", "10.0.0.1"));
   const service = serviceFor(source, {}, "alt.example");
   const srv = ask(service, "SRV", "web.service.alt.example");
@@ -383,7 +383,7 @@ test("the alternative domain answers under its own name", () => {
   ]);
 });
 
-test("no path to a datacenter gives NXDOMAIN, and a failed lookup gives SERVFAIL", () => {
+test("DNS: no path to a datacenter gives NXDOMAIN, and a failed lookup gives SERVFAIL", () => {
   const source = sourceOf(web("a", "10.0.0.1"));
   const service = serviceFor(source);
   const rcode = () => ask(service, "A", "web.service.consul").rcode;
@@ -400,7 +400,7 @@ test("no path to a datacenter gives NXDOMAIN, and a failed lookup gives SERVFAIL
   assert.throws(rcode, TypeError);
 });
 
-test("zone transfers get NOTIMP, foreign names REFUSED, and newer EDNS versions BADVERS", () => {
+test("DNS: zone transfers get NOTIMP, foreign names REFUSED, and newer EDNS versions BADVERS", () => {
   const service = serviceFor(new MemorySource());
   assert.equal(ask(service, "AXFR", "consul").rcode, "NOTIMP");
   const refused = ask(service, "A", "www.example.com", { edns: 1232 });
@@ -414,7 +414,7 @@ test("zone transfers get NOTIMP, foreign names REFUSED, and newer EDNS versions 
   assert.equal(reply.additionals[0]?.extendedRcode, 1);
 });
 
-test("an answer is asynchronous only if the source is, and is the same either way", async () => {
+test("DNS: an answer is asynchronous only if the source is, and is the same either way", async () => {
   const source = sourceOf(
     web("a", "10.0.0.1", {}, { NodeMeta: { k: "v" } }),
     web("b", "b.example.org"),
@@ -445,7 +445,7 @@ test("an answer is asynchronous only if the source is, and is the same either wa
   }
 });
 
-test("reusing a packet's buffer does not corrupt a pending answer", async () => {
+test("DNS: reusing a packet's buffer does not corrupt a pending answer", async () => {
   const source = sourceOf(web("a", "10.0.0.1"));
   source.later = true;
   const packet = Buffer.from(queryPacket("A", "web.service.consul", { edns: 1232, subnet: "198.51.100.0/24" }));

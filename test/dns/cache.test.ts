@@ -20,7 +20,7 @@ function sourceOf(count: number): MemorySource {
   return source;
 }
 
-test("a repeated question is answered from the cache until something changes", () => {
+test("DNS: a repeated question is answered from the cache until something changes", () => {
   const source = sourceOf(5);
   const service = serviceFor(source);
   for (let i = 0; i < 300; i += 1) ask(service, "A", "web.service.consul");
@@ -35,7 +35,7 @@ test("a repeated question is answered from the cache until something changes", (
   }
 });
 
-test("a cached negative answer is invalidated by the change that makes it wrong", () => {
+test("DNS: a cached negative answer is invalidated by the change that makes it wrong", () => {
   const source = sourceOf(1);
   const service = serviceFor(source);
   for (let i = 0; i < 3; i += 1) assert.equal(ask(service, "A", "db.service.consul").rcode, "NXDOMAIN");
@@ -44,7 +44,7 @@ test("a cached negative answer is invalidated by the change that makes it wrong"
   assert.equal(ask(service, "A", "db.service.consul").rcode, "NOERROR");
 });
 
-test("an answer built from several lookups is fresh only while all of them are", () => {
+test("DNS: an answer built from several lookups is fresh only while all of them are", () => {
   const source = sourceOf(1).register({ Node: "alias", Address: "n0.node.consul" });
   const service = serviceFor(source);
   const answers = () => lines(ask(service, "A", "alias.node.consul").answers);
@@ -55,7 +55,7 @@ test("an answer built from several lookups is fresh only while all of them are",
   assert.equal(answers()[0], "A n0.node.consul 0 10.5.5.5");
 });
 
-test("uncacheable results are not cached", () => {
+test("the DNS cache does not store uncacheable results", () => {
   const source = sourceOf(2);
   source.keep = false;
   const service = serviceFor(source);
@@ -64,7 +64,7 @@ test("uncacheable results are not cached", () => {
   assert.equal(service.counters.cached, 0);
 });
 
-test("asynchronous answers are cached too", async () => {
+test("DNS: asynchronous answers are cached too", async () => {
   const source = sourceOf(1);
   source.later = true;
   const service = serviceFor(source);
@@ -72,7 +72,7 @@ test("asynchronous answers are cached too", async () => {
   assert.deepEqual(lines(ask(service, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.0"]);
 });
 
-test("a cached answer has the ID, the flags and the letter case of each question", () => {
+test("DNS: a cached answer has the ID, the flags and the letter case of each question", () => {
   const service = serviceFor(sourceOf(1));
   for (const id of [1, 0xffff, 300]) {
     for (const recursionDesired of [true, false]) {
@@ -87,7 +87,7 @@ test("a cached answer has the ID, the flags and the letter case of each question
   }
 });
 
-test("clients with different size limits or transports do not get each other's answers", () => {
+test("DNS: clients with different size limits or transports do not get each other's answers", () => {
   const service = serviceFor(sourceOf(50));
   const sizes = () => [
     ask(service, "A", "web.service.consul").answers.length,
@@ -99,7 +99,7 @@ test("clients with different size limits or transports do not get each other's a
   for (let i = 0; i < 20; i += 1) assert.deepEqual(sizes(), [3, 34, 50, 50, 0]);
 });
 
-test("modifying one reply does not affect other replies", () => {
+test("DNS: modifying one reply does not affect other replies", () => {
   const service = serviceFor(sourceOf(1));
   const packet = queryPacket("A", "web.service.consul");
   const first = Uint8Array.from(service.handle(packet, "udp") as Uint8Array);
@@ -107,7 +107,7 @@ test("modifying one reply does not affect other replies", () => {
   assert.deepEqual(service.handle(packet, "udp"), first);
 });
 
-test("shuffling is fair: each instance comes first equally often, and every order occurs", () => {
+test("DNS: shuffling is fair: each instance comes first equally often, and every order occurs", () => {
   const instances = 10;
   const rounds = 16_000;
   const service = serviceFor(sourceOf(instances));
@@ -124,7 +124,7 @@ test("shuffling is fair: each instance comes first equally often, and every orde
   assert.equal(pairs.size, instances * (instances - 1), "every pair was seen");
 });
 
-test("the same seed gives the same answers", () => {
+test("DNS: the same seed gives the same answers", () => {
   const run = (): string[] => {
     const service = serviceFor(sourceOf(10), {}, "", 99);
     return Array.from({ length: 100 }, () =>
@@ -136,7 +136,7 @@ test("the same seed gives the same answers", () => {
   assert.deepEqual(run(), run());
 });
 
-test("a new configuration applies at once, even to pending questions", async () => {
+test("DNS: a new configuration applies at once, even to pending questions", async () => {
   const source = sourceOf(1);
   const service = serviceFor(source);
   assert.equal(ask(service, "A", "web.service.consul").answers[0]?.ttl, 0);
@@ -149,7 +149,7 @@ test("a new configuration applies at once, even to pending questions", async () 
   assert.equal(ask(service, "A", "n0.node.consul").answers[0]?.ttl, 7);
 });
 
-test("the cache stays within its bounds, and evicts unused answers first", () => {
+test("DNS: the cache stays within its bounds, and evicts unused answers first", () => {
   const cache = new ReplyCache(new Random(1));
   const scan = new QueryScan();
   const put = (name: string): void => {
@@ -180,7 +180,7 @@ test("the cache stays within its bounds, and evicts unused answers first", () =>
   assert.ok(cache.size < 1200, "64 MiB of replies");
 });
 
-test("evicted answers free their space, so caching still works after 100 MB", () => {
+test("DNS: evicted answers free their space, so caching still works after 100 MB", () => {
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };
   const rows = Array.from({ length: 20 }, (_, at) => ({ key: `${at}`, answers: [record], additionals: [] }));
   const scan = new QueryScan();
@@ -205,7 +205,7 @@ test("evicted answers free their space, so caching still works after 100 MB", ()
   }
 });
 
-test("a cached answer is charged for all of its records, even if its replies are small", () => {
+test("DNS: a cached answer is charged for all of its records, even if its replies are small", () => {
   const cache = new ReplyCache(new Random(1));
   const scan = new QueryScan();
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };
@@ -220,7 +220,7 @@ test("a cached answer is charged for all of its records, even if its replies are
   assert.ok(cache.size < 200, `${cache.size} answers of 1000 records`);
 });
 
-test("random names leave the cache bounded and the counters exact", () => {
+test("DNS: random names leave the cache bounded and the counters exact", () => {
   const service = serviceFor(sourceOf(1));
   for (let i = 0; i < 6000; i += 1) ask(service, "A", `x${i}.service.consul`);
   assert.equal(service.counters.queries, 6000);

@@ -33,7 +33,7 @@ function check(packet: Uint8Array, transport: "udp" | "tcp"): void {
   if (message.questions.length > 0) assert.deepEqual(reply.subarray(12, 17), Uint8Array.from(packet.subarray(12, 17)));
 }
 
-test("the server survives mutated, truncated, duplicated and spliced packets", () => {
+test("DNS: the server survives mutated, truncated, duplicated and spliced packets", () => {
   const random = new Random(0xd15);
   for (let round = 0; round < 60_000; round += 1) {
     let packet = Uint8Array.from(seeds[random.below(seeds.length)]!);
@@ -54,7 +54,7 @@ test("the server survives mutated, truncated, duplicated and spliced packets", (
   }
 });
 
-test("the server survives random bytes after a valid header", () => {
+test("DNS: the server survives random bytes after a valid header", () => {
   const random = new Random(0xf00d);
   for (let round = 0; round < 20_000; round += 1) {
     const packet = Uint8Array.from({ length: 12 + random.below(80) }, () => random.below(256));
@@ -64,7 +64,7 @@ test("the server survives random bytes after a valid header", () => {
   }
 });
 
-test("names with any byte in any position are answered or refused", () => {
+test("DNS: names with any byte in any position are answered or refused", () => {
   for (let byte = 0; byte < 256; byte += 1) {
     for (const at of [13, 15, 16, 24, 25]) {
       const packet = Uint8Array.from(seeds[0]!);
@@ -74,7 +74,7 @@ test("names with any byte in any position are answered or refused", () => {
   }
 });
 
-test("response packets get no reply, so two agents cannot loop", () => {
+test("DNS: response packets get no reply, so two agents cannot loop", () => {
   const reply = service.handle(seeds[0]!, "udp") as Uint8Array;
   assert.equal(service.handle(reply, "udp"), null);
   const error = service.handle(seeds[0]!.subarray(0, 14), "udp") as Uint8Array;

@@ -89,7 +89,7 @@ async function messages(socket: Socket, count: number): Promise<Uint8Array[]> {
   return found;
 }
 
-test("malformed UDP packets get an error or are dropped, and the next question is answered", async (t) => {
+test("DNS: malformed UDP packets get an error or are dropped, and the next question is answered", async (t) => {
   const { port } = await listening(t);
   const question = queryPacket("A", "web.service.consul", { id: 9 });
   const told = await askUdp(port, new Uint8Array(3), question.subarray(0, 15));
@@ -97,7 +97,7 @@ test("malformed UDP packets get an error or are dropped, and the next question i
   assert.equal(decode(await askUdp(port, new Uint8Array(0), question)).id, 9);
 });
 
-test("fragmented and pipelined questions on one TCP connection are all answered", async (t) => {
+test("DNS: fragmented and pipelined questions on one TCP connection are all answered", async (t) => {
   const { port } = await listening(t);
   const socket = await connected(t, port);
   const ids = Array.from({ length: 300 }, (_, id) => id);
@@ -120,7 +120,7 @@ test("an HTTP request on the DNS port gets a hint about the API's address", asyn
   assert.match(await answer.text(), /^This port is for DNS\. The HTTP API has a port of its own: 8500/);
 });
 
-test("delayed answers are sent when ready, and a half-closed connection waits for them", async (t) => {
+test("DNS: delayed answers are sent when ready, and a half-closed connection waits for them", async (t) => {
   const release: (() => void)[] = [];
   const { port } = await listening(t, (packet, transport) => {
     const answer = service.handle(Uint8Array.from(packet), transport) as Uint8Array;
@@ -138,7 +138,7 @@ test("delayed answers are sent when ready, and a half-closed connection waits fo
   );
 });
 
-test("a connection with too many pending answers is not read until some are sent", async (t) => {
+test("DNS: a connection with too many pending answers is not read until some are sent", async (t) => {
   const release: (() => void)[] = [];
   const { port } = await listening(t, (packet, transport) => {
     const answer = service.handle(Uint8Array.from(packet), transport) as Uint8Array;
@@ -154,7 +154,7 @@ test("a connection with too many pending answers is not read until some are sent
   assert.equal((await answers).length, 200);
 });
 
-test("clients that are idle, stall or do not read are dropped, and active ones are not", async (t) => {
+test("DNS: clients that are idle, stall or do not read are dropped, and active ones are not", async (t) => {
   const { port } = await listening(t, answerNow, { idleMs: 400 });
   const silent = await connected(t, port);
   const slow = await connected(t, port);
@@ -182,7 +182,7 @@ test("clients that are idle, stall or do not read are dropped, and active ones a
   assert.equal(busy.destroyed, false);
 });
 
-test("connections are limited per client address", async (t) => {
+test("DNS: connections are limited per client address", async (t) => {
   const { port } = await listening(t);
   const sockets = await Promise.all(Array.from({ length: 128 }, () => connected(t, port)));
   const extra = await connected(t, port);
@@ -202,7 +202,7 @@ test("connections are limited per client address", async (t) => {
   }
 });
 
-test("an exception in the handler is reported, and loses only that answer", async (t) => {
+test("DNS: an exception in the handler is reported, and loses only that answer", async (t) => {
   const errors: unknown[] = [];
   let calls = 0;
   const handle: DnsHandle = (packet, transport) => {
@@ -217,7 +217,7 @@ test("an exception in the handler is reported, and loses only that answer", asyn
   assert.deepEqual(errors.map((error) => (error as Error).message).sort(), ["a bug", "a later bug"]);
 });
 
-test("the error for a port in use names the address", async (t) => {
+test("DNS: the error for a port in use names the address", async (t) => {
   const { port } = await listening(t);
   await assert.rejects(listenDns(answerNow, { address: HOST, port }), (error) => {
     assert.ok(error instanceof OperationalError);
@@ -226,7 +226,7 @@ test("the error for a port in use names the address", async (t) => {
   });
 });
 
-test("the UDP port is released if the TCP port is in use", async (t) => {
+test("DNS: the UDP port is released if the TCP port is in use", async (t) => {
   const taken = createServer();
   await new Promise<void>((resolve) => taken.listen(0, HOST, resolve));
   t.after(() => taken.close());
@@ -240,7 +240,7 @@ test("the UDP port is released if the TCP port is in use", async (t) => {
   });
 });
 
-test("closing a listener releases its port and ends its connections", async (t) => {
+test("DNS: closing a listener releases its port and ends its connections", async (t) => {
   const listener = await listenDns(answerNow, { address: HOST, port: 0 });
   const socket = await connected(t, listener.port);
   socket.resume();

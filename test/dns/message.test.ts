@@ -81,7 +81,7 @@ const samples: [ResourceRecord, unknown][] = [
   ],
 ];
 
-test("dns-packet decodes every kind of record that we encode", () => {
+test("dns-packet decodes every kind of DNS record that we encode", () => {
   for (const compress of [true, false]) {
     for (const [record, data] of samples) {
       const bytes = encodeMessage(message({ answers: [record] }), { compress });
@@ -93,7 +93,7 @@ test("dns-packet decodes every kind of record that we encode", () => {
   }
 });
 
-test("we decode every kind of record that dns-packet encodes", () => {
+test("we decode every kind of DNS record that dns-packet encodes", () => {
   for (const [record, data] of samples) {
     if (record.type === "OPT") continue;
     const bytes = packets.encode({
@@ -104,7 +104,7 @@ test("we decode every kind of record that dns-packet encodes", () => {
   }
 });
 
-test("records of unknown types keep their data, and EDNS its fields", () => {
+test("DNS codec: records of unknown types keep their data, and EDNS its fields", () => {
   const records: ResourceRecord[] = [
     { type: "other", code: 257, name: "consul", ttl: 1, class: 1, data: Uint8Array.of(0, 5, 1, 2) },
     {
@@ -123,7 +123,7 @@ test("records of unknown types keep their data, and EDNS its fields", () => {
   assert.equal(opt?.flag_do, true);
 });
 
-test("header flags match dns-packet's in both directions", () => {
+test("DNS codec: header flags match dns-packet's in both directions", () => {
   const flags = message({
     response: false,
     authoritative: true,
@@ -148,7 +148,7 @@ test("header flags match dns-packet's in both directions", () => {
   assert.deepEqual(theirs.questions, [{ name: "X.consul", type: "ANY", class: "IN" }]);
 });
 
-test("compression reuses whole names and suffixes, but never inside an SRV target", () => {
+test("DNS codec: compression reuses whole names and suffixes, but never inside an SRV target", () => {
   const target = "n1.node.dc1.consul";
   const answers: ResourceRecord[] = [
     { type: "SRV", name: "db.service.consul", ttl: 0, priority: 1, weight: 1, port: 1, target },
@@ -162,7 +162,7 @@ test("compression reuses whole names and suffixes, but never inside an SRV targe
   assert.deepEqual(decodeMessage(short), decodeMessage(full));
 });
 
-test("random messages survive a round trip between our codec and dns-packet, in both directions", () => {
+test("DNS codec: random messages survive a round trip between our codec and dns-packet, in both directions", () => {
   const random = new Random(20260101);
   const labels = ["a", "db", "node", "service", "consul", "dc1", "x".repeat(40)];
   const name = (): string =>
@@ -200,7 +200,7 @@ test("random messages survive a round trip between our codec and dns-packet, in 
   }
 });
 
-test("a message that is truncated at any point is malformed", () => {
+test("DNS codec: a message that is truncated at any point is malformed", () => {
   const whole = encodeMessage(
     message({ questions: [{ name: "a.consul", type: 1, class: 1 }], answers: samples.map(([record]) => record) }),
   );
@@ -210,7 +210,7 @@ test("a message that is truncated at any point is malformed", () => {
   }
 });
 
-test("looping, forward and out-of-range pointers make a message malformed", () => {
+test("DNS codec: looping, forward and out-of-range pointers make a message malformed", () => {
   const head = [0, 1, 0x80, 0, 0, 1, 0, 0, 0, 0, 0, 0];
   const rest = [0, 1, 0, 1];
   const names: [string, number[]][] = [
@@ -227,7 +227,7 @@ test("looping, forward and out-of-range pointers make a message malformed", () =
   assert.ok(decodeMessage(Uint8Array.from([...head, 1, 0x61, 0, ...rest])));
 });
 
-test("a name grown past 255 bytes by pointers is malformed", () => {
+test("DNS codec: a name grown past 255 bytes by pointers is malformed", () => {
   // Each question's name is a 60-byte label followed by a pointer to the previous name.
   const bytes = [0, 1, 0x80, 0, 0, 5, 0, 0, 0, 0, 0, 0];
   let before = -1;

@@ -6,7 +6,7 @@ import { WireWriter } from "../../src/dns/wire-writer.ts";
 
 const label63 = "a".repeat(63);
 
-test("a name is split at the dots that are not escaped", () => {
+test("a DNS name is split at the dots that are not escaped", () => {
   const rows: [string, string[]][] = [
     ["", []],
     [".", []],
@@ -19,19 +19,19 @@ test("a name is split at the dots that are not escaped", () => {
   for (const [name, labels] of rows) assert.deepEqual(splitName(name), labels, name);
 });
 
-test("a trailing dot is removed only if it is not part of a label", () => {
+test("a DNS name's trailing dot is removed only if it is not part of a label", () => {
   assert.equal(withoutFinalDot("a.b."), "a.b");
   assert.equal(withoutFinalDot("a.b"), "a.b");
   assert.equal(withoutFinalDot("a\\."), "a\\.");
 });
 
-test("a label's escapes are decoded, and other text is encoded as UTF-8", () => {
+test("a DNS label's escapes are decoded, and other text is encoded as UTF-8", () => {
   assert.deepEqual([...labelBytes("a\\.b")], [97, 46, 98]);
   assert.deepEqual([...labelBytes("\\000\\255x")], [0, 255, 120]);
   assert.deepEqual([...labelBytes("é🎈")], [...new TextEncoder().encode("é🎈")]);
 });
 
-test("names that do not fit the wire format are detected", () => {
+test("DNS names that do not fit the wire format are detected", () => {
   const rows: [string, boolean][] = [
     ["", true],
     ["a", true],
@@ -54,7 +54,7 @@ test("names that do not fit the wire format are detected", () => {
   for (const [name, fits] of rows) assert.equal(isWireName(name), fits, name);
 });
 
-test("a label of any bytes survives a round trip as one label", () => {
+test("a DNS label of any bytes survives a round trip as one label", () => {
   for (let byte = 0; byte < 256; byte += 1) {
     const packet = Uint8Array.of(3, 0x61, byte, 0x62, 1, 0x78, 0);
     const name = new WireReader(packet).name();

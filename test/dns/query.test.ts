@@ -20,7 +20,7 @@ function withRecords(count: number, ...records: number[][]): Uint8Array {
 
 const opt = (...options: number[]): number[] => [0, 0, 41, 4, 208, 0, 0, 0, 0, 0, options.length, ...options];
 
-test("a question's fields are parsed at the right offsets", () => {
+test("DNS: a question's fields are parsed at the right offsets", () => {
   assert.equal(scan.read(plain), "answer");
   assert.equal(scan.id, 4711);
   assert.equal(scan.type, 33);
@@ -30,7 +30,7 @@ test("a question's fields are parsed at the right offsets", () => {
   assert.equal(scan.subnet(plain), null);
 });
 
-test("EDNS and the client subnet are read, and other options are skipped", () => {
+test("DNS: EDNS and the client subnet are read, and other options are skipped", () => {
   const packet = withRecords(1, opt(0, 10, 0, 2, 1, 2, 0, 8, 0, 7, 0, 1, 20, 0, 10, 1, 0x20));
   assert.equal(scan.read(packet), "answer");
   assert.equal(scan.edns, true);
@@ -40,19 +40,19 @@ test("EDNS and the client subnet are read, and other options are skipped", () =>
   assert.equal(scan.hasSubnet, false, "nothing is left of the packet before");
 });
 
-test("packets that must not be answered are dropped", () => {
+test("DNS: packets that must not be answered are dropped", () => {
   assert.equal(scan.read(new Uint8Array(0)), "drop");
   assert.equal(scan.read(plain.subarray(0, 11)), "drop");
   assert.equal(scan.read(changed([2, 0x81])), "drop");
 });
 
-test("opcodes other than QUERY are not implemented", () => {
+test("DNS: opcodes other than QUERY are not implemented", () => {
   for (let opcode = 1; opcode < 16; opcode += 1) {
     assert.equal(scan.read(changed([2, opcode << 3])), "not-implemented", `opcode ${opcode}`);
   }
 });
 
-test("malformed packets are format errors", () => {
+test("DNS: malformed packets are format errors", () => {
   const rows: [string, Uint8Array][] = [
     ["no question", changed([5, 0])],
     ["two questions", changed([5, 2])],
@@ -80,7 +80,7 @@ test("malformed packets are format errors", () => {
   assert.equal(scan.read(Uint8Array.from([...plain.subarray(0, 12), ...longName(63), 0, 1, 0, 1])), "answer");
 });
 
-test("bytes after the message are ignored", () => {
+test("DNS: bytes after the message are ignored", () => {
   assert.equal(scan.read(Uint8Array.from([...plain, 1, 2, 3])), "answer");
 });
 

@@ -14,7 +14,7 @@ const node = (name: string, more: object = {}): Lookup =>
   ({ type: "node", node: name, datacenter: "dc1", peer: "", ...more }) as Lookup;
 const invalid: Lookup = { type: "invalid" };
 
-test("service names are parsed with tags, RFC 2782 labels and locality", () => {
+test("DNS: service names are parsed with tags, RFC 2782 labels and locality", () => {
   const rows: [string, Lookup][] = [
     ["db.service.consul", service("db")],
     ["DB.Service.Consul", service("db")],
@@ -42,13 +42,13 @@ test("service names are parsed with tags, RFC 2782 labels and locality", () => {
   for (const [name, want] of rows) assert.deepEqual(lookup(name), want, name);
 });
 
-test("SRV questions may leave the keyword out", () => {
+test("DNS: SRV questions may leave the keyword out", () => {
   assert.deepEqual(lookup("_db._tcp.consul", TYPE.SRV), service("db"));
   assert.deepEqual(lookup("_db._tcp.dc2.consul", TYPE.SRV), service("db", { datacenter: "dc2" }));
   assert.deepEqual(lookup("_db._tcp.consul", TYPE.A), invalid);
 });
 
-test("node, mesh, virtual IP, query and literal address names are parsed", () => {
+test("DNS: node, mesh, virtual IP, query and literal address names are parsed", () => {
   const rows: [string, Lookup][] = [
     ["foo.node.consul", node("foo")],
     ["foo.bar.node.consul", node("foo.bar")],
@@ -82,19 +82,19 @@ test("node, mesh, virtual IP, query and literal address names are parsed", () =>
   assert.equal(ipv6.type === "addr" && ipv6.address.length, 16);
 });
 
-test("the rightmost keyword wins", () => {
+test("DNS: the rightmost keyword wins", () => {
   assert.deepEqual(lookup("service.node.consul"), node("service"));
   assert.deepEqual(lookup("node.service.consul"), service("node"));
 });
 
-test("NS and SOA questions have the same answer for every name in our domain", () => {
+test("DNS: NS and SOA questions have the same answer for every name in our domain", () => {
   for (const name of ["consul", "db.service.consul", "odd.consul"]) {
     assert.deepEqual(lookup(name, TYPE.NS), { type: "nameservers" });
     assert.deepEqual(lookup(name, TYPE.SOA), { type: "authority" });
   }
 });
 
-test("names under arpa are reverse lookups, even if they are incomplete", () => {
+test("DNS: names under arpa are reverse lookups, even if they are incomplete", () => {
   const rows: [string, string | null][] = [
     ["1.0.0.10.in-addr.arpa", "10.0.0.1"],
     ["1.0.0.10.IN-ADDR.ARPA", "10.0.0.1"],
@@ -109,14 +109,14 @@ test("names under arpa are reverse lookups, even if they are incomplete", () => 
   for (const [name, address] of rows) assert.deepEqual(lookup(name, TYPE.PTR), { type: "reverse", address }, name);
 });
 
-test("answers keep the question's domain and its letter case", () => {
+test("DNS: answers keep the question's domain and its letter case", () => {
   assert.equal(parse("db.service.Consul").domain, "Consul");
   assert.equal(parse("db.service.ALT.Example").domain, "ALT.Example");
   assert.deepEqual(parse("db.service.alt.example").lookup, service("db"));
   assert.equal(parse("1.0.0.10.in-addr.arpa").domain, "consul");
 });
 
-test("other names go to the recursors, and so do DS questions for our names if recursors are set", () => {
+test("DNS: other names go to the recursors, and so do DS questions for our names if recursors are set", () => {
   for (const name of ["", "www.example.com", "example", "xconsul", "consul.example"]) {
     assert.deepEqual(lookup(name), { type: "foreign" }, name);
   }
@@ -124,18 +124,18 @@ test("other names go to the recursors, and so do DS questions for our names if r
   assert.deepEqual(parse("db.service.consul", TYPE.DS, false).lookup, service("db"));
 });
 
-test("if one domain is a suffix of the other, the longer one wins", () => {
+test("DNS: if one domain is a suffix of the other, the longer one wins", () => {
   const nested = zones("consul", "test.consul");
   assert.equal(parseQuestion("db.service.test.consul", TYPE.A, nested, "dc1", false).domain, "test.consul");
   assert.equal(parseQuestion("db.service.consul", TYPE.A, nested, "dc1", false).domain, "consul");
 });
 
-test("with the root as its domain, the server owns every name except those under arpa", () => {
+test("DNS: with the root as its domain, the server owns every name except those under arpa", () => {
   const root = zones(".");
   assert.deepEqual(parseQuestion("db.service", TYPE.A, root, "dc1", false), { lookup: service("db"), domain: "" });
   assert.equal(parseQuestion("1.0.0.10.in-addr.arpa", TYPE.PTR, root, "dc1", false).lookup.type, "reverse");
 });
 
-test("dots inside a label are not separators", () => {
+test("DNS: dots inside a label are not separators", () => {
   assert.deepEqual(lookup("db\\.service.consul"), invalid);
 });

@@ -45,7 +45,7 @@ const FIRST = "192.0.2.1:53";
 const SECOND = "192.0.2.2:53";
 const recursors = ["192.0.2.1", "192.0.2.2"];
 
-test("a foreign question goes to the first recursor, over the client's transport and with a new ID", async () => {
+test("DNS: a foreign question goes to the first recursor, over the client's transport and with a new ID", async () => {
   const { source, asked } = recursing({ [FIRST]: answers });
   const service = serviceFor(source, { recursors, recursorTimeoutMs: 1500 });
   const ids = new Set<number>();
@@ -62,7 +62,7 @@ test("a foreign question goes to the first recursor, over the client's transport
   assert.equal(ids.size, 2);
 });
 
-test("the next recursor is tried after a timeout, an error code or a mismatched answer", async () => {
+test("DNS: the next recursor is tried after a timeout, an error code or a mismatched answer", async () => {
   const bad: [string, Reaction][] = [
     ["silence", () => null],
     ["SERVFAIL", () => ({ rcode: RCODE.SERVFAIL })],
@@ -84,7 +84,7 @@ test("the next recursor is tried after a timeout, an error code or a mismatched 
   }
 });
 
-test("NXDOMAIN is accepted from a recursor, and so is an answer in another letter case", async () => {
+test("DNS: NXDOMAIN is accepted from a recursor, and so is an answer in another letter case", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({ rcode: RCODE.NXDOMAIN, questions: [{ ...query.questions[0]!, name: "WWW.example.com" }] }),
   });
@@ -92,7 +92,7 @@ test("NXDOMAIN is accepted from a recursor, and so is an answer in another lette
   assert.deepEqual([reply.rcode, asked.length], ["NXDOMAIN", 1]);
 });
 
-test("if all recursors fail, the client gets SERVFAIL with RA and EDNS", async () => {
+test("DNS: if all recursors fail, the client gets SERVFAIL with RA and EDNS", async () => {
   const { source } = recursing({ [FIRST]: () => null, [SECOND]: () => ({ rcode: RCODE.REFUSED }) });
   const reply = await askLater(serviceFor(source, { recursors }), "A", "www.example.com", { edns: 1232 });
   assert.deepEqual(
@@ -103,7 +103,7 @@ test("if all recursors fail, the client gets SERVFAIL with RA and EDNS", async (
   assert.equal((await askLater(serviceFor(source, { recursors }), "A", "www.example.com")).rcode, "SERVFAIL");
 });
 
-test("the random strategy can start with any recursor", async () => {
+test("DNS: the random strategy can start with any recursor", async () => {
   const { source, asked } = recursing({ [FIRST]: answers, [SECOND]: answers });
   const service = serviceFor(source, { recursors, recursorStrategy: "random" });
   for (let i = 0; i < 40; i += 1) await askLater(service, "A", "www.example.com");
@@ -111,7 +111,7 @@ test("the random strategy can start with any recursor", async () => {
   assert.ok(first > 5 && first < 35, `${first} of 40`);
 });
 
-test("answers for our own names set RA, and those questions are never forwarded", () => {
+test("DNS: answers for our own names set RA, and those questions are never forwarded", () => {
   const { source, asked } = recursing({});
   const service = serviceFor(source, { recursors });
   assert.equal(ask(service, "A", "web.service.consul").flag_ra, true);
@@ -119,7 +119,7 @@ test("answers for our own names set RA, and those questions are never forwarded"
   assert.equal(asked.length, 0);
 });
 
-test("a reverse lookup of an unknown address goes to the recursors", async () => {
+test("DNS: a reverse lookup of an unknown address goes to the recursors", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [{ type: "PTR", name: query.questions[0]!.name, ttl: 1, target: "x.example.org" }],
@@ -134,7 +134,7 @@ test("a reverse lookup of an unknown address goes to the recursors", async () =>
   assert.equal(asked.length, 1);
 });
 
-test("a recursor resolves a service's host name, with at most five records if there is no EDNS", async () => {
+test("DNS: a recursor resolves a service's host name, with at most five records if there is no EDNS", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [
@@ -165,7 +165,7 @@ test("a recursor resolves a service's host name, with at most five records if th
   assert.ok(asked.every(({ transport }) => transport === "udp"));
 });
 
-test("a truncated answer about a host name is retried over TCP", async () => {
+test("DNS: a truncated answer about a host name is retried over TCP", async () => {
   const { source, asked } = recursing({
     [FIRST]: (_query, transport) =>
       transport === "udp" ? { truncated: true } : { answers: [address("www.example.org")] },
@@ -182,7 +182,7 @@ test("a truncated answer about a host name is retried over TCP", async () => {
   );
 });
 
-test("the host names of one answer are resolved concurrently, up to a limit", async () => {
+test("DNS: the host names of one answer are resolved concurrently, up to a limit", async () => {
   const { source, asked } = recursing({ [FIRST]: answers });
   for (let i = 0; i < 100; i += 1) {
     source.register({ Node: `e${i}`, Address: `h${i}.example.org`, Service: { Service: "ext", Port: i + 1 } });

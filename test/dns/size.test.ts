@@ -28,7 +28,7 @@ const counts = (config: Partial<DnsConfig>, type: string, options: Ask, source =
   };
 };
 
-test("UDP without EDNS returns udp_answer_limit answers, between 1 and 8", () => {
+test("DNS: UDP without EDNS returns udp_answer_limit answers, between 1 and 8", () => {
   const rows: [limit: number, answers: number][] = [
     [3, 3],
     [1, 1],
@@ -48,12 +48,12 @@ test("UDP without EDNS returns udp_answer_limit answers, between 1 and 8", () =>
   });
 });
 
-test("an EDNS size of 512 bytes or less is treated like no EDNS", () => {
+test("DNS: an EDNS size of 512 bytes or less is treated like no EDNS", () => {
   for (const edns of [1, 511, 512]) assert.equal(counts({}, "A", { edns }).answers, 3, `${edns}`);
   assert.equal(counts({}, "A", { edns: 513 }).answers > 20, true);
 });
 
-test("the TC flag is set only with enable_truncate, and only if records were left out", () => {
+test("DNS: the TC flag is set only with enable_truncate, and only if records were left out", () => {
   const truncated = (options: Ask, source = hundred) => counts({ enableTruncate: true }, "A", options, source).tc;
   assert.equal(truncated({}), true);
   assert.equal(truncated({ edns: 600 }), true);
@@ -67,7 +67,7 @@ test("the TC flag is set only with enable_truncate, and only if records were lef
   assert.equal(counts({}, "A", {}).tc, false);
 });
 
-test("a reply has exactly as many answers as fit the client's size minus the UDP header", () => {
+test("DNS: a reply has exactly as many answers as fit the client's size minus the UDP header", () => {
   for (const type of ["A", "SRV"]) {
     for (let edns = 520; edns < 3000; edns += 61) {
       const { answers, bytes, additionals } = counts({}, type, { edns });
@@ -81,7 +81,7 @@ test("a reply has exactly as many answers as fit the client's size minus the UDP
   }
 });
 
-test("an untruncated reply keeps its OPT record", () => {
+test("DNS: an untruncated reply keeps its OPT record", () => {
   assert.deepEqual(counts({}, "A", { edns: 4096 }), {
     answers: 100,
     additionals: 1,
@@ -90,7 +90,7 @@ test("an untruncated reply keeps its OPT record", () => {
   });
 });
 
-test("every SRV target in a truncated answer has its additional address record", () => {
+test("DNS: every SRV target in a truncated answer has its additional address record", () => {
   const reply = ask(serviceFor(hundred), "SRV", "web.service.consul", { edns: 1000 });
   const targets = reply.answers.map((record) => (record.data as { target: string }).target);
   assert.deepEqual(
@@ -99,7 +99,7 @@ test("every SRV target in a truncated answer has its additional address record",
   );
 });
 
-test("without compression, names are written in full and fewer records fit", () => {
+test("DNS: without compression, names are written in full and fewer records fit", () => {
   const full = counts({ disableCompression: true }, "A", { edns: 1000 });
   const short = counts({}, "A", { edns: 1000 });
   // Each answer takes 34 bytes without compression, and 16 with it.
@@ -107,7 +107,7 @@ test("without compression, names are written in full and fewer records fit", () 
   assert.equal(short.answers, Math.floor((992 - 36) / 16));
 });
 
-test("a TCP reply has at most 4,096 answers, 1,024 for SRV, and 64 KiB", () => {
+test("DNS: a TCP reply has at most 4,096 answers, 1,024 for SRV, and 64 KiB", () => {
   const many = sourceOf(5000);
   const a = counts({ enableTruncate: true }, "A", { transport: "tcp" }, many);
   assert.equal(a.answers, Math.floor((65_523 - 36) / 16));
@@ -119,7 +119,7 @@ test("a TCP reply has at most 4,096 answers, 1,024 for SRV, and 64 KiB", () => {
   assert.ok(udp.bytes <= 65_467 && udp.bytes > 65_400);
 });
 
-test("a single answer is sent without its metadata if that does not fit", () => {
+test("DNS: a single answer is sent without its metadata if that does not fit", () => {
   const meta = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`key-${i}`, "x".repeat(100)]));
   const source = sourceOf(1, { NodeMeta: meta });
   const reply = ask(serviceFor(source), "A", "node-1000.node.consul");
@@ -133,7 +133,7 @@ test("a single answer is sent without its metadata if that does not fit", () => 
   assert.equal(tcp.additionals.length, 30);
 });
 
-test("no reply exceeds the client's size limit, whatever the records", () => {
+test("DNS: no reply exceeds the client's size limit, whatever the records", () => {
   const random = new Random(7);
   for (let round = 0; round < 150; round += 1) {
     const source = new MemorySource();

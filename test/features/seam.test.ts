@@ -7,11 +7,11 @@ import { elections } from "./example-feature.ts";
 
 const read = (path: string): string => readFileSync(new URL(path, import.meta.url), "utf8");
 
-test("seam: CONTRIBUTING.md shows the example that is tested here", () => {
+test("CONTRIBUTING.md shows the same example feature that the tests run", () => {
   assert.ok(read("../../CONTRIBUTING.md").includes(read("example-feature.ts").replaceAll("../../src/", "../../")));
 });
 
-test("seam: the example feature hears of an election, and its route needs the right that it names", async (t) => {
+test("the example feature is told of an election, and its route needs the right that it declares", async (t) => {
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
   const agent = await startTestAgent({ features: [...features, elections], settings: { acl } });
   t.after(() => agent.stop());
@@ -21,7 +21,7 @@ test("seam: the example feature hears of an election, and its route needs the ri
   assert.ok(agent.agent.endpoints.has("elections.count"));
 });
 
-test("seam: an agent without features stores keys and services, and has none of their routes", async (t) => {
+test("an agent without features stores keys and services, and has none of their routes", async (t) => {
   const agent = await startTestAgent({ features: [] });
   t.after(() => agent.stop());
   await agent.fetch("PUT", "/v1/kv/a", "1");

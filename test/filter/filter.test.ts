@@ -50,7 +50,7 @@ const instance = {
   ],
 };
 
-test("compileFilter: expressions are evaluated against a service instance", () => {
+test("filter expressions are evaluated against a service instance", () => {
   const table: readonly [string, boolean][] = [
     ["", true],
     ["Node.Node == foo", true],
@@ -129,7 +129,7 @@ test("compileFilter: expressions are evaluated against a service instance", () =
     assert.equal(compileFilter(text, checkServiceNodeFields)(instance), expected, text);
 });
 
-test("compileFilter: absent fields are zero values", () => {
+test("a filter treats absent fields as zero values", () => {
   const fields = fieldSet({
     S: string,
     B: bool,
@@ -155,7 +155,7 @@ test("compileFilter: absent fields are zero values", () => {
   }
 });
 
-test("compileFilter: integers are exact to 64 bits", () => {
+test("a filter compares integers exactly, up to 64 bits", () => {
   const filter = compileFilter("Hash == 18446744073709551615", serviceDefaultsFields);
   assert.equal(filter({ Hash: 18_446_744_073_709_551_615n }), true);
   assert.equal(filter({ Hash: 18_446_744_073_709_551_614n }), false);
@@ -167,7 +167,7 @@ test("compileFilter: integers are exact to 64 bits", () => {
 
 const prefix = "Failed to create boolean expression evaluator: ";
 
-test("compileFilter: errors use go-bexpr's wording, and are those that Consul answers with 500", () => {
+test("filter errors use go-bexpr's wording, and are those that Consul answers with 500", () => {
   const table: readonly [string, string][] = [
     ["Nope == 1", 'Selector "Nope" is not valid'],
     ["Node.Nope.x == 1", 'Selector "Node.Nope" is not valid'],
@@ -229,7 +229,7 @@ test("compileFilter: errors use go-bexpr's wording, and are those that Consul an
   }
 });
 
-test("compileFilter: literals of unsigned and narrow integers", () => {
+test("a filter parses literals for unsigned and narrow integer fields", () => {
   const fields = fieldSet({ Port: uint(16), Small: uint(8) });
   assert.equal(compileFilter("Port == 65535", fields)({ Port: 65_535 }), true);
   assert.equal(compileFilter('Port == "0b11"', fields)({ Port: 3 }), true);
@@ -251,7 +251,7 @@ test("compileFilter: literals of unsigned and narrow integers", () => {
   assert.throws(() => compileFilter(`Small == "${"0".repeat(100_000)}"`, fields), /invalid syntax/);
 });
 
-test("compileFilter: every pattern is matched in linear time", () => {
+test("a filter matches every regular expression in linear time", () => {
   // A backtracking engine would practically never finish these, so finishing is the test.
   const text = `${"a".repeat(3000)}!`;
   for (const pattern of [
@@ -269,7 +269,7 @@ test("compileFilter: every pattern is matched in linear time", () => {
   assert.throws(() => compileFilter("Output matches `((a{10}){10}){11}`", checkFields), /invalid repeat count/);
 });
 
-test("fields: each endpoint has the selectors its documentation lists", () => {
+test("each endpoint has the filter selectors that its documentation lists", () => {
   const table = [
     [
       nodeFields,

@@ -14,7 +14,7 @@ const not = (operand: Expression): Expression => ({ type: "not", operand });
 const and = (...operands: Expression[]): Expression => ({ type: "and", operands });
 const or = (...operands: Expression[]): Expression => ({ type: "or", operands });
 
-test("parseExpression: each operator", () => {
+test("the filter parser reads each operator", () => {
   const table: readonly [string, Expression][] = [
     ["Port == 80", match("Port", "Equal", "80")],
     ["Port==80", match("Port", "Equal", "80")],
@@ -35,7 +35,7 @@ test("parseExpression: each operator", () => {
   for (const [text, expression] of table) assert.deepEqual(parseExpression(text), expression, text);
 });
 
-test("parseExpression: values", () => {
+test("the filter parser reads each form of value", () => {
   const table: readonly [string, string][] = [
     ["web", "web"],
     ["a.b.c", "a.b.c"],
@@ -56,7 +56,7 @@ test("parseExpression: values", () => {
     assert.deepEqual(parseExpression(`x == ${text}`), match("x", "Equal", value), text);
 });
 
-test("parseExpression: selectors", () => {
+test("the filter parser reads each form of selector", () => {
   const table: readonly [string, string[]][] = [
     ["a_1.b.c", ["a_1", "b", "c"]],
     ['Meta["a.b"]', ["Meta", "a.b"]],
@@ -72,7 +72,7 @@ test("parseExpression: selectors", () => {
   assert.deepEqual(parseExpression("in in in"), match("in", "In", "in"));
 });
 
-test("parseExpression: precedence is parentheses, `not`, `and`, then `or`", () => {
+test("filter precedence is parentheses, `not`, `and`, then `or`", () => {
   const [a, b, c] = [match("a", "Equal", "1"), match("b", "Equal", "2"), match("c", "Equal", "3")];
   const table: readonly [string, Expression][] = [
     ["a == 1 and b == 2 or c == 3", or(and(a, b), c)],
@@ -91,7 +91,7 @@ test("parseExpression: precedence is parentheses, `not`, `and`, then `or`", () =
 
 const start = '"(", "-", "0", "\\"", "`", "not", [ \\t\\r\\n], [1-9] or [a-zA-Z]';
 
-test("parseExpression: errors use go-bexpr's wording", () => {
+test("the filter parser's errors use go-bexpr's wording", () => {
   const table: readonly [string, string][] = [
     ["", `1:1 (0): no match found, expected: ${start}`],
     ["a == 1 and ", `1:12 (11): no match found, expected: ${start}`],
@@ -123,7 +123,7 @@ test("parseExpression: errors use go-bexpr's wording", () => {
     assert.throws(() => parseExpression(text), { name: "FilterSyntaxError", message }, text);
 });
 
-test("parseExpression: nesting is bounded, length is not", () => {
+test("the filter parser limits an expression's nesting, but not its length", () => {
   const nested = (depth: number): string => `${"(".repeat(depth)}a == 1${")".repeat(depth)}`;
   assert.deepEqual(parseExpression(nested(128)), match("a", "Equal", "1"));
   for (const text of [
@@ -138,7 +138,7 @@ test("parseExpression: nesting is bounded, length is not", () => {
   assert.equal((parseExpression(many) as { operands: unknown[] }).operands.length, 20_000);
 });
 
-test("parseExpression: parsing terminates on deeply nested invalid expressions", () => {
+test("the filter parser terminates on deeply nested invalid expressions", () => {
   // A parser that retries each alternative at every level would need 2^128 steps or more for these.
   for (const text of [
     `${"(".repeat(120)}a == 1`,
@@ -149,7 +149,7 @@ test("parseExpression: parsing terminates on deeply nested invalid expressions",
   }
 });
 
-test("parseExpression: random texts give an expression or a FilterSyntaxError", () => {
+test("the filter parser turns any random text into an expression or a syntax error", () => {
   const random = new Random(29);
   const pieces = [
     "a",
@@ -212,7 +212,7 @@ function print(expression: Expression): string {
   }
 }
 
-test("parseExpression: reads back a printed tree", () => {
+test("the filter parser reads a printed expression back as the same tree", () => {
   const random = new Random(31);
   const tree = (depth: number): Expression => {
     const kind = depth === 0 ? 0 : random.below(4);

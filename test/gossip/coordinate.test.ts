@@ -65,7 +65,7 @@ function check(truth: Matrix, average: number, max: number, dimensions = 8): Coo
 const MS = 0.001;
 const SEEDS = [1, 4, 7, 8, 9];
 
-test("coordinates of a line of 10 nodes", () => {
+test("network coordinates estimate the round trips of 10 nodes in a line", () => {
   check(
     matrix(10, (i, j) => (j - i) * 10 * MS),
     0.0031,
@@ -73,7 +73,7 @@ test("coordinates of a line of 10 nodes", () => {
   );
 });
 
-test("coordinates of a grid of 25 nodes", () => {
+test("network coordinates estimate the round trips of 25 nodes in a grid", () => {
   const at = (i: number): [number, number] => [i % 5, Math.floor(i / 5)];
   check(
     matrix(25, (i, j) => Math.hypot(at(i)[0] - at(j)[0], at(i)[1] - at(j)[1]) * 10 * MS),
@@ -82,7 +82,7 @@ test("coordinates of a grid of 25 nodes", () => {
   );
 });
 
-test("coordinates of two distant datacenters", () => {
+test("network coordinates estimate the round trips of two distant datacenters", () => {
   const split = 12;
   check(
     matrix(25, (i, j) => (i <= split === j <= split ? 1 * MS : 11 * MS)),
@@ -109,7 +109,7 @@ test("coordinates give a large height to a central node that is far from all oth
   }
 });
 
-test("coordinates of random round trips", () => {
+test("network coordinates approximate random round trips within an error bound", () => {
   const random = new Random(1);
   const gauss = (): number => {
     let sum = -6;
@@ -156,7 +156,7 @@ test("coordinates do not drift away as a whole", () => {
   assert.ok(centreError() <= 0.8 * baseline, `${centreError()} after ${baseline}`);
 });
 
-test("an impossible measurement changes nothing", () => {
+test("an impossible round-trip time does not change a network coordinate", () => {
   const client = new CoordinateClient(new Random(1));
   const before = client.own;
   const right: Coordinate = { Vec: [1, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0, Height: 0.001 };
@@ -176,7 +176,7 @@ test("an impossible measurement changes nothing", () => {
   assert.notEqual(client.own, before);
 });
 
-test("the median filter ignores one slow sample among three", () => {
+test("a network coordinate's median filter ignores one slow sample among three", () => {
   const other: Coordinate = { Vec: [0.01, 0, 0, 0, 0, 0, 0, 0], Error: 0.1, Adjustment: 0, Height: 1e-5 };
   const [steady, late] = [new CoordinateClient(new Random(1)), new CoordinateClient(new Random(1))];
   for (const client of [steady, late]) for (let i = 0; i < 3; i += 1) client.update("x", other, 0.01);
@@ -193,7 +193,7 @@ test("a coordinate that diverges is reset", () => {
   assert.ok(client.own.Vec.every((x) => x === 0));
 });
 
-test("the estimate equals the distance function in util", () => {
+test("gossip's round-trip estimate equals the shared distance function", () => {
   const a: Coordinate = { Vec: [0.3, 0.4, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: 0.01, Height: 0.02 };
   const b: Coordinate = { Vec: [0, 0, 0, 0, 0, 0, 0, 0], Error: 1, Adjustment: -0.04, Height: 0.03 };
   assert.ok(Math.abs(estimatedRtt(a, b) - distance(a, b)) < 1e-12);

@@ -9,7 +9,7 @@ import { remainingSuspicionMs, Suspicion } from "../../src/gossip/suspicion.ts";
 
 // The vectors are those of memberlist's own tests.
 
-test("suspicion timeout: mult × log10(members) × interval, at least mult × interval", () => {
+test("gossip's suspicion timeout is mult × log10(members) × interval, and at least mult × interval", () => {
   const rows = [
     [5, 1000],
     [10, 1000],
@@ -21,7 +21,7 @@ test("suspicion timeout: mult × log10(members) × interval, at least mult × in
   for (const [members, ms] of rows) assert.equal(suspicionTimeoutMs(3, members, 1000) / 3, ms, `${members} members`);
 });
 
-test("retransmit limit: mult × ceil(log10(members + 1))", () => {
+test("gossip's retransmit limit is mult × ceil(log10(members + 1))", () => {
   for (const [members, limit] of [
     [0, 0],
     [1, 3],
@@ -35,7 +35,7 @@ test("retransmit limit: mult × ceil(log10(members + 1))", () => {
   }
 });
 
-test("push-pull interval: the multiplier grows by one for each doubling above 32 members", () => {
+test("gossip's push-pull multiplier grows by one for each doubling above 32 members", () => {
   for (const [members, ms] of [
     [0, 1000],
     [32, 1000],
@@ -49,7 +49,7 @@ test("push-pull interval: the multiplier grows by one for each doubling above 32
   }
 });
 
-test("remaining suspicion: it falls logarithmically from the maximum to the minimum", () => {
+test("a suspect's remaining time falls logarithmically from the maximum to the minimum", () => {
   const rows = [
     [0, 0, 30_000],
     [1, 2000, 14_000],
@@ -63,7 +63,7 @@ test("remaining suspicion: it falls logarithmically from the maximum to the mini
   }
 });
 
-test("suspicion timer: only confirmations from new members shorten it", () => {
+test("only confirmations from new members shorten a suspicion timer", () => {
   const rows: [string[], number][] = [
     [[], 2000],
     [["me", "foo"], 1250],
@@ -86,7 +86,7 @@ test("suspicion timer: only confirmations from new members shorten it", () => {
   assert.equal(one.deadlineMs, 1500, "and does");
 });
 
-test("suspicion timer: a late confirmation counts from the start, and stalls are not counted", () => {
+test("a suspicion timer counts a late confirmation from its start, and does not count stalls", () => {
   const suspicion = new Suspicion("me", 3, 500, 2000, 0);
   suspicion.confirm("foo", 1000);
   assert.equal(suspicion.deadlineMs, 1250);
@@ -101,7 +101,7 @@ test("suspicion timer: a late confirmation counts from the start, and stalls are
   assert.equal(patient.deadlineMs, 1600, "no confirmation puts it off");
 });
 
-test("awareness: the score stays in [0, max - 1], and scales timeouts by score + 1", () => {
+test("a member's health score stays in [0, max - 1], and scales its timeouts by score + 1", () => {
   const awareness = new Awareness(8);
   assert.equal(awareness.scaleMs(1000), 1000);
   awareness.apply(10);
@@ -117,7 +117,7 @@ test("awareness: the score stays in [0, max - 1], and scales timeouts by score +
   assert.equal(off.score, 0);
 });
 
-test("logarithms: results are exact at whole powers, unlike Math.log10 on some engines", () => {
+test("gossip's logarithms are exact at whole powers, unlike Math.log10 on some engines", () => {
   for (const [n, e] of [
     [0, 0],
     [1, 0],
@@ -159,7 +159,7 @@ test("logarithms: results are exact at whole powers, unlike Math.log10 on some e
   }
 });
 
-test("logarithms: no input is so close to a boundary that engines could round it differently", () => {
+test("no input of gossip's logarithms is so near a boundary that engines could round it differently", () => {
   for (let n = 2; n <= 100_000; n += 1) {
     const billionths = Math.log10(n) * 1e9;
     // Values are rounded to 10^-9, then truncated to 10^-3. Engines could differ only just below a multiple.
@@ -174,7 +174,7 @@ test("logarithms: no input is so close to a boundary that engines could round it
   }
 });
 
-test("Lamport clock: its times are later than any it has seen", () => {
+test("a Lamport clock gives times that are later than any it has seen", () => {
   const clock = new LamportClock();
   assert.deepEqual([clock.next(), clock.next(), clock.time], [0, 1, 2]);
   clock.witness(41);
@@ -184,7 +184,7 @@ test("Lamport clock: its times are later than any it has seen", () => {
   assert.deepEqual([clock.next(), clock.time], [42, 43]);
 });
 
-test("incarnations: there is always a later one", () => {
+test("every incarnation number has a later one", () => {
   const last = 2 ** 48 - 1;
   for (const [a, b] of [
     [1, 2],

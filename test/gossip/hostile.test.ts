@@ -48,7 +48,7 @@ function request(gossip: Gossip, message: Request): GossipAnswer {
 const wrong = (message: object): Request => message as unknown as Request;
 const record = (change: object): MemberRecord => ({ ...recordOf("b"), ...change });
 
-test("malformed requests are refused", () => {
+test("gossip: malformed requests are refused", () => {
   const state = { members: [], time: 1, eventTime: 1, events: [] };
   const row = { member: recordOf("b"), incarnation: 1, state: "alive", leaving: false, time: 0 };
   const rows: [string, object][] = [
@@ -91,7 +91,7 @@ test("malformed requests are refused", () => {
   }
 });
 
-test("invalid updates are dropped, and valid ones in the same message are applied", () => {
+test("gossip: invalid updates are dropped, and valid ones in the same message are applied", () => {
   const event = { type: "user-event", time: 5, name: "e", payload: new Uint8Array(), coalesce: false };
   const rows: [string, unknown][] = [
     ["nothing", null],
@@ -126,14 +126,14 @@ test("invalid updates are dropped, and valid ones in the same message are applie
   }
 });
 
-test("names and tags that match Object's properties are ordinary names", () => {
+test("gossip: names and tags that match Object's properties are ordinary names", () => {
   const gossip = machine("constructor", "__proto__");
   assert.equal(gossip.counts.alive, 3);
   assert.equal(gossip.member("toString"), null);
   assert.equal(gossip.member("__proto__")?.status, "alive");
 });
 
-test("malformed answers count as no answer, and unsolicited ones are dropped", () => {
+test("gossip: malformed answers count as no answer, and unsolicited ones are dropped", () => {
   const answers: unknown[] = [
     null,
     { type: "ack" },
@@ -165,7 +165,7 @@ test("malformed answers count as no answer, and unsolicited ones are dropped", (
   }
 });
 
-test("a valid answer of the wrong type counts as no answer", () => {
+test("gossip: a valid answer of the wrong type counts as no answer", () => {
   const gossip = machine("b");
   gossip.step(0, { type: "join", ref: 1, addresses: ["z:1"], ignoreOld: false });
   const [joined] = gossip.step(0, { type: "reply", id: 1, message: { type: "nack", from: "b", updates: [] } });
@@ -177,7 +177,7 @@ test("a valid answer of the wrong type counts as no answer", () => {
   });
 });
 
-test("invalid inputs are dropped", () => {
+test("gossip: invalid inputs are dropped", () => {
   const early = new Gossip(optionsOf("me"));
   assert.deepEqual(early.step(0, { type: "timeout" }), []);
   assert.equal(early.dropped.unexpected, 1);
@@ -196,7 +196,7 @@ test("invalid inputs are dropped", () => {
   assert.equal(gossip.healthScore, 0);
 });
 
-test("a flood of indirect probes is answered, and bounded", () => {
+test("gossip: a flood of indirect probes is answered, and bounded", () => {
   const gossip = machine("b", "c");
   let calls = 0;
   let nacks = 0;
@@ -215,7 +215,7 @@ test("a flood of indirect probes is answered, and bounded", () => {
   assert.equal(gossip.dropped.overload, nacks);
 });
 
-test("a flood of intents for unknown members is bounded, and expires", () => {
+test("gossip: a flood of intents for unknown members is bounded, and expires", () => {
   const gossip = machine("b");
   for (let i = 0; i < 5000; i += 1) {
     request(gossip, { type: "rumours", from: "b", updates: [{ type: "join-intent", name: `n${i}`, time: 5 }] });
@@ -223,7 +223,7 @@ test("a flood of intents for unknown members is bounded, and expires", () => {
   assert.equal(gossip.dropped.overload, 5000 - 4096);
 });
 
-test("a message with the maximum Lamport time does not block later joins", () => {
+test("gossip: a message with the maximum Lamport time does not block later joins", () => {
   const gossip = machine("b");
   const last: Update = { type: "join-intent", name: "nobody", time: LAMPORT_TIME_MAX };
   request(gossip, {
@@ -236,7 +236,7 @@ test("a message with the maximum Lamport time does not block later joins", () =>
   assert.ok(isAnswer(answer, GOSSIP_LIMITS), "what it knows is taken for right");
 });
 
-test("random messages of the right types: nothing throws, and each is answered", () => {
+test("gossip answers every random message of the right types without throwing", () => {
   const random = new Random(7);
   const names = ["me", "b", "c", "d", "leaf"];
   const pick = <T>(list: readonly T[]): T => list[random.below(list.length)]!;
@@ -345,7 +345,7 @@ test("random messages of the right types: nothing throws, and each is answered",
   }
 });
 
-test("options: the defaults are right, and contradictions are refused at once", () => {
+test("gossip options have the right defaults, and contradictory ones are refused at once", () => {
   for (const timings of [LAN_TIMINGS, WAN_TIMINGS]) checkOptions(optionsOf("me", { timings }));
   const timings = (change: Partial<GossipTimings>): Partial<GossipOptions> => ({
     timings: { ...LAN_TIMINGS, ...change },

@@ -16,7 +16,7 @@ function tableOf(...states: MemberState[]): MemberTable {
   return table;
 }
 
-test("counts follow every change of state", () => {
+test("the member table's counts follow every change of a member's state", () => {
   const table = tableOf("alive", "alive", "suspect", "dead", "left");
   const m1 = table.get("m1")!;
   assert.deepEqual([table.size, table.reachable, table.suspects], [5, 3, 1]);
@@ -34,14 +34,14 @@ test("counts follow every change of state", () => {
   assert.deepEqual([table.size, table.reachable, table.suspects], [3, 2, 0]);
 });
 
-test("status: a suspect counts as alive, a dead member as failed, and both may be leaving", () => {
+test("a suspect member counts as alive, a dead member as failed, and both may be leaving", () => {
   const table = tableOf("alive", "suspect", "dead", "left");
   assert.deepEqual(table.all.map(statusOf), ["alive", "alive", "failed", "left"]);
   for (const member of table.all) member.leaving = true;
   assert.deepEqual(table.all.map(statusOf), ["leaving", "leaving", "failed", "left"]);
 });
 
-test("pick: it chooses distinct matching members uniformly, up to the number available", () => {
+test("a random choice of gossip members is distinct and uniform, up to the number that match", () => {
   const table = tableOf(
     ...Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? ("alive" as const) : ("dead" as const))),
   );
@@ -59,7 +59,7 @@ test("pick: it chooses distinct matching members uniformly, up to the number ava
   assert.equal(table.pick(2, random, () => false).length, 0);
 });
 
-test("ring: each round probes every live, callable peer once, in a new order", () => {
+test("each gossip round probes every live, callable peer once, in a new order", () => {
   const table = tableOf(...Array.from({ length: 12 }, () => "alive" as const), "dead", "left", "suspect");
   const leaf = table.add({ ...recordOf("leaf"), address: "", anchor: "m1" }, 0);
   table.setState(leaf, "alive", 0);
@@ -81,12 +81,12 @@ test("ring: each round probes every live, callable peer once, in a new order", (
   assert.ok(two.filter((name) => name === "new").length >= 1);
 });
 
-test("ring: there is no next target if there is nobody to probe", () => {
+test("gossip picks no target if there is nobody to probe", () => {
   const table = tableOf("alive", "dead");
   assert.equal(new ProbeRing(table, new Random(1), table.get("m0")!).next(), null);
 });
 
-test("event buffer: duplicates and very old events are refused, and the oldest are evicted", () => {
+test("gossip's event buffer refuses duplicates and very old events, and evicts the oldest", () => {
   const event = (time: number, name: string): GossipEvent => ({
     type: "user-event",
     time,
@@ -119,7 +119,7 @@ test("event buffer: duplicates and very old events are refused, and the oldest a
   assert.equal(buffer.add(event(20, "one too many"), 21), false);
 });
 
-test("addresses: the host is extracted from each form of address", () => {
+test("the host is extracted from each form of gossip address", () => {
   for (const [address, host] of [
     ["10.0.0.1:8301", "10.0.0.1"],
     ["[fd00::1]:8301", "fd00::1"],
@@ -133,7 +133,7 @@ test("addresses: the host is extracted from each form of address", () => {
   }
 });
 
-test("networks: an address must be in one of the allowed networks", () => {
+test("a gossip address must be in one of the allowed networks", () => {
   const networks = [parseCidr("10.0.0.0/8")!, parseCidr("fd00::/8")!];
   for (const [address, allowed] of [
     ["10.9.9.9:1", true],
@@ -147,7 +147,7 @@ test("networks: an address must be in one of the allowed networks", () => {
   }
 });
 
-test("versions: each side must support the other's protocol version", () => {
+test("two gossip members must each support the other's protocol version", () => {
   const spoken = (protocolCurrent: number, protocolMin = 1, protocolMax = 5): typeof VERSIONS => ({
     ...VERSIONS,
     protocolMin,

@@ -35,7 +35,7 @@ function until(network: Network, ms: number, isDone: () => boolean, what: string
   assert.ok(network.runUntil(network.now + ms, isDone), what);
 }
 
-test("a member alone has nothing to do", () => {
+test("a gossip member that is alone has nothing to do", () => {
   const network = new Pool({ seed: 1 });
   const host = network.add("a");
   assert.equal(host.gossip.deadline, null);
@@ -43,7 +43,7 @@ test("a member alone has nothing to do", () => {
   assert.deepEqual(host.gossip.counts, { alive: 1, leaving: 0, left: 0, failed: 0 });
 });
 
-test("join: each address's outcome is reported, and the member's own address is skipped", () => {
+test("a join reports the outcome for each address, and skips the member's own address", () => {
   const network = new Pool({ seed: 1, refuses: true });
   const [a, b] = [network.add("a"), network.add("b")];
   join(network, b, "a:8301", "nobody:8301", "b:8301");
@@ -57,7 +57,7 @@ test("join: each address's outcome is reported, and the member's own address is 
   assert.deepEqual(a.effects.at(-1), { type: "joined", ref: 7, contacted: 0, failures: [] });
 });
 
-test("leave: others see it leaving, then left, and never failed", () => {
+test("a member that leaves is seen as leaving, then as left, and never as failed", () => {
   const network = settled(5);
   const [m0, m1] = network.hosts as [Host, Host];
   const seen = new Set<string>();
@@ -71,14 +71,14 @@ test("leave: others see it leaving, then left, and never failed", () => {
   assert.equal(m1.gossip.deadline, null);
 });
 
-test("leave: a lone member leaves at once", () => {
+test("a lone gossip member leaves at once", () => {
   const network = new Pool({ seed: 1 });
   const host = network.add("a");
   network.step(host, { type: "leave" });
   assert.equal(host.effects.at(-1)?.type, "left");
 });
 
-test("leave: it completes after a timeout if nobody answers", () => {
+test("leaving the gossip pool completes after a timeout if nobody answers", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   network.cut("m0", "m1");
@@ -128,7 +128,7 @@ test("force-leave: a failed member is marked as left everywhere, and prune remov
   );
 });
 
-test("force-leave: a live member refutes it", () => {
+test("a live member refutes a force-leave", () => {
   const network = settled(3);
   const [m0, m1] = network.hosts as [Host, Host];
   network.step(m0, { type: "force-leave", ref: 1, name: "m1", prune: true });
@@ -157,7 +157,7 @@ test("force-leave: a member that is alive across a partition stays when the part
   );
 });
 
-test("reap: failed and left members are removed after their respective timeouts", () => {
+test("failed and left members are removed after their respective timeouts", () => {
   const timings = { reconnectTimeoutMs: 600_000, tombstoneTimeoutMs: 300_000 };
   const network = new Pool({ seed: 1, timings });
   const change: Partial<GossipOptions> = { reconnectTimeoutTag: "rc_tm" };
@@ -192,7 +192,7 @@ test("reap: failed and left members are removed after their respective timeouts"
   assert.equal(a.gossip.deadline, null, "alone again");
 });
 
-test("reconnect: a failed member that restarts without joining is found again", () => {
+test("a failed member that restarts without joining is found again", () => {
   const network = settled(3);
   network.kill(network.host("m2"));
   until(network, 60_000, () => network.host("m0").gossip.counts.failed === 1, "failed");
@@ -287,7 +287,7 @@ test("no event or intent has a Lamport time so high that later ones are blocked"
   assert.equal(status(network.host("m0"), "m3"), "left");
 });
 
-test("tags: a member's new tags reach everyone, with a new incarnation", () => {
+test("a member's new tags reach everyone, with a new incarnation", () => {
   const network = settled(4);
   const m1 = network.host("m1");
   network.step(m1, { type: "tags", ref: 1, tags: { role: "db" } });
@@ -312,7 +312,7 @@ const RULES: MergeRule[] = [
   { type: "unique", tag: "id", message: "Member '{name}' has the id {value} of '{other}'" },
 ];
 
-test("merge rules: a member that breaks one is refused with the reason", () => {
+test("a member that breaks a rule for joining the pool is refused with the reason", () => {
   const rows: [Record<string, string>, string][] = [
     [{ dc: "dc2", id: "2" }, "Member 'b' part of wrong datacenter 'dc2'"],
     [{ id: "2" }, "Member 'b' part of wrong datacenter ''"],
@@ -335,7 +335,7 @@ test("merge rules: a member that breaks one is refused with the reason", () => {
   }
 });
 
-test("merge rules: a large pool is joined without comparing each of its members with every other one", () => {
+test("a large pool is joined without comparing each of its members with every other one", () => {
   const count = 500;
   let reads = 0;
   const members = Array.from({ length: count }, (_, at) => {
@@ -366,7 +366,7 @@ test("merge rules: a large pool is joined without comparing each of its members 
   assert.ok(reads < 20 * count, `${reads} looks at ${count} ids`);
 });
 
-test("merge rules: a member that joins the wrong pool adds none of that pool's members", () => {
+test("a member that joins the wrong pool adds none of that pool's members", () => {
   const network = new Pool({ seed: 1 });
   network.add("a", { tags: { dc: "dc2" } });
   const b = network.add("b", { tags: { dc: "dc1" }, mergeRules: RULES });
@@ -377,7 +377,7 @@ test("merge rules: a member that joins the wrong pool adds none of that pool's m
   assert.equal(b.gossip.counts.alive, 1);
 });
 
-test("networks: addresses outside the allowed networks can neither send requests nor be members", () => {
+test("gossip: addresses outside the allowed networks can neither send requests nor be members", () => {
   const network = new Pool({ seed: 1 });
   const allowedNetworks = [parseCidr("10.0.0.0/8")!];
   const a = network.add("a", { address: "10.0.0.1:8301", allowedNetworks });
@@ -400,7 +400,7 @@ test("networks: addresses outside the allowed networks can neither send requests
   );
 });
 
-test("networks: any request from outside the allowed networks is refused", () => {
+test("gossip: any request from outside the allowed networks is refused", () => {
   const network = new Pool({ seed: 1 });
   const a = network.add("a", { address: "10.0.0.1:8301", allowedNetworks: [parseCidr("10.0.0.0/8")!] });
   for (const [from, type] of [
@@ -414,7 +414,7 @@ test("networks: any request from outside the allowed networks is refused", () =>
   assert.equal(a.gossip.dropped.address, 1);
 });
 
-test("versions: members with incompatible versions do not join each other", () => {
+test("gossip members with incompatible versions do not join each other", () => {
   const network = new Pool({ seed: 1 });
   const old = {
     protocolMin: 1,
@@ -433,7 +433,7 @@ test("versions: members with incompatible versions do not join each other", () =
   assert.equal(a.gossip.counts.alive, 1);
 });
 
-test("user events: each is delivered once everywhere, but not to a later joiner that ignores old ones", () => {
+test("a user event is delivered once everywhere, but not to a later joiner that ignores old ones", () => {
   const network = settled(6);
   const m1 = network.host("m1");
   network.step(m1, { type: "user-event", ref: 1, name: "deploy", payload: utf8("v2"), coalesce: false });
@@ -461,7 +461,7 @@ test("user events: each is delivered once everywhere, but not to a later joiner 
   assert.equal(count(m1), 3, "the Lamport clock of one that came later is not behind");
 });
 
-test("a leaf is known to all members and learns of all, although it cannot be called", () => {
+test("a leaf member is known to all members and learns of all, although it cannot be called", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -491,7 +491,7 @@ test("a leaf is known to all members and learns of all, although it cannot be ca
   );
 });
 
-test("a leaf whose anchor dies finds another one, and is never declared dead", () => {
+test("a leaf member whose anchor dies finds another one, and is never declared dead", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -504,7 +504,7 @@ test("a leaf whose anchor dies finds another one, and is never declared dead", (
   for (const host of network.hosts) if (host.isUp) assert.ok(!told(host).includes("failed leaf"), host.name);
 });
 
-test("a leaf finds a member that changed its address while the leaf was partitioned", () => {
+test("a leaf member finds a member that changed its address while the leaf was partitioned", () => {
   const network = settled(4);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m0:8301");
@@ -526,7 +526,7 @@ test("a leaf finds a member that changed its address while the leaf was partitio
   until(network, 120_000, () => address() === "moved:8301", `the leaf has it at ${address()}`);
 });
 
-test("a leaf reports the loss of all its anchors, so that its host can look for others", () => {
+test("a leaf member reports the loss of all its anchors, so that its host can look for others", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   const leaf = network.add("leaf", { address: "" });
@@ -539,7 +539,7 @@ test("a leaf reports the loss of all its anchors, so that its host can look for 
   until(network, 60_000, () => status(leaf, "m1") === "alive", "one is back");
 });
 
-test("a leaf that dies together with its anchor is declared dead too", () => {
+test("a leaf member that dies together with its anchor is declared dead too", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -566,7 +566,7 @@ test("of two leaves with the same name, the newer one must leave", () => {
   assert.deepEqual(network.host("m0").gossip.member("leaf")?.tags, { id: "0" });
 });
 
-test("a leaf refutes outdated news about itself, and keeps its name", () => {
+test("a leaf member refutes outdated news about itself, and keeps its name", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -588,7 +588,7 @@ test("a leaf refutes outdated news about itself, and keeps its name", () => {
   assert.ok(isLost());
 });
 
-test("a leaf and its anchor with different probe intervals do not suspect each other", () => {
+test("a leaf member and its anchor with different probe intervals do not suspect each other", () => {
   const often = { ...LAN_TIMINGS, probeIntervalMs: 100, probeTimeoutMs: 50, gossipIntervalMs: 100 };
   const seldom = { ...LAN_TIMINGS, probeIntervalMs: 10_000 };
   // Mix timings, such as those of a development agent, a browser, and an agent configured to gossip rarely.
@@ -609,7 +609,7 @@ test("a leaf and its anchor with different probe intervals do not suspect each o
   }
 });
 
-test("a leaf can leave the pool", () => {
+test("a leaf member can leave the pool", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -619,7 +619,7 @@ test("a leaf can leave the pool", () => {
   for (const name of ["m0", "m1", "m2"]) assert.equal(status(network.host(name), "leaf"), "left", name);
 });
 
-test("a leaf stays alive if it shows signs of life other than calls", () => {
+test("a leaf member stays alive if it shows signs of life other than calls", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -634,7 +634,7 @@ test("a leaf stays alive if it shows signs of life other than calls", () => {
   assert.equal(status(network.host("m0"), "leaf"), "alive");
 });
 
-test("coordinates: they are learned from the round-trip times of probes", () => {
+test("network coordinates are learned from the round-trip times of gossip probes", () => {
   const network = settled(4, { latencyMs: 5 });
   network.run(60_000);
   const m0 = network.host("m0");

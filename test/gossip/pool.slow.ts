@@ -40,7 +40,7 @@ function detect(network: Network): { firstMs: number; lastMs: number; others: nu
   return { firstMs: at[0]!, lastMs: at.at(-1)!, others };
 }
 
-test("128 members that join through one member converge within a second, then go quiet", () => {
+test("gossip: 128 members that join through one member converge within a second, then go quiet", () => {
   const network = startPool(MEMBERS, { seed: 1 });
   network.runUntil(10 * MEMBERS);
   assert.ok(
@@ -59,7 +59,7 @@ test("128 members that join through one member converge within a second, then go
   for (const { name, gossip } of network.hosts) assert.equal(gossip.healthScore, 0, name);
 });
 
-test("one killed member of 128 is detected in a median of 12.5 s, and known to all 0.5 s later", () => {
+test("gossip: one killed member of 128 is detected in a median of 12.5 s, and known to all 0.5 s later", () => {
   const runs = [1, 2, 3, 4, 5].map((seed) => detect(settledPool({ seed, coordinates: false })));
   assert.ok(median(runs.map(({ firstMs }) => firstMs)) <= 12_500, JSON.stringify(runs));
   for (const { firstMs, lastMs, others } of runs) {
@@ -69,7 +69,7 @@ test("one killed member of 128 is detected in a median of 12.5 s, and known to a
   assert.ok(median(runs.map(({ firstMs, lastMs }) => lastMs - firstMs)) <= 500, JSON.stringify(runs));
 });
 
-test("no member is declared dead at 10% message loss", () => {
+test("gossip: no member is declared dead at 10% message loss", () => {
   const network = settledPool({ seed: 3, loss: 0.1, coordinates: false });
   let suspects = 0;
   network.onEffect = (host, effect) => {
@@ -81,7 +81,7 @@ test("no member is declared dead at 10% message loss", () => {
   assert.ok(suspects > 100, `messages were lost: ${suspects} indirect probes`);
 });
 
-test("no other member is declared dead when eight of 128 stall for 5 s", () => {
+test("gossip: no other member is declared dead when eight of 128 stall for 5 s", () => {
   const network = settledPool({ seed: 4, coordinates: false });
   const stalled = new Set(network.hosts.slice(10, 18).map(({ name }) => name));
   for (let round = 0; round < 3; round += 1) {
@@ -99,7 +99,7 @@ test("no other member is declared dead when eight of 128 stall for 5 s", () => {
   assert.ok(unhealthy > 0, "they noticed");
 });
 
-test("with 16 or 32 of 128 stalling, Lifeguard has at most 2% of SWIM's false positives", () => {
+test("gossip: with 16 or 32 of 128 stalling, Lifeguard has at most 2% of SWIM's false positives", () => {
   const [swim, lifeguard] = ["SWIM", "Lifeguard"].map((name) => {
     const outcomes = [16, 32].map((blocked) =>
       play(
@@ -122,7 +122,7 @@ test("with 16 or 32 of 128 stalling, Lifeguard has at most 2% of SWIM's false po
   );
 });
 
-test("the halves of a partitioned pool see each other fail, and merge when it heals", () => {
+test("gossip: the halves of a partitioned pool see each other fail, and merge when it heals", () => {
   const network = startPool(20, { seed: 5, timings: { reconnectIntervalMs: 5000 } });
   network.run(10_000);
   const [left, right] = [network.hosts.slice(0, 10), network.hosts.slice(10)];
@@ -138,7 +138,7 @@ test("the halves of a partitioned pool see each other fail, and merge when it he
   );
 });
 
-test("the same seed gives the same run", () => {
+test("gossip: the same seed gives the same run", () => {
   const [one, two] = [1, 1].map((seed) => {
     const events: [number, string, MemberEventKind, string][] = [];
     const network = startPool(20, { seed, loss: 0.2 });

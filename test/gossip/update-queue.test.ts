@@ -19,7 +19,7 @@ const event = (name: string, time: number, bytes = 0): Update => ({
 });
 const printed = (items: readonly QueuedUpdate[]): string => items.map(({ update }) => printUpdate(update)).join(" ");
 
-test("a newer update about a member replaces the queued one, whatever its source", () => {
+test("gossip: a newer update about a member replaces the queued one, whatever its source", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   queue.put(suspect("a", "b"));
@@ -33,7 +33,7 @@ test("a newer update about a member replaces the queued one, whatever its source
   assert.deepEqual(queue.depths, { members: 1, intents: 1, events: 3 });
 });
 
-test("the least-sent updates go first, in order of arrival", () => {
+test("gossip: the least-sent updates go first, in order of arrival", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   queue.put(alive("b"));
@@ -42,7 +42,7 @@ test("the least-sent updates go first, in order of arrival", () => {
   assert.equal(printed(queue.take(10_000, 4)), "alive:c@1 alive:a@1 alive:b@1");
 });
 
-test("a message is filled up to its budget, and holds at least one update", () => {
+test("gossip: a message is filled up to its budget, and holds at least one update", () => {
   const queue = new UpdateQueue(100);
   queue.put(event("large", 1, 400));
   for (let time = 2; time < 12; time += 1) queue.put(event("s", time));
@@ -54,7 +54,7 @@ test("a message is filled up to its budget, and holds at least one update", () =
   assert.equal(taken.length, 10, "one that does not fit leaves room to the others");
 });
 
-test("an update is done after enough acknowledgements, and is not resent while enough are in flight", () => {
+test("gossip: an update is done after enough acknowledgements, and is not resent while enough are in flight", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   const [first, second] = [queue.take(1000, 2), queue.take(1000, 2)];
@@ -68,7 +68,7 @@ test("an update is done after enough acknowledgements, and is not resent while e
   assert.equal(queue.size, 0);
 });
 
-test("acknowledgements of a replaced update change nothing", () => {
+test("gossip: acknowledgements of a replaced update change nothing", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a", 1));
   const taken = [queue.take(1000, 2), queue.take(1000, 2)];
@@ -79,7 +79,7 @@ test("acknowledgements of a replaced update change nothing", () => {
   assert.equal(queue.size, 1);
 });
 
-test("when the pool shrinks, updates that now have enough acknowledgements are done", () => {
+test("gossip: when the pool shrinks, updates that now have enough acknowledgements are done", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   for (let times = 0; times < 3; times += 1) queue.acknowledge(queue.take(1000, 8), 8);
@@ -87,7 +87,7 @@ test("when the pool shrinks, updates that now have enough acknowledgements are d
   assert.equal(queue.size, 0);
 });
 
-test("answers carry updates in rotation, and these do not count as sent", () => {
+test("gossip: answers carry updates in rotation, and these do not count as sent", () => {
   const queue = new UpdateQueue(100);
   for (let time = 1; time < 5; time += 1) queue.put(event("s", time));
   const budget = 2 * updateSize(event("s", 1));
@@ -97,7 +97,7 @@ test("answers carry updates in rotation, and these do not count as sent", () => 
   assert.equal(queue.take(10_000, 1).length, 4);
 });
 
-test("a full queue evicts the most-sent update", () => {
+test("gossip: a full queue evicts the most-sent update", () => {
   const queue = new UpdateQueue(3);
   queue.put(alive("a"));
   queue.put(alive("b"));
@@ -110,7 +110,7 @@ test("a full queue evicts the most-sent update", () => {
   assert.equal(queue.overflowed, 1, "one that takes the place of another needs no room");
 });
 
-test("an outbox resends everything until the leaf acknowledges it", () => {
+test("gossip: an anchor resends every update until its leaf member acknowledges it", () => {
   const outbox = new Outbox(10);
   const queue = new UpdateQueue(10);
   outbox.put(queue.put(alive("a")));
@@ -125,7 +125,7 @@ test("an outbox resends everything until the leaf acknowledges it", () => {
   assert.deepEqual(outbox.take(third.sequence, 1000).updates, []);
 });
 
-test("an outbox limits the size of its messages and its backlog", () => {
+test("gossip: the queue for a leaf member limits the size of its messages and its backlog", () => {
   const outbox = new Outbox(3);
   const queue = new UpdateQueue(10);
   for (const name of ["a", "b", "c", "d"]) outbox.put(queue.put(alive(name)));

@@ -39,7 +39,7 @@ function setUp(perform: (effect: Effect) => void): {
   return { clock, host, failures, timers };
 }
 
-test("an input that an effect dispatches is handled after all effects of the current step", () => {
+test("a state machine's host handles a new input only after all effects of the current step", () => {
   const seen: string[] = [];
   const { host } = setUp((effect) => {
     seen.push(effect);
@@ -49,7 +49,7 @@ test("an input that an effect dispatches is handled after all effects of the cur
   assert.deepEqual(seen, ["a@0", "a!", "b@0", "b!"]);
 });
 
-test("the machine's deadline is scheduled, moved and cancelled", () => {
+test("a state machine's host schedules, moves and cancels its deadline", () => {
   const seen: string[] = [];
   const { clock, host } = setUp((effect) => seen.push(effect));
   host.dispatch("at 50");
@@ -61,7 +61,7 @@ test("the machine's deadline is scheduled, moved and cancelled", () => {
   assert.equal(clock.wakeTime, null);
 });
 
-test("a machine that throws is stopped, reported once and never stepped again", () => {
+test("a state machine that throws is stopped, reported once and never stepped again", () => {
   const seen: string[] = [];
   const { clock, host, failures, timers } = setUp((effect) => seen.push(effect));
   host.dispatch("at 50");
@@ -74,7 +74,7 @@ test("a machine that throws is stopped, reported once and never stepped again", 
   assert.equal(timers.pending, 0);
 });
 
-test("stopping from within an effect drops the rest of the step", () => {
+test("stopping a state machine from within an effect drops the rest of the step", () => {
   const seen: string[] = [];
   const { host } = setUp((effect) => {
     seen.push(effect);

@@ -16,14 +16,14 @@ blobsSuite("memory blobs", async () => {
   return { open: async () => blobs, remove: async () => {} };
 });
 
-test("memory log: every change is durable when the call returns", () => {
+test("the in-memory Raft log completes every change before the call returns", () => {
   const store = new MemoryLogStore();
   assert.equal(store.append({ entries: [entry(1)], hardState: { term: 1, vote: null } }), undefined);
   assert.equal(store.compact(1, 1), undefined);
   assert.equal(store.reset(5, 2), undefined);
 });
 
-test("memory log: loaded data and the store do not affect each other", async () => {
+test("the in-memory Raft log and the data loaded from it do not affect each other", async () => {
   const store = new MemoryLogStore();
   store.append({ entries: [entry(1), entry(2)], hardState: { term: 1, vote: "a" } });
   const loaded = await store.load();

@@ -129,7 +129,7 @@ test("a sleep ends when its time is over or its signal aborts, and leaves no tim
   assert.equal(timers.pending, 0);
 });
 
-test("within passes on timely results, rejects late ones, and leaves no timer", async () => {
+test("a promise with a timeout passes on a timely result, rejects a late one, and leaves no timer", async () => {
   const { clock, timers } = setUp();
   const late = (): Error => new Error("late");
   assert.equal(await timers.within(10, Promise.resolve(1), late), 1);

@@ -20,7 +20,7 @@ function setUp(rowsMax = 100) {
   return { turns: new TurnScheduler(timers, rowsMax), timers, done, work, turn };
 }
 
-test("a turn ends at its row limit, even if the clock stands still", async () => {
+test("long work yields to the event loop at its row limit, even if the clock stands still", async () => {
   const { turns, timers, done, work, turn } = setUp();
   const result = turns.run(work("a", 250), { asker: "" });
   assert.deepEqual(done, {});
@@ -31,14 +31,14 @@ test("a turn ends at its row limit, even if the clock stands still", async () =>
   assert.equal(timers.due.length, 0);
 });
 
-test("a turn ends early if its rows are slow", () => {
+test("long work yields to the event loop early if its rows are slow", () => {
   const { turns, done, work, turn } = setUp(10_000);
   void turns.run(work("a", 10_000, 0.125), { asker: "" });
   turn();
   assert.deepEqual(done, { a: 32 });
 });
 
-test("an asker with many requests gets no more turns than one with a single request", () => {
+test("a caller with many requests gets no more event loop turns than one with a single request", () => {
   const { turns, done, work, turn } = setUp();
   for (let each = 0; each < 8; each++) void turns.run(work("greedy", 10_000), { asker: "greedy" });
   void turns.run(work("modest", 10_000), { asker: "modest" });

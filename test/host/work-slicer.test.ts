@@ -23,7 +23,7 @@ function turns(size: number, cost: number, takesMs: number): number[] {
   return counts;
 }
 
-test("portions: a turn ends after a fixed amount of work or time", () => {
+test("sliced work yields to the event loop after a fixed amount of work or time", () => {
   assert.deepEqual(turns(4, 1, 0), [4, 8, 10]);
   assert.deepEqual(turns(4, 3, 0), [2, 4, 6, 8, 10]);
   assert.deepEqual(turns(4, 1, 5), [4, 6, 8, 10]);

@@ -33,7 +33,7 @@ test("an unknown route gets 404 without the API's headers, and the root says tha
   }
 });
 
-test("paths: dots are resolved, double slashes redirected, and unprintable characters refused", async () => {
+test("dots in a URL path are resolved, double slashes redirected, and unprintable characters refused", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   assert.equal((await fetch("GET", "/v1/catalog/../kv/a?raw")).text, "1");
@@ -98,7 +98,7 @@ test("namespaces and partitions are refused by name, even if the answer is cache
   }
 });
 
-test("response_headers: they are on every reply, including errors and cached replies", async () => {
+test("response_headers are on every reply, including errors and cached replies", async () => {
   const { fetch } = await start({ settings: { http_config: { response_headers: { "X-Mine": "yes" } } } });
   await fetch("PUT", "/v1/kv/a", "1");
   for (const path of ["/v1/kv/a", "/v1/kv/a", "/v1/kv/none", "/v1/nope", "/", "/v1/session/info/", "/v1/kv/%00"]) {
@@ -187,7 +187,7 @@ const pages: readonly Page[] = [
 ];
 
 for (const { name, method, headers, status } of pages) {
-  test(`web pages: ${name}, ${method}: ${status}`, async () => {
+  test(`browser requests: ${name}, ${method}: ${status}`, async () => {
     const { fetch } = await start();
     await fetch("PUT", "/v1/kv/a", "1");
     // Ask twice, so that the second reply comes from the cache.
@@ -199,7 +199,7 @@ for (const { name, method, headers, status } of pages) {
   });
 }
 
-test("web pages: a configured origin may write under any host name, and other origins may not", async () => {
+test("browser requests: a configured origin may write under any host name, and other origins may not", async () => {
   const { fetch } = await start({
     settings: { http_config: { response_headers: { "Access-Control-Allow-Origin": "https://ui.example" } } },
   });
@@ -208,7 +208,7 @@ test("web pages: a configured origin may write under any host name, and other or
   assert.equal((await fetch("PUT", "/v1/kv/a", "1", { ...headers, origin: "https://other.example" })).status, 403);
 });
 
-test("web pages: CORS headers are sent only for a configured origin", async () => {
+test("browser requests: CORS headers are sent only for a configured origin", async () => {
   const asked = { origin: "https://ui.example", "access-control-request-method": "PUT" };
   const headers = { ...asked, "access-control-request-headers": "content-type,x-consul-token" };
   const heard = async (configured: Record<string, string>, path = "/v1/kv/a"): Promise<(string | null)[]> => {
@@ -252,7 +252,7 @@ test("request limits: excess requests are refused, but agent and status routes a
   assert.deepEqual(await statuses("GET", "/v1/kv/a", 2), [200, 429]);
 });
 
-test("request limits: a reload changes them", async () => {
+test("a reload changes the request limits", async () => {
   const { fetch, running } = await start();
   const { config } = running.agent;
   const requestLimits = { mode: "enforcing", readRate: 0.1, writeRate: 0.1 } as const;
@@ -275,7 +275,7 @@ test("request limits: permissive mode only logs what it would refuse", async () 
   );
 });
 
-test("compression: large bodies are gzipped if the client accepts it, once per shared reply", async () => {
+test("large bodies are gzipped if the client accepts it, once per shared reply", async () => {
   const { fetch, agent: inner } = await start();
   for (let i = 0; i < 20; i++) await fetch("PUT", `/v1/kv/list/${i}`, "x".repeat(100));
   const plain = await fetch("GET", "/v1/kv/list/?recurse");
@@ -309,7 +309,7 @@ test("a bug in a handler is logged without the request's token", async () => {
   assert.doesNotMatch(JSON.stringify(event?.fields), /very-secret/);
 });
 
-test("agent/self: its statistics count services, checks and TTL checks", async () => {
+test("the statistics of agent/self count services, checks and TTL checks", async () => {
   const { fetch } = await start();
   const service = { Name: "web", Checks: [{ TTL: "1h" }, { TCP: "127.0.0.1:1", Interval: "1h" }] };
   assert.equal((await fetch("PUT", "/v1/agent/service/register", service)).status, 200);

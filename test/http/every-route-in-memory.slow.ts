@@ -101,7 +101,7 @@ test("a list just over its limit in a body or URL does not exceed the memory cap
   assert.deepEqual(await overCap(requests, HEADERS), []);
 });
 
-test("a fully buffered reply exceeds the memory cap", async (t) => {
+test("the memory test detects a reply that is buffered whole", async (t) => {
   const handle = agent.running.handle.bind(agent.running);
   t.mock.method(agent.running, "handle", async (request: Parameters<typeof handle>[0]) => {
     const reply = await handle(request);

@@ -93,7 +93,7 @@ test("a decoy in an ignored field does not bypass block_endpoints", () => {
     assert.throws(() => guard.check(newRequest(callableEndpoints.get(name)!, args, askedBy("")), true), /blocked/);
 });
 
-test("every endpoint has a route that exists, or is only for agents", () => {
+test("every RPC endpoint names an existing HTTP route, or is only for agents", () => {
   const paths = new Set(routes.map(({ path }) => path));
   const exists = (path: string): boolean => paths.has(path);
   const names = [...callableEndpoints.keys()];

@@ -62,7 +62,7 @@ async function fill(): Promise<void> {
 
 const put = (entry: object): ReturnType<TestAgent["fetch"]> => agent.fetch("PUT", "/v1/config", entry);
 
-test("nodes: the list has each node's services and checks, and supports filters and blocking", async () => {
+test("the UI's node list has each node's services and checks, and supports filters and blocking", async () => {
   await fill();
   const nodes = (await ui("nodes")) as { Node: string; Services: { ID: string }[]; Checks: { CheckID: string }[] }[];
   assert.deepEqual(
@@ -89,7 +89,7 @@ test("nodes: the list has each node's services and checks, and supports filters 
   assert.deepEqual((await waiting).json()[1].Checks, []);
 });
 
-test("node: one node is returned, or 404 without a body", async () => {
+test("the UI's node route returns one node, or 404 without a body", async () => {
   await fill();
   const node = (await ui("node/a")) as Record<string, unknown>;
   assert.deepEqual(Object.keys(node), ["ID", "Node", "Address", "TaggedAddresses", "Meta", "Services", "Checks"]);
@@ -98,7 +98,7 @@ test("node: one node is returned, or 404 without a body", async () => {
   assert.equal((await agent.fetch("GET", "/v1/internal/ui/node/")).text, "Missing node name");
 });
 
-test("services: the summary counts a proxy's checks with those of its service", async () => {
+test("the UI's service summary counts a proxy's checks with those of its service", async () => {
   await fill();
   const services = (await ui("services")) as Record<string, unknown>[];
   assert.deepEqual(
@@ -135,7 +135,7 @@ test("services: the summary counts a proxy's checks with those of its service", 
   );
 });
 
-test("overview: nodes, instances and checks are counted by their worst status", async () => {
+test("the UI's catalog overview counts nodes, instances and checks by their worst status", async () => {
   await fill();
   const overview = await ui("catalog-overview");
   assert.deepEqual(overview.Nodes, [{ Total: 3, Passing: 2, Warning: 1, Critical: 0 }]);
@@ -146,7 +146,7 @@ test("overview: nodes, instances and checks are counted by their worst status", 
   assert.equal(overview.Checks.length, 5);
 });
 
-test("gateways: linked services are listed with addresses, counts and intentions", async () => {
+test("a gateway's linked services are listed with addresses, counts and intentions", async () => {
   await fill();
   await put({ Kind: "proxy-defaults", Config: { protocol: "http" } });
   await put({
@@ -187,7 +187,7 @@ test("gateways: linked services are listed with addresses, counts and intentions
   assert.deepEqual(await ui("gateway-services-nodes/none"), []);
 });
 
-test("gateways: /v1/catalog/gateway-services and /v1/health/ingress follow the config entries", async () => {
+test("/v1/catalog/gateway-services and /v1/health/ingress follow the config entries", async () => {
   await fill();
   const get = async (path: string): Promise<unknown> => (await agent.fetch("GET", path)).json();
   assert.deepEqual(await get("/v1/health/ingress/web"), []);
@@ -254,7 +254,7 @@ test("gateways: /v1/catalog/gateway-services and /v1/health/ingress follow the c
   }
 });
 
-test("topology: a service's upstreams and downstreams are listed with their intention decisions", async () => {
+test("a service's upstreams and downstreams are listed with their intention decisions", async () => {
   await fill();
   await put({ Kind: "service-defaults", Name: "web", Protocol: "grpc" });
   const web = await ui("service-topology/web?kind=");
@@ -315,7 +315,7 @@ for (const [method, path, status, text] of absent) {
   });
 }
 
-test("rpc/methods: lists every endpoint once, in order", async () => {
+test("the rpc/methods route lists every RPC endpoint once, in order", async () => {
   const methods = (await agent.fetch("GET", "/v1/internal/rpc/methods")).json() as string[];
   assert.deepEqual(methods, [...new Set(methods)].sort());
   for (const name of ["kv.get", "catalog.register", "session.create", "config-entry.set", "operator.usage", "ui.nodes"])

@@ -26,7 +26,7 @@ const keyed = (length) => Object.fromEntries(zeros(length).entries());
 const LONG = { list: JSON.stringify(zeros(ITEMS_MAX + 1)), map: JSON.stringify(keyed(ITEMS_MAX + 1)) };
 const TOO_LONG = /^413 Request body has more than 16384 items in one list or map/;
 
-test("every list and map of every body is refused just past the limit", async () => {
+test("every list and map in every request body is refused just past the length limit", async () => {
   assert.ok(bodyLists.length > 200);
   for (const { method, path, field, kind, body } of bodyLists) {
     // One route asks for these before it reads its body.
@@ -35,7 +35,7 @@ test("every list and map of every body is refused just past the limit", async ()
   }
 });
 
-test("every list and map of every body passes the check at the limit", () => {
+test("every list and map in every request body passes the length check at the limit", () => {
   const full = { list: zeros(ITEMS_MAX), map: keyed(ITEMS_MAX) };
   for (const { kind, body } of bodyLists)
     checkItems(
@@ -87,7 +87,7 @@ test("each repeatable parameter is read up to the limit, and refused past it", a
   }
 });
 
-test("the parameters inside a watch's name count too", async () => {
+test("the parameters inside a watch's name count toward the limit on URL parameters", async () => {
   const name = encodeURIComponent(`health/service/web?${repeated("tag=a", PARAMETERS_MAX + 1)}`);
   assert.match(await said("GET", `/v1/watch?of=${name}`, undefined, ROOT), /^400 .*more than 1024 parameters/);
 });

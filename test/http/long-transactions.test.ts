@@ -26,7 +26,7 @@ describe("a transaction with large trees", () => {
   });
   after(() => Promise.all(agents.map(({ agent }) => agent.stop())));
 
-  test("gives every asker the same reply whether it runs in turns or at once", async () => {
+  test("a transaction that reads large trees gives each token the same reply, in turns or at once", async () => {
     for (const operations of [
       [kv("get-tree", "k/")],
       [kv("get", "k/2"), kv("get-tree", "k/1"), kv("get-or-empty", "k/1x"), kv("get-tree", "k/"), kv("get", "k/1")],
@@ -44,7 +44,7 @@ describe("a transaction with large trees", () => {
         }
   });
 
-  test("shows each tree as of its operation, with only the visible keys", async () => {
+  test("a transaction returns each key tree as it was at that operation, with only the readable keys", async () => {
     const { agent, limited } = agents[1];
     const keysOf = async (...given) => JSON.parse((await run(agent, ...given)).text).Results.map(({ KV }) => KV.Key);
     const all = JSON.parse((await agent.fetch("GET", "/v1/kv/k/?keys", undefined, as(ROOT))).text);

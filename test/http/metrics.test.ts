@@ -67,7 +67,7 @@ test("/v1/agent/metrics has Consul's shape", async () => {
   assert.equal(applied.Count, 1);
 });
 
-test("every gauge of a server is there", async () => {
+test("a server's metrics include every expected gauge", async () => {
   const { Gauges } = (await agent.fetch("GET", "/v1/agent/metrics")).json() as { Gauges: { Name: string }[] };
   const names = new Set(Gauges.map(({ Name }) => Name.replace(/^consul\.web1\./, "")));
   assert.deepEqual([...names].sort(), GAUGES);
@@ -160,7 +160,7 @@ test("every line of the Prometheus text is a comment or a sample, and no family 
   }
 });
 
-test("the stream sends an object after each interval, and stops when its reader disconnects", async () => {
+test("the metrics stream sends an object after each interval, and stops when its reader disconnects", async () => {
   const stream = await startTestAgent();
   try {
     const response = await stream.running.fetch(new Request("http://127.0.0.1/v1/agent/metrics/stream"));
@@ -242,7 +242,7 @@ test("service queries are counted once each, whether HTTP or DNS answers them fr
     assert.equal(await prometheus(`consul_${line}`), count, line);
 });
 
-test("made-up service names share one series, and leave room for real ones", async () => {
+test("made-up service names share one metric series, and leave room for real ones", async () => {
   for (let i = 0; i < 205; i++) await agent.fetch("GET", `/v1/health/connect/made-up-${i}`);
   const Service = { Service: "real", Port: 80, Connect: { Native: true } };
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "n3", Address: "10.0.0.3", Service });
@@ -251,7 +251,7 @@ test("made-up service names share one series, and leave room for real ones", asy
   assert.equal(await prometheus('consul_health_connect_query{service="real"}'), 1);
 });
 
-test("config entries, prepared queries, read transactions and events are counted", async () => {
+test("metrics count config entries, prepared queries, read transactions and events", async () => {
   await agent.fetch("PUT", "/v1/config", { Kind: "service-defaults", Name: "web" });
   await agent.fetch("POST", "/v1/query", { Name: "q", Service: { Service: "web" } });
   for (const verb of ["execute", "explain"]) await agent.fetch("GET", `/v1/query/q/${verb}`);
@@ -269,7 +269,7 @@ test("config entries, prepared queries, read transactions and events are counted
     assert.equal(await prometheus(`consul_${line}`), 1, line);
 });
 
-test("the oldest log entry ages until the log is compacted", async () => {
+test("the metric for the age of the oldest log entry grows until the log is compacted", async () => {
   await agent.stop();
   const settings = { raft_snapshot_threshold: 20, raft_trailing_logs: 2, raft_snapshot_interval: "5s" };
   agent = await startTestAgent({ settings, platform: { host } });

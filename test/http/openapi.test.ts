@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../support/agent.ts";
 
-test("openapi: an agent serves the document, whose references resolve and whose operations have unique IDs", async () => {
+test("an agent serves a valid OpenAPI document: references resolve and operation IDs are unique", async () => {
   const agent = await startTestAgent();
   const { text } = await agent.fetch("GET", "/v1/openapi.json").finally(agent.stop);
   const { openapi, components, paths } = JSON.parse(text);

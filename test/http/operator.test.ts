@@ -155,7 +155,7 @@ for (const [query, body, text] of faults) {
   });
 }
 
-test("health: a server is unhealthy until it is first checked, then shows its real health", async () => {
+test("autopilot health: a server is unhealthy until it is first checked, then shows its real health", async () => {
   const young = await agent.fetch("GET", HEALTH);
   assert.equal(young.status, 429);
   assert.equal(young.json().Healthy, false);
@@ -181,7 +181,7 @@ test("health: a server is unhealthy until it is first checked, then shows its re
   assert.equal((await agent.fetch("GET", HEALTH)).json().Servers[0].StableSince, "2030-01-01T00:00:03Z");
 });
 
-test("health: a single server sets no timer", async () => {
+test("autopilot health: a single server sets no timer", async () => {
   await agent.advance(3000);
   const { pending } = agent.agent.timers;
   await agent.fetch("GET", HEALTH);
@@ -200,7 +200,7 @@ test("the autopilot state describes each server", async () => {
   assert.deepEqual(Meta, { rack: "7" });
 });
 
-test("usage counts the catalog's contents, and supports blocking queries", async () => {
+test("operator usage counts the catalog's contents, and supports blocking queries", async () => {
   await agent.fetch("PUT", "/v1/catalog/register", {
     Node: "a",
     Address: "10.0.0.1",
@@ -249,7 +249,7 @@ for (const [method, query, status, text] of keyring) {
   });
 }
 
-test("utilization is not available in this edition", async () => {
+test("the utilization route says that it is not available in this edition", async () => {
   const reply = await agent.fetch("GET", "/v1/operator/utilization");
   assert.deepEqual([reply.status, reply.text], [404, "operator utilization requires Consul Enterprise"]);
 });

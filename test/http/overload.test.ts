@@ -22,7 +22,7 @@ const open = (agent: TestAgent, separator: number, token = ""): Promise<Response
 const times = <T>(length: number, make: (at: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, at) => make(at)));
 
-test("work beyond the limit is queued, and askers take turns", () => {
+test("requests beyond the concurrency limit are queued, and callers take turns", () => {
   const places = new WorkPlaces({ running: [1, 1], held: [4, 3], refusal: "full" });
   const started: string[] = [];
   const take = (work: string) => places.take(work, { asker: work[0]!, start: () => started.push(work) });
@@ -37,7 +37,7 @@ test("work beyond the limit is queued, and askers take turns", () => {
   assert.deepEqual(started, ["a1", "a1", "b1", "a3"]);
 });
 
-test("too many open lists get 429, per asker and in total, until one ends or stalls", () =>
+test("too many open list responses get 429, per caller and in total, until one ends or stalls", () =>
   withKeys(async (agent) => {
     const own = await times(128, (at) => open(agent, at));
     const refused = await open(agent, 128);

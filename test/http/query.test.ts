@@ -32,14 +32,14 @@ async function order(headers: Record<string, string> = {}): Promise<string[]> {
   return reply.json().Nodes.map(({ Node }: { Node: { Node: string } }) => Node.Node);
 }
 
-test("a query with Near set to a node is sorted by the coordinates", async () => {
+test("a prepared query with Near set to a node is sorted by the coordinates", async () => {
   await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Near: "home" } });
   assert.deepEqual(await order(), ["home", "a", "b"]);
   await place("a", 0.5);
   assert.deepEqual(await order(), ["home", "b", "a"]);
 });
 
-test("a query with Near set to _ip sorts from the requester's node, if it has one", async () => {
+test("a prepared query with Near set to _ip sorts from the requester's node, if it has one", async () => {
   await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Near: "_ip" } });
   assert.deepEqual(await order({ "X-Forwarded-For": "10.0.0.1, 10.9.9.9" }), ["home", "a", "b"]);
   assert.deepEqual(await order({ "X-Forwarded-For": "10.0.0.3" }), ["b", "a", "home"]);
@@ -60,7 +60,7 @@ test("a template with a regular expression that is too expensive is refused", as
   assert.match(reply.text, /^Bad Regexp: .* its repetitions make it larger than 10000 characters$/);
 });
 
-test("a query for a peer's instances is refused, and a stored one never returns local instances", async () => {
+test("a prepared query for a peer's instances is refused, and a stored one never returns local instances", async () => {
   const reply = await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Peer: "east" } });
   assert.equal(reply.status, 400, reply.text);
   assert.match(reply.text, /Peer cannot be "east": cluster peering is not supported$/);

@@ -5,7 +5,7 @@ import { routerOf } from "../../src/http/router.ts";
 const PATHS = ["/kv/*", "/query/*", "/query", "/role/*", "/role/self", "/role/name/*"];
 const find = routerOf(new Map(PATHS.map((path) => [path, path])));
 
-test("router: an exact path wins, and then the longest wildcard", () => {
+test("the HTTP router prefers an exact path, and then the longest wildcard", () => {
   assert.equal(find("/query"), "/query");
   assert.equal(find("/query/"), "/query/*");
   assert.equal(find("/role/self"), "/role/self");
@@ -14,7 +14,7 @@ test("router: an exact path wins, and then the longest wildcard", () => {
   assert.equal(find("/kvx"), undefined);
 });
 
-test("router: a wildcard needs its slash only if it overlaps with another route", () => {
+test("a wildcard route needs its slash only if it overlaps with another route", () => {
   assert.equal(find("/kv"), "/kv/*");
   assert.equal(find("/role"), undefined);
   assert.equal(find("/role/name"), "/role/*");

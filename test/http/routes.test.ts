@@ -8,7 +8,7 @@ import { core, routesOf, withRest } from "../../src/http/routes.ts";
 const first = [core, ...features];
 const rest = (await withRest(first)).filter((api) => !first.includes(api));
 
-test("no route of the start hides one that is loaded later, and none changes when they come", () => {
+test("routes that are loaded at the start neither hide nor are changed by routes loaded later", () => {
   const pathsOf = (apis: typeof rest): string[] =>
     routesOf(apis).flatMap(({ path }) => (path === "/v1/watch" ? [] : path));
   const finder = (paths: string[]) => routerOf(new Map(paths.map((path) => [path, path])));
@@ -22,7 +22,7 @@ test("no route of the start hides one that is loaded later, and none changes whe
     if (before(path) !== undefined) assert.equal(before(path), whole(path), path);
 });
 
-test("no endpoint that is loaded later replaces one of the start", () => {
+test("a lazily loaded RPC endpoint never replaces one that was loaded at the start", () => {
   const namesOf = (apis: typeof rest): string[] =>
     apis.flatMap(({ endpoints = [] }) => endpoints.map(({ name }) => name));
   assert.deepEqual(

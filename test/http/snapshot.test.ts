@@ -144,14 +144,14 @@ for (const [name, damage, text] of damaged) {
   });
 }
 
-test("?stale applies only to saving", async () => {
+test("?stale applies to saving a snapshot, but not to restoring one", async () => {
   await save("?stale");
   const reply = await agent.fetch("PUT", "/v1/snapshot?stale", "x");
   assert.deepEqual([reply.status, reply.text], [500, "stale not allowed for restore"]);
   assert.equal((await agent.fetch("POST", "/v1/snapshot", "")).status, 405);
 });
 
-test("saving needs no disk space, and a start deletes files that an earlier version left behind", async () => {
+test("saving a snapshot needs no disk space, and an earlier version's leftover files are deleted", async () => {
   const staged = (): Promise<string[]> => agent.platform.blobs.list("backups/");
   const { create } = agent.platform.blobs;
   agent.platform.blobs.create = () => Promise.reject(new OperationalError("disk-full", "full"));
@@ -167,7 +167,7 @@ test("saving needs no disk space, and a start deletes files that an earlier vers
   assert.deepEqual(await staged(), []);
 });
 
-test("writes during a save are not in the snapshot", async () => {
+test("writes that happen while a snapshot is being saved are not in it", async () => {
   for (let i = 0; i < 50; i++) await agent.fetch("PUT", `/v1/kv/k/${i}`, "1");
   const saving = agent.fetch("GET", "/v1/snapshot");
   await agent.fetch("PUT", "/v1/kv/late", "1");

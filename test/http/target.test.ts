@@ -70,7 +70,7 @@ for (const sent of refused) {
   });
 }
 
-test("unprintable characters can be allowed by a setting, except control characters", () => {
+test("a setting allows unprintable characters in a path, except control characters", () => {
   assert.equal(canonicalTarget("/v1/kv/%E2%80%8B", true), "/v1/kv/%E2%80%8B");
   assert.throws(() => canonicalTarget("/v1/kv/%0A", true), OperationalError);
 });

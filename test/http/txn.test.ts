@@ -52,7 +52,7 @@ test("a transaction that writes has none of a read's headers", async () => {
   assert.deepEqual(Object.keys(reply.json()), ["Results", "Errors"]);
 });
 
-test("an unknown verb is refused before anything is read", async () => {
+test("an unknown transaction verb is refused before anything is read", async () => {
   const reply = await txn(kv("odd", "a"), kv("get", "none"));
   assert.equal(reply.status, 409);
   assert.equal(reply.header("x-consul-knownleader"), "false");
@@ -60,7 +60,7 @@ test("an unknown verb is refused before anything is read", async () => {
   assert.deepEqual([Errors, Index, KnownLeader], [[{ OpIndex: 0, What: "unknown KV operation: odd" }], 0, false]);
 });
 
-test("all validation errors are reported together, and nothing reaches the log", async () => {
+test("a transaction's validation errors are reported together, and nothing reaches the log", async () => {
   const before = appliedIndex();
   const reply = await txn(
     kv("set", "a", { Value: "MQ==" }),
@@ -86,7 +86,7 @@ test("all validation errors are reported together, and nothing reaches the log",
   assert.equal(appliedIndex(), before);
 });
 
-test("results have Consul's shape: nodes name their datacenter, and unset fields are null", async () => {
+test("transaction results have Consul's shape: nodes name their datacenter, and unset fields are null", async () => {
   const reply = await txn(
     node,
     { Service: { Verb: "set", Node: "n", Service: { Service: "web", Port: 80 } } },
@@ -103,7 +103,7 @@ test("results have Consul's shape: nodes name their datacenter, and unset fields
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/n")).json().Node.Datacenter, "dc1");
 });
 
-test("a node and a service are read by their IDs alone", async () => {
+test("a transaction reads a node and a service by their IDs alone", async () => {
   const ID = "22222222-2222-2222-2222-222222222222";
   await txn(
     { Node: { Verb: "set", Node: { Node: "n", ID, Address: "10.0.0.1" } } },
@@ -118,14 +118,14 @@ test("a node and a service are read by their IDs alone", async () => {
   assert.deepEqual([Node.Node, Service.Service], ["n", "web"]);
 });
 
-test("an operation with two types is refused, not half applied", async () => {
+test("a transaction operation with two types is refused, not half applied", async () => {
   const reply = await txn({ ...kv("set", "a"), ...node });
   assert.equal(reply.status, 400);
   assert.match(reply.text, /an operation has more than one of KV, Node, Service and Check/);
   assert.equal((await agent.fetch("GET", "/v1/kv/a")).status, 404);
 });
 
-test("namespaces: the default one is accepted, and others need Consul Enterprise", async () => {
+test("a transaction accepts the default namespace, and says that others need Consul Enterprise", async () => {
   assert.equal((await txn(kv("set", "a", { Namespace: "default", Partition: "" }))).status, 200);
   const reply = await txn(kv("set", "b", { Namespace: "team" }));
   assert.equal(reply.status, 400);

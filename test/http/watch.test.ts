@@ -100,7 +100,7 @@ test("a key watch reports a missing key, and shows an entry as a read does", asy
   await events.close();
 });
 
-test("a slow reader gets each key's latest value once, in the order of the changes", async () => {
+test("a slow watcher gets each key's latest value once, in the order of the changes", async () => {
   const events = await Events.open("kv/?recurse");
   await events.next();
   for (const value of ["1", "2", "3"]) await put("x", value);
@@ -132,7 +132,7 @@ test("a watch resumes from its last ID, given by the header or ?since, without r
   await quiet.close();
 });
 
-test("resuming after reaped deletions sends `compacted`, then the state", async () => {
+test("resuming a watch after reaped deletions sends `compacted`, then the state", async () => {
   const events = await Events.open("kv/?recurse");
   await put("a", "1");
   await put("b", "1");
@@ -185,7 +185,7 @@ test("after a snapshot restore, connected and resuming watchers get the state ag
   await events.close();
 });
 
-test("an ID from another store is not resumed, even if the indexes match", async (t) => {
+test("a watch does not resume from another store's ID, even if the indexes match", async (t) => {
   await put("a", "here");
   const events = await Events.open("kv/a");
   await events.next();
@@ -200,7 +200,7 @@ test("an ID from another store is not resumed, even if the indexes match", async
   await events.close();
 });
 
-test("a large state comes in parts, and only the last part has an ID", async () => {
+test("a watch sends a large state in parts, and only the last part has an ID", async () => {
   const value = "x".repeat(300_000);
   for (const key of ["a", "b", "c"]) await put(key, value);
   const events = await Events.open("kv/?recurse");
@@ -323,7 +323,7 @@ test("an invalid watch is refused with the reason", async () => {
   assert.equal((await agent.fetch("GET", "/v1/watch/status/leader")).status, 404);
 });
 
-test("a reader that disconnects leaves nothing behind", async () => {
+test("a watcher that disconnects leaves nothing behind", async () => {
   const waiting = (): unknown => agent.agent.timers.pending;
   await put("a", "1");
   const before = waiting();
@@ -349,7 +349,7 @@ async function keysAfterCompacted(events: Events): Promise<string[]> {
   return parts.flatMap(({ Changes }) => Changes.map(({ Key }) => Key));
 }
 
-test("8 MiB of changed keys are one change, and one byte more sends `compacted` and the state", async () => {
+test("a watch sends 8 MiB of changed keys as a change, but one byte more as `compacted` and the state", async () => {
   const keys = [..."0123456789abcdef"].map((name) => `a/${name}`);
   await put("a/old", "unchanged");
   const events = await Events.open("kv/a/?recurse");
@@ -364,7 +364,7 @@ test("8 MiB of changed keys are one change, and one byte more sends `compacted` 
   await events.close();
 });
 
-test("a list that changes by more than 8 MiB sends `compacted` and the state, then further changes", async () => {
+test("a watched list that changes by over 8 MiB sends `compacted` and the state, then further changes", async () => {
   const register = async (CheckID: string, Notes: string): Promise<void> => {
     const body = { Node: "n2", Address: "10.0.0.2", Check: { CheckID, Name: "c", Status: "warning", Notes } };
     assert.equal((await agent.fetch("PUT", "/v1/catalog/register", body)).status, 200);

@@ -40,14 +40,14 @@ function build(...checks: CheckRow[]): CatalogBuilder {
 const summaries = (builder: CatalogBuilder): string[] =>
   problemsOf(builder.read(), () => undefined).map(({ name, summary }) => `${name}: ${summary}`);
 
-test("page: a dead node is shown as one problem, which hides its instances' problems", () => {
+test("web page: a dead node is shown as one problem, which hides its instances' problems", () => {
   const builder = build(deadNode, check("C", "web", "critical"));
   assert.deepEqual(summaries(builder), ["c: node does not answer, and takes 2 instances with it: db, web"]);
   builder.change(deadNode, { ...deadNode, Status: "passing" });
   assert.deepEqual(summaries(builder), ["web: 1 of 3 instances critical"]);
 });
 
-test("page: problems are grouped by output, with outages first and maintenance last", () => {
+test("web page: problems are grouped by output, with outages first and maintenance last", () => {
   const builder = build(
     check("a", "db", "critical", "", "_service_maintenance:db"),
     check("b", "db", "warning"),
@@ -70,7 +70,7 @@ test("page: problems are grouped by output, with outages first and maintenance l
   );
 });
 
-test("page: a failure's hint is the last related change in the minute before it", () => {
+test("web page: a failure's hint is the last related change in the minute before it", () => {
   const failing = check("a", "web", "critical");
   const catalog = build(failing).read();
   const history = new History();
@@ -85,7 +85,7 @@ test("page: a failure's hint is the last related change in the minute before it"
   assert.deepEqual(history.outByMinute(catalog, 200_000), [0, 0, 1, 1]);
 });
 
-test("page: an instance matches a filter only if it matches every term", () => {
+test("web page: an instance matches a filter only if it matches every term", () => {
   const services = [
     ...build(check("a", "web", "critical"))
       .read()
@@ -114,7 +114,7 @@ test("page: an instance matches a filter only if it matches every term", () => {
   );
 });
 
-test("page: every name round-trips through its URL, and Consul's URLs are understood", () => {
+test("web page: every name round-trips through its URL, and Consul's URLs are understood", () => {
   for (const view of ["kv", "services"])
     for (const name of [
       "a/b/",
@@ -145,7 +145,7 @@ test("page: every name round-trips through its URL, and Consul's URLs are unders
   }
 });
 
-test("page: edits to different lines merge, and edits to the same line conflict", () => {
+test("web page: edits to different lines merge, and edits to the same line conflict", () => {
   assert.deepEqual(mergeLines("0\na\nb\nc\n", "0\nA\nb\nc\n", "0\na\nb\nC\n").flat(), ["0", "A", "b", "C", ""]);
   assert.deepEqual(mergeLines("a\nb", "a\nx", "a\ny").flat(), ["a", { base: ["b"], mine: ["x"], theirs: ["y"] }]);
   assert.deepEqual(
@@ -154,7 +154,7 @@ test("page: edits to different lines merge, and edits to the same line conflict"
   );
 });
 
-test("page: JSON errors have a position, and formatting changes only white space", () => {
+test("web page: JSON errors have a position, and formatting changes only white space", () => {
   const cases = {
     '{"a": [1, {}]}': null,
     '{\n "a": 1,\n}': "line 3, column 1",
@@ -166,7 +166,7 @@ test("page: JSON errors have a position, and formatting changes only white space
   assert.equal(formatJson('{"b, {":18446744073709551615,"1":[]}'), '{\n  "b, {": 18446744073709551615,\n  "1": []\n}');
 });
 
-test("page: helpers for folders, bytes, batches and commands", () => {
+test("the web page's helpers list folders, decode values, batch writes and build commands", () => {
   assert.deepEqual(childrenOf(["t/", "t/a", "t/b/1", "t/b/2", "t2/c"], "t/"), [
     { name: "t/b/", keys: 2 },
     { name: "t/a", keys: 1 },
@@ -186,7 +186,7 @@ test("page: helpers for folders, bytes, batches and commands", () => {
   assert.equal(shellWord("it's $x"), String.raw`'it'\''s $x'`);
 });
 
-test("page: a dashboard URL contains the service name as plain text", () => {
+test("web page: a dashboard URL contains the service name as plain text", () => {
   assert.equal(
     dashboardUrl("https://g.example/d?s={{ Service.Name }}&dc={{Datacenter}}{{x}}", "a&b#", "dc1"),
     "https://g.example/d?s=a%26b%23&dc=dc1",

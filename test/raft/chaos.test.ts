@@ -6,7 +6,7 @@ import { playSeed } from "./chaos.ts";
 const first = Number(process.env["RAFT_SEED"] ?? 1);
 const count = process.env["RAFT_SEED"] === undefined ? Number(process.env["RAFT_SEEDS"] ?? 60) : 1;
 
-test(`a group under faults stays safe and recovers, seeds ${first} to ${first + count - 1}`, () => {
+test(`a Raft group under faults stays safe and recovers, seeds ${first} to ${first + count - 1}`, () => {
   const counts: Record<string, number> = {};
   for (let seed = first; seed < first + count; seed += 1) {
     for (const [what, times] of Object.entries(playSeed(seed, 1500).counts)) counts[what] = (counts[what] ?? 0) + times;
@@ -36,6 +36,6 @@ test(`a group under faults stays safe and recovers, seeds ${first} to ${first + 
   }
 });
 
-test("the same seed gives the same run", () => {
+test("the same seed gives the same Raft simulation", () => {
   assert.deepEqual(playSeed(5, 500).trace, playSeed(5, 500).trace);
 });

@@ -13,7 +13,7 @@ import type { Configuration, ConfigurationChange } from "../../src/raft/types.ts
 import { bytes, configurationOf } from "./group.ts";
 import { printConfiguration } from "./print.ts";
 
-test("servers are sorted by ID, and IDs must be unique", () => {
+test("a Raft configuration sorts its servers by ID, and the IDs must be unique", () => {
   const server = (id: string) => ({ id, address: id, voter: true });
   assert.deepEqual(
     makeConfiguration([server("c"), server("a"), server("b")]).servers.map((one) => one.id),
@@ -23,7 +23,7 @@ test("servers are sorted by ID, and IDs must be unique", () => {
   assert.throws(() => makeConfiguration([server("")]), /differ/);
 });
 
-test("a configuration's encoding does not depend on the order of its servers", () => {
+test("a Raft configuration's encoding does not depend on the order of its servers", () => {
   const configuration = configurationOf(["a", "b"], ["__proto__"]);
   const reversed = makeConfiguration([...configuration.servers].reverse());
   assert.deepEqual(encodeConfiguration(reversed), encodeConfiguration(configuration));
@@ -44,7 +44,7 @@ for (const [what, json] of [
   ["a voter flag that is not a boolean", '{"servers":[{"id":"a","address":"a","voter":1}]}'],
   ["a server that is null", '{"servers":[null]}'],
 ] as const) {
-  test(`decoding rejects a configuration with ${what}`, () => {
+  test(`decoding rejects a Raft configuration with ${what}`, () => {
     assert.equal(decodeConfiguration(bytes(json)), null);
   });
 }
@@ -71,18 +71,18 @@ for (const [change, expected] of [
   });
 }
 
-test("changing a server's address keeps its vote", () => {
+test("Raft: changing a server's address keeps its vote", () => {
   const next = applyChange(three, { kind: "add", id: "a", address: "a:9300" })!;
   assert.deepEqual(next.servers[0], { id: "a", address: "a:9300", voter: true });
 });
 
-test("the last voter can neither leave nor be demoted", () => {
+test("Raft: the last voter can neither leave nor be demoted", () => {
   const one = configurationOf(["a"], ["b"]);
   assert.equal(applyChange(one, { kind: "remove", id: "a" }), null);
   assert.equal(applyChange(one, { kind: "demote", id: "a" }), null);
 });
 
-test("the last appended configuration applies, and truncation restores the previous one", () => {
+test("Raft: the last appended configuration applies, and truncation restores the previous one", () => {
   const configurations = ["a", "b", "c"].map((id): Configuration => configurationOf([id]));
   const history = new ConfigurationHistory({ configuration: NO_SERVERS, index: 0 });
   assert.deepEqual(history.voters, []);
@@ -97,7 +97,7 @@ test("the last appended configuration applies, and truncation restores the previ
   assert.throws(() => history.append(NO_SERVERS, 0), /order/);
 });
 
-test("the configuration at an index is found, even after older ones are discarded", () => {
+test("Raft: the configuration at an index is found, even after older ones are discarded", () => {
   const history = new ConfigurationHistory({ configuration: NO_SERVERS, index: 0 });
   ["a", "b", "c"].forEach((id, i) => history.append(configurationOf([id]), 10 * (i + 1)));
   const at = (index: number): number => history.at(index).index;

@@ -42,7 +42,7 @@ const malformed: [string, Message][] = [
   ["an unknown type", { type: "evil", term: 2 } as unknown as Message],
 ];
 for (const [what, message] of malformed) {
-  test(`a message with ${what} is dropped`, () => {
+  test(`Raft: a message with ${what} is dropped`, () => {
     const machine = new Machine();
     const effects = machine.from("b", message);
     assert.deepEqual(
@@ -124,14 +124,14 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
 ];
 for (const [reason, what, act] of dropped) {
-  test(`an input ${what} is dropped`, () => {
+  test(`Raft: an input ${what} is dropped`, () => {
     const machine = new Machine();
     act(machine);
     assert.equal(machine.raft.dropped[reason], 1);
   });
 }
 
-test("no well-typed input throws or undoes a commit, in any state", () => {
+test("Raft: no well-typed input throws or undoes a commit, in any state", () => {
   const random = new Random(11);
   const small = (): number => random.below(6);
   const pick = <T>(...from: T[]): T => from[random.below(from.length)]!;

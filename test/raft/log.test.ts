@@ -17,12 +17,12 @@ const start = { index: 0, term: 0 };
 const termsOf = (log: Log): (number | null)[] =>
   Array.from({ length: log.lastIndex - log.baseIndex + 1 }, (_, i) => log.termAt(log.baseIndex + i));
 
-test("an empty log's last index is its base index", () => {
+test("Raft: an empty log's last index is its base index", () => {
   const log = logOf({ index: 7, term: 3 }, []);
   assert.deepEqual([log.lastIndex, log.lastTerm, log.termAt(7), log.termAt(6), log.termAt(8)], [7, 3, 3, null, null]);
 });
 
-test("the log knows the term of each index from its base to its end", () => {
+test("Raft: the log knows the term of each index from its base to its end", () => {
   const log = logOf({ index: 5, term: 2 }, [2, 3, 3]);
   assert.deepEqual(
     [0, 4, 5, 6, 7, 8, 9].map((index) => log.termAt(index)),
@@ -38,12 +38,12 @@ for (const [lastIndex, lastTerm, expected] of [
   [1, 3, true],
   [9, 1, false],
 ] as const) {
-  test(`a log at ${lastIndex}@${lastTerm} is ${expected ? "" : "not "}as up to date as one at 3@2`, () => {
+  test(`Raft: a log at ${lastIndex}@${lastTerm} is ${expected ? "" : "not "}as up to date as one at 3@2`, () => {
     assert.equal(logOf(start, [1, 2, 2]).isUpToDate(lastIndex, lastTerm), expected);
   });
 }
 
-test("append rejects a gap, a repeated index and a lower term", () => {
+test("Raft: append rejects a gap, a repeated index and a lower term", () => {
   const log = logOf(start, [1, 2]);
   const entry = (index: number, term: number): Entry => ({ index, term, kind: "command", data: new Uint8Array() });
   assert.throws(() => log.append(entry(4, 2)), /does not follow/);
@@ -53,7 +53,7 @@ test("append rejects a gap, a repeated index and a lower term", () => {
   assert.equal(log.lastTerm, 5);
 });
 
-test("truncation removes the tail, but never the base", () => {
+test("Raft: truncation removes the tail, but never the base", () => {
   const log = logOf({ index: 2, term: 1 }, [1, 2, 3]);
   log.truncate(6);
   assert.equal(log.lastIndex, 5);
@@ -71,7 +71,7 @@ for (const [from, entriesMax, bytesMax, last] of [
   [5, 100, 5, 5],
   [4, 1, 1000, 4],
 ] as const) {
-  test(`a message from index ${from}, limited to ${entriesMax} entries and ${bytesMax} bytes, ends at ${last}`, () => {
+  test(`Raft entries from ${from}, limited to ${entriesMax} and to ${bytesMax} bytes, end at ${last}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 1, 1]).lastWithin(from, entriesMax, bytesMax), last);
   });
 }
@@ -88,12 +88,12 @@ for (const [index, term, found] of [
   [9, 0, 0],
   [2, 9, 2],
 ] as const) {
-  test(`the last entry up to index ${index} with a term of at most ${term} is ${found}`, () => {
+  test(`Raft: the last entry up to index ${index} with a term of at most ${term} is ${found}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 4, 4, 5, 5, 6, 6]).lastNotAbove(index, term), found);
   });
 }
 
-test("a search below the base returns the index that it was given", () => {
+test("Raft: a search below the base returns the index that it was given", () => {
   const log = logOf({ index: 10, term: 4 }, [5]);
   assert.equal(log.lastNotAbove(6, 2), 6);
   assert.equal(log.lastNotAbove(11, 3), 9);
@@ -109,12 +109,12 @@ for (const [entriesMax, bytesMax, index] of [
   [2, 30, 4],
   [100, 0, 6],
 ] as const) {
-  test(`compaction at 6, keeping ${entriesMax} entries and ${bytesMax} bytes, stops at ${index}`, () => {
+  test(`Raft: compaction at 6, keeping ${entriesMax} entries and ${bytesMax} bytes, stops at ${index}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 1, 1, 1, 1, 1]).trailing(6, entriesMax, bytesMax), index);
   });
 }
 
-test("compaction keeps later entries, and a reset keeps none", () => {
+test("Raft: compaction keeps later entries, and a reset keeps none", () => {
   const log = logOf(start, [1, 2, 2, 3]);
   log.compact(3);
   assert.deepEqual([log.baseIndex, log.lastIndex, ...termsOf(log)], [3, 4, 2, 3]);

@@ -9,7 +9,7 @@ import { append, commands, committed, Machine, ok, only, sent } from "./machine.
 const voteFor = (term: number, transfer = false) =>
   ({ type: "request-vote", term, preVote: false, transfer, lastIndex: 99, lastTerm: term - 1 }) as const;
 
-test("durability (etcd #14370): a sole voter commits only entries that are on its disk", () => {
+test("Raft durability (etcd #14370): a sole voter commits only entries that are on its disk", () => {
   const machine = new Machine({ configuration: configurationOf(["a"]) });
   machine.writes = false;
   assert.deepEqual(committed(machine.propose("x")), []);
@@ -17,7 +17,7 @@ test("durability (etcd #14370): a sole voter commits only entries that are on it
   assert.deepEqual(committed(machine.write()), [3]);
 });
 
-test("durability: a sole voter sends nothing to non-voters until its term is on disk", () => {
+test("Raft durability: a sole voter sends nothing to non-voters until its term is on disk", () => {
   const group = new Group();
   const member = group.add("a");
   member.step({ type: "bootstrap", configuration: configurationOf(["a"], ["b"]) });
@@ -27,7 +27,7 @@ test("durability: a sole voter sends nothing to non-voters until its term is on 
   assert.deepEqual([member.raft.role, group.member("b").applied], ["leader", 2]);
 });
 
-test("durability: a candidate's own vote counts only once that vote is on disk", () => {
+test("Raft durability: a candidate's own vote counts only once that vote is on disk", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["b"]), timings: { electionTimeoutMs: 60 } });
   const { raft } = machine;
   machine.writes = false;
@@ -41,7 +41,7 @@ test("durability: a candidate's own vote counts only once that vote is on disk",
   assert.equal(raft.role, "leader");
 });
 
-test("durability: a vote in the current term is also persisted", () => {
+test("Raft durability: a vote in the current term is also persisted", () => {
   const machine = new Machine({ hardState: { term: 2, vote: null } });
   machine.now += 100;
   const effects = machine.from("b", voteFor(2));
@@ -83,7 +83,7 @@ test("hashicorp/raft #695: an acknowledgement carries the term in which the entr
   assert.equal(machine.raft.stableIndex, 2);
 });
 
-test("stickiness: a server that hears a leader ignores a candidate's request and term", () => {
+test("a Raft server that hears a leader ignores a candidate's request and term", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.now += 49;
@@ -93,7 +93,7 @@ test("stickiness: a server that hears a leader ignores a candidate's request and
   assert.equal(sent(machine.from("c", voteFor(9))).length, 1);
 });
 
-test("stickiness: a leader ignores candidates only while it hears a majority", () => {
+test("a Raft leader ignores candidates only while it hears a majority", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -104,7 +104,7 @@ test("stickiness: a leader ignores candidates only while it hears a majority", (
   assert.deepEqual([machine.raft.role, machine.raft.term], ["follower", 9]);
 });
 
-test("stickiness does not apply to a leadership transfer", () => {
+test("a Raft server that hears a leader still answers a vote request for a leadership transfer", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   assert.equal(sent(machine.from("c", voteFor(3, true))).length, 1);
@@ -222,7 +222,7 @@ test("membership changes run one at a time, and only after the leader commits in
   assert.deepEqual(only(machine.step(remove), "accepted").length, 1);
 });
 
-test("transfer: proposals pause, and TimeoutNow is sent only once the target has caught up", () => {
+test("leadership transfer: proposals pause, and TimeoutNow is sent only once the target has caught up", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -237,7 +237,7 @@ test("transfer: proposals pause, and TimeoutNow is sent only once the target has
   assert.equal(machine.raft.canReadLocally(machine.now), false);
 });
 
-test("transfer: TimeoutNow is accepted only from the current leader", () => {
+test("leadership transfer: TimeoutNow is accepted only from the current leader", () => {
   for (const [from, term] of [
     ["c", 2],
     ["b", 1],
@@ -250,7 +250,7 @@ test("transfer: TimeoutNow is accepted only from the current leader", () => {
   }
 });
 
-test("snapshots: entries are not compacted until they are durable locally", () => {
+test("Raft entries are not compacted until they are durable locally", () => {
   const machine = new Machine({ limits: { trailingEntries: 0 } });
   machine.from("b", append({}));
   machine.writes = false;
@@ -313,7 +313,7 @@ test("data loss: a non-voter that lost its log gets it again", () => {
   assert.deepEqual([again.prevIndex, again.entries.length], [0, 2]);
 });
 
-test("overload: proposals are rejected above the uncommitted limit, but one batch always fits", () => {
+test("Raft: proposals are rejected above the uncommitted limit, but one batch always fits", () => {
   const machine = new Machine({ limits: { maxUncommittedBytes: 10 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -328,7 +328,7 @@ test("overload: proposals are rejected above the uncommitted limit, but one batc
   assert.equal(only(machine.propose("a text of more than ten bytes"), "rejected")[0]?.reason, "overloaded");
 });
 
-test("overload: a membership change keeps the count of uncommitted bytes correct", () => {
+test("Raft: a membership change keeps the count of uncommitted bytes correct", () => {
   const machine = new Machine({ limits: { maxUncommittedBytes: 10 } });
   machine.lead("b");
   machine.from("b", ok(2));

@@ -17,7 +17,7 @@ const snapshotAt = (index: number, term: number): SnapshotPoint => ({
   configurationIndex: 1,
 });
 
-test("a log that matches the snapshot is kept", () => {
+test("Raft: a log that matches the snapshot is kept", () => {
   const stored = { base: { index: 0, term: 0 }, entries };
   for (const snapshot of [null, snapshotAt(2, 1), snapshotAt(5, 3)]) {
     assert.deepEqual(reconcileLog({ hardState, ...stored }, snapshot), { ...stored, reset: false });
@@ -26,7 +26,7 @@ test("a log that matches the snapshot is kept", () => {
   assert.deepEqual(reconcileLog({ hardState, ...compacted }, snapshotAt(2, 1)), { ...compacted, reset: false });
 });
 
-test("a log that does not match the snapshot is reset, as after a crash during an install", () => {
+test("Raft: a log that does not match the snapshot is reset, as after a crash during an install", () => {
   const stored = { base: { index: 0, term: 0 }, entries };
   for (const snapshot of [snapshotAt(9, 3), snapshotAt(4, 3)]) {
     const { index, term } = snapshot;
@@ -38,14 +38,14 @@ test("a log that does not match the snapshot is reset, as after a crash during a
   }
 });
 
-test("a gap between the snapshot and the log is an error", () => {
+test("Raft: a gap between the snapshot and the log is an error", () => {
   const stored = { base: { index: 3, term: 2 }, entries: entries.slice(3) };
   const isRefused = (error: unknown): boolean => error instanceof OperationalError && error.code === "storage-failed";
   assert.throws(() => reconcileLog({ hardState, ...stored }, snapshotAt(2, 1)), isRefused);
   assert.throws(() => reconcileLog({ hardState, ...stored }, null), isRefused);
 });
 
-test("a snapshot without its Raft log is an error", () => {
+test("Raft: a snapshot without its Raft log is an error", () => {
   const stored = { hardState: null, base: { index: 0, term: 0 }, entries: [] };
   assert.throws(
     () => reconcileLog(stored, snapshotAt(4, 2)),
@@ -116,7 +116,7 @@ for (const [what, why, changed] of [
     { entries: [{ ...entries[0]!, data: new Uint8Array([1]) }], snapshot: null, applied: 0 },
   ],
 ] as [string, string, Partial<RaftOptions>][]) {
-  test(`the constructor rejects ${what}`, () => {
+  test(`Raft's constructor rejects ${what}`, () => {
     assert.throws(
       () => new Raft({ ...good, ...changed }),
       (error) => error instanceof AssertionError && error.message.includes(why),
@@ -124,7 +124,7 @@ for (const [what, why, changed] of [
   });
 }
 
-test("start must come first, and only once", () => {
+test("a Raft machine must be started before any other input, and only once", () => {
   const raft = new Raft(good);
   assert.deepEqual(raft.step(0, { type: "campaign" }), []);
   assert.equal(raft.dropped.unexpected, 1);

@@ -9,7 +9,7 @@ const five = configurationOf(["a", "b", "c", "d", "e"]);
 
 // ------------------------------------------------------------------------------------------- §3.3 Raft basics
 
-test("§3.3: a server that sees a later term adopts it and becomes a follower", () => {
+test("Raft §3.3: a server that sees a later term adopts it and becomes a follower", () => {
   for (const role of ["follower", "candidate", "leader"] as const) {
     const machine = new Machine({ configuration: five });
     if (role === "candidate") {
@@ -25,7 +25,7 @@ test("§3.3: a server that sees a later term adopts it and becomes a follower", 
   }
 });
 
-test("§3.3: a server rejects requests from an earlier term, and replies with its own term", () => {
+test("Raft §3.3: a server rejects requests from an earlier term, and replies with its own term", () => {
   const machine = new Machine({ hardState: { term: 5, vote: null } });
   const vote = { type: "request-vote", term: 4, preVote: false, transfer: false, lastIndex: 9, lastTerm: 4 } as const;
   assert.deepEqual(sent(machine.from("b", vote)), [{ type: "vote-response", term: 5, preVote: false, granted: false }]);
@@ -34,7 +34,7 @@ test("§3.3: a server rejects requests from an earlier term, and replies with it
   assert.deepEqual([machine.raft.term, machine.raft.leader], [5, null]);
 });
 
-test("§3.3: responses from an earlier term are dropped", () => {
+test("Raft §3.3: responses from an earlier term are dropped", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2, { term: 1 }));
@@ -45,7 +45,7 @@ test("§3.3: responses from an earlier term are dropped", () => {
 
 // ------------------------------------------------------------------------------------------- §3.4 Leader election
 
-test("§3.4: a follower campaigns only after an election timeout without a leader", () => {
+test("Raft §3.4: a follower campaigns only after an election timeout without a leader", () => {
   const machine = new Machine();
   for (let i = 0; i < 20; i += 1) machine.after(30, { type: "message", from: "b", message: append({ round: i + 1 }) });
   assert.equal(machine.raft.role, "follower");
@@ -57,7 +57,7 @@ test("§3.4: a follower campaigns only after an election timeout without a leade
   assert.equal(machine.raft.role, "pre-candidate");
 });
 
-test("§3.4: election timeouts are random in [T, 2T), and are redrawn on contact with a leader", () => {
+test("Raft §3.4: election timeouts are random in [T, 2T), and are redrawn on contact with a leader", () => {
   const seen = new Set<number>();
   for (let seed = 1; seed <= 200; seed += 1) {
     const machine = new Machine({ seed });
@@ -72,7 +72,7 @@ test("§3.4: election timeouts are random in [T, 2T), and are redrawn on contact
   assert.equal(seen.size, 50);
 });
 
-test("§3.4: failed elections are retried with a backoff that grows to [T, 2T)", () => {
+test("Raft §3.4: failed elections are retried with a backoff that grows to [T, 2T)", () => {
   const bounds = [
     [12, 26],
     [25, 51],
@@ -99,7 +99,7 @@ test("§3.4: failed elections are retried with a backoff that grows to [T, 2T)",
   }
 });
 
-test("§3.4: a candidate persists its new term and its own vote before it requests votes", () => {
+test("Raft §3.4: a candidate persists its new term and its own vote before it requests votes", () => {
   const machine = new Machine({ configuration: five });
   machine.writes = false;
   machine.after(50, { type: "campaign" });
@@ -114,7 +114,7 @@ test("§3.4: a candidate persists its new term and its own vote before it reques
   assert.deepEqual([machine.raft.role, machine.raft.term], ["candidate", 2]);
 });
 
-test("§3.4: a candidate wins with a majority of votes, including its own", () => {
+test("Raft §3.4: a candidate wins with a majority of votes, including its own", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   assert.equal(machine.raft.role, "leader");
@@ -125,7 +125,7 @@ test("§3.4: a candidate wins with a majority of votes, including its own", () =
   assert.notEqual(other.raft.role, "leader");
 });
 
-test("§3.4: a candidate that a majority rejects becomes a follower", () => {
+test("Raft §3.4: a candidate that a majority rejects becomes a follower", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -134,7 +134,7 @@ test("§3.4: a candidate that a majority rejects becomes a follower", () => {
   assert.deepEqual([machine.raft.role, machine.raft.term], ["follower", 2]);
 });
 
-test("§3.4: a vote from an earlier election does not count", () => {
+test("Raft §3.4: a vote from an earlier election does not count", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -143,7 +143,7 @@ test("§3.4: a vote from an earlier election does not count", () => {
   assert.equal(machine.raft.role, "candidate");
 });
 
-test("§3.4: a candidate that hears a leader of its term becomes a follower", () => {
+test("Raft §3.4: a candidate that hears a leader of its term becomes a follower", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -151,7 +151,7 @@ test("§3.4: a candidate that hears a leader of its term becomes a follower", ()
   assert.deepEqual([machine.raft.role, machine.raft.leader], ["follower", "c"]);
 });
 
-test("§3.4: a server votes for only the first candidate in a term, and may repeat that vote", () => {
+test("Raft §3.4: a server votes for only the first candidate in a term, and may repeat that vote", () => {
   const machine = new Machine();
   const ask = { type: "request-vote", term: 2, preVote: false, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
   const granted = (from: string): boolean => {
@@ -161,7 +161,7 @@ test("§3.4: a server votes for only the first candidate in a term, and may repe
   assert.deepEqual([granted("b"), granted("c"), granted("b")], [true, false, true]);
 });
 
-test("§3.4: a server that knows the term's leader grants no vote in that term", () => {
+test("Raft §3.4: a server that knows the term's leader grants no vote in that term", () => {
   const machine = new Machine();
   machine.from("b", append({ term: 2 }));
   machine.now += 50;
@@ -169,7 +169,7 @@ test("§3.4: a server that knows the term's leader grants no vote in that term",
   assert.deepEqual(sent(machine.from("c", ask)), [{ type: "vote-response", term: 2, preVote: false, granted: false }]);
 });
 
-test("§3.4: granting a vote resets the election timer, but seeing a later term does not", () => {
+test("Raft §3.4: granting a vote resets the election timer, but seeing a later term does not", () => {
   const machine = new Machine();
   const before = machine.raft.deadline!;
   machine.now += 40;
@@ -182,7 +182,7 @@ test("§3.4: granting a vote resets the election timer, but seeing a later term 
 
 // ------------------------------------------------------------------------------------------- §3.5 Log replication
 
-test("§3.5: the leader replicates a command while it writes it to its own disk", () => {
+test("Raft §3.5: the leader replicates a command while it writes it to its own disk", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -197,7 +197,7 @@ test("§3.5: the leader replicates a command while it writes it to its own disk"
   }
 });
 
-test("§3.5: followers at the same index share one message object", () => {
+test("Raft §3.5: followers at the same index share one message object", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   for (const id of ["b", "c", "d", "e"]) machine.from(id, ok(2));
@@ -206,7 +206,7 @@ test("§3.5: followers at the same index share one message object", () => {
   assert.equal(new Set(messages).size, 1);
 });
 
-test("§3.5: an entry on a majority is committed, along with all earlier entries", () => {
+test("Raft §3.5: an entry on a majority is committed, along with all earlier entries", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   machine.propose("x", "y");
@@ -216,7 +216,7 @@ test("§3.5: an entry on a majority is committed, along with all earlier entries
   assert.deepEqual(committed(machine.from("d", ok(4))), []);
 });
 
-test("§3.5: a follower commits up to the leader's commit index, as far as their logs match", () => {
+test("Raft §3.5: a follower commits up to the leader's commit index, as far as their logs match", () => {
   const machine = new Machine();
   const effects = machine.from("b", append({ commit: 9, entries: commands(2, 2, 2) }));
   assert.deepEqual(committed(effects), [1, 2, 3]);
@@ -234,7 +234,7 @@ for (const [what, terms, prev, entries, after] of [
   ["entries that leave a gap", [1], [2, 1], commands(3, 2), [1]],
   ["entries whose previous entry does not match", [1, 1], [2, 2], commands(3, 2), [1, 1]],
 ] as const) {
-  test(`§3.5: a follower with terms ${terms.join(" ")} ends with ${after.join(" ")} after ${what}`, () => {
+  test(`Raft §3.5: a follower with terms ${terms.join(" ")} ends with ${after.join(" ")} after ${what}`, () => {
     const machine = new Machine({ terms });
     const message = append({ prevIndex: prev[0], prevTerm: prev[1], entries });
     const [answer] = sent(machine.from("b", message));
@@ -249,7 +249,7 @@ for (const [what, terms, prev, entries, after] of [
   });
 }
 
-test("§3.5: after a rejection, the leader uses the hint to find where the logs may match", () => {
+test("Raft §3.5: after a rejection, the leader uses the hint to find where the logs may match", () => {
   const machine = new Machine({ terms: [1, 1, 1, 3, 3] });
   machine.lead("b");
   const refusal = ok(5, { term: machine.raft.term, success: false, hintIndex: 5, hintTerm: 2, lastIndex: 5 });
@@ -260,7 +260,7 @@ test("§3.5: after a rejection, the leader uses the hint to find where the logs 
 
 // ------------------------------------------------------------------------------------------- §3.6 Safety
 
-test("§3.6.1: a server does not vote for a candidate whose log is behind its own", () => {
+test("Raft §3.6.1: a server does not vote for a candidate whose log is behind its own", () => {
   for (const [lastIndex, lastTerm, granted] of [
     [3, 2, true],
     [4, 2, true],
@@ -281,7 +281,7 @@ test("§3.6.1: a server does not vote for a candidate whose log is behind its ow
   }
 });
 
-test("§3.6.2: an entry from an earlier term is not committed by counting replicas (Figure 3.7)", () => {
+test("Raft §3.6.2: an entry from an earlier term is not committed by counting replicas (Figure 3.7)", () => {
   const machine = new Machine({ terms: [1, 2], configuration: five, hardState: { term: 3, vote: null } });
   machine.lead("b", "c");
   for (const id of ["b", "c", "d"]) {
@@ -291,7 +291,7 @@ test("§3.6.2: an entry from an earlier term is not committed by counting replic
   assert.deepEqual(committed(machine.from("c", ok(3, { term: 4 }))), [1, 2, 3]);
 });
 
-test("§3.6.3: a committed entry is never overwritten", () => {
+test("Raft §3.6.3: a committed entry is never overwritten", () => {
   const machine = new Machine();
   machine.from("b", append({ commit: 3, entries: commands(2, 2, 2) }));
   const evil = append({ term: 5, prevIndex: 1, prevTerm: 1, entries: commands(2, 5) });
@@ -303,7 +303,7 @@ test("§3.6.3: a committed entry is never overwritten", () => {
 
 // ------------------------------------------------------------------------------------------- §3.8 Persistence
 
-test("§3.8: a vote is sent only after term and vote are durable in one record", () => {
+test("Raft §3.8: a vote is sent only after term and vote are durable in one record", () => {
   const machine = new Machine();
   machine.writes = false;
   const ask = { type: "request-vote", term: 2, preVote: false, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
@@ -317,7 +317,7 @@ test("§3.8: a vote is sent only after term and vote are durable in one record",
   assert.equal(sent(machine.write()).length, 2);
 });
 
-test("§3.8: entries are acknowledged only once they are durable", () => {
+test("Raft §3.8: entries are acknowledged only once they are durable", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.writes = false;
@@ -332,14 +332,14 @@ test("§3.8: entries are acknowledged only once they are durable", () => {
   );
 });
 
-test("§3.8: even a heartbeat response waits until its term is durable", () => {
+test("Raft §3.8: even a heartbeat response waits until its term is durable", () => {
   const machine = new Machine();
   machine.writes = false;
   assert.deepEqual(sent(machine.from("b", append({ term: 7 }))), []);
   assert.equal(sent(machine.write()).length, 1);
 });
 
-test("§10.2.1: the leader counts itself only after its own write, and can commit without it", () => {
+test("Raft §10.2.1: the leader counts itself only after its own write, and can commit without it", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -354,7 +354,7 @@ test("§10.2.1: the leader counts itself only after its own write, and can commi
 
 // ------------------------------------------------------------------------------------------- chapters 4 and 5
 
-test("§4.1: a server uses its log's latest configuration, even uncommitted, and can roll it back", () => {
+test("Raft §4.1: a server uses its log's latest configuration, even uncommitted, and can roll it back", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b"]) });
   const entry = {
     ...commands(2, 2)[0]!,
@@ -368,7 +368,7 @@ test("§4.1: a server uses its log's latest configuration, even uncommitted, and
   assert.deepEqual(machine.raft.configuration, configurationOf(["a", "b"]));
 });
 
-test("§4.1: requests from servers outside the configuration are still answered", () => {
+test("Raft §4.1: requests from servers outside the configuration are still answered", () => {
   const machine = new Machine();
   machine.now += 50;
   const ask = { type: "request-vote", term: 2, preVote: false, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
@@ -379,7 +379,7 @@ test("§4.1: requests from servers outside the configuration are still answered"
 
 const snapshot = { index: 3, term: 1, configuration: five, configurationIndex: 1 };
 
-test("§5.3: a snapshot replaces a log that does not match it, and brings its configuration", () => {
+test("Raft §5.3: a snapshot replaces a log that does not match it, and brings its configuration", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b"]), terms: [1, 1] });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 4, snapshot });
   assert.deepEqual(only(effects, "install-snapshot").length, 1);
@@ -395,7 +395,7 @@ test("§5.3: a snapshot replaces a log that does not match it, and brings its co
   assert.deepEqual(committed(next), [4]);
 });
 
-test("§5.3: a snapshot that matches the log only advances the commit index", () => {
+test("Raft §5.3: a snapshot that matches the log only advances the commit index", () => {
   const machine = new Machine({ configuration: five, terms: [1, 1, 1, 1, 1] });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 1, snapshot });
   assert.deepEqual(only(effects, "install-snapshot"), []);
@@ -404,13 +404,13 @@ test("§5.3: a snapshot that matches the log only advances the commit index", ()
   assert.equal(machine.raft.lastIndex, 5);
 });
 
-test("§5.3: a log tail that conflicts with the snapshot is discarded", () => {
+test("Raft §5.3: a log tail that conflicts with the snapshot is discarded", () => {
   const machine = new Machine({ configuration: five, terms: [1, 1, 2, 2, 2] });
   machine.step({ type: "snapshot-received", from: "b", term: 3, snapshot: { ...snapshot, term: 3 } });
   assert.deepEqual([machine.raft.lastIndex, machine.raft.lastTerm], [3, 3]);
 });
 
-test("§5.3: a candidate stops campaigning when a snapshot replaces its log", () => {
+test("Raft §5.3: a candidate stops campaigning when a snapshot replaces its log", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b", "c"]), terms: [1, 1, 2, 2, 2] });
   machine.after(100, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 3, preVote: true, granted: true });
@@ -420,7 +420,7 @@ test("§5.3: a candidate stops campaigning when a snapshot replaces its log", ()
   assert.deepEqual([machine.raft.role, machine.raft.lastIndex], ["follower", 7]);
 });
 
-test("unlike §5.3: a snapshot is installed even if its sender's term is stale", () => {
+test("unlike Raft §5.3: a snapshot is installed even if its sender's term is stale", () => {
   const machine = new Machine({ configuration: five, hardState: { term: 9, vote: null } });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 4, snapshot });
   assert.deepEqual(only(effects, "install-snapshot").length, 1);
@@ -429,7 +429,7 @@ test("unlike §5.3: a snapshot is installed even if its sender's term is stale",
 
 // ------------------------------------------------------------------------------------------- chapter 6 and §9.6
 
-test("§6.4: a leader serves no read until it has committed in its term", () => {
+test("Raft §6.4: a leader serves no read until it has committed in its term", () => {
   const machine = new Machine();
   machine.lead("b");
   assert.deepEqual(only(machine.step({ type: "read-index", ref: 1 }), "read-ready"), []);
@@ -441,14 +441,14 @@ test("§6.4: a leader serves no read until it has committed in its term", () => 
   ]);
 });
 
-test("§6.4: a follower cannot serve a read from the leader's commit index alone", () => {
+test("Raft §6.4: a follower cannot serve a read from the leader's commit index alone", () => {
   const machine = new Machine();
   machine.from("b", append({ commit: 1 }));
   assert.equal(machine.raft.canReadLocally(machine.now), false);
   assert.deepEqual(machine.step({ type: "read-index", ref: 1 }), [{ type: "read-failed", refs: [1], leader: "b" }]);
 });
 
-test("§9.6: granting a pre-vote does not change a server's state", () => {
+test("Raft §9.6: granting a pre-vote does not change a server's state", () => {
   const machine = new Machine();
   const ask = { type: "request-vote", term: 2, preVote: true, transfer: false, lastIndex: 1, lastTerm: 1 } as const;
   const before = machine.raft.deadline;
@@ -460,7 +460,7 @@ test("§9.6: granting a pre-vote does not change a server's state", () => {
   assert.equal(sent(machine.from("c", ask)).length, 1);
 });
 
-test("§9.6: a rejected pre-candidate adopts the later term and does not campaign in it", () => {
+test("Raft §9.6: a rejected pre-candidate adopts the later term and does not campaign in it", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 7, preVote: true, granted: false });

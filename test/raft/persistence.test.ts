@@ -32,14 +32,14 @@ const confirm = (persistence: Persistence, token: number): string[] => {
   return effects.map(printEffect);
 };
 
-test("a step without changes writes nothing and sends its messages at once", () => {
+test("Raft: a step without changes writes nothing and sends its messages at once", () => {
   const { persistence, flush } = setUp(2);
   assert.deepEqual(flush(), []);
   persistence.sendAfter("b", message);
   assert.deepEqual(flush(), ["send to b: timeout-now t1"]);
 });
 
-test("a step persists entries, term and vote in one write before it sends messages", () => {
+test("Raft: a step persists entries, term and vote in one write before it sends messages", () => {
   const { log, persistence, flush } = setUp(2);
   append(log, persistence, 1);
   append(log, persistence, 1);
@@ -51,7 +51,7 @@ test("a step persists entries, term and vote in one write before it sends messag
   assert.deepEqual([persistence.stableIndex, persistence.isHardStateDurable], [4, true]);
 });
 
-test("a message waits for the pending write that it depends on", () => {
+test("Raft: a message waits for the pending write that it depends on", () => {
   const { log, persistence, flush } = setUp(0);
   append(log, persistence, 1);
   flush();
@@ -63,7 +63,7 @@ test("a message waits for the pending write that it depends on", () => {
   assert.deepEqual(confirm(persistence, 2), ["send to b: timeout-now t1"]);
 });
 
-test("confirming a write also confirms all earlier writes", () => {
+test("Raft: confirming a write also confirms all earlier writes", () => {
   const { log, persistence, flush } = setUp(0);
   for (let step = 0; step < 3; step += 1) {
     append(log, persistence, 1);
@@ -73,7 +73,7 @@ test("confirming a write also confirms all earlier writes", () => {
   assert.equal(persistence.stableIndex, 2);
 });
 
-test("a completed write does not mark replaced entries as durable (etcd: append_aba_race)", () => {
+test("Raft: a completed write does not mark replaced entries as durable (etcd: append_aba_race)", () => {
   const { log, persistence, flush } = setUp(1);
   append(log, persistence, 1);
   append(log, persistence, 1);
@@ -89,7 +89,7 @@ test("a completed write does not mark replaced entries as durable (etcd: append_
   assert.equal(persistence.stableIndex, 3);
 });
 
-test("a confirmation of an unknown or finished write is rejected", () => {
+test("Raft: a confirmation of an unknown or finished write is rejected", () => {
   const { log, persistence, flush } = setUp(0);
   append(log, persistence, 1);
   flush();
@@ -98,7 +98,7 @@ test("a confirmation of an unknown or finished write is rejected", () => {
   assert.equal(persistence.confirm(1, []), false);
 });
 
-test("refused writes are retried as one after a delay, without their messages", () => {
+test("Raft: refused writes are retried as one after a delay, without their messages", () => {
   const { log, persistence, flush } = setUp(1);
   append(log, persistence, 1);
   flush();
@@ -121,7 +121,7 @@ test("refused writes are retried as one after a delay, without their messages", 
   assert.equal(persistence.stableIndex, 5);
 });
 
-test("a snapshot install supersedes earlier writes, and later writes wait for it", () => {
+test("Raft: a snapshot install supersedes earlier writes, and later writes wait for it", () => {
   const { log, persistence, flush } = setUp(3);
   append(log, persistence, 1);
   flush();
@@ -141,7 +141,7 @@ test("a snapshot install supersedes earlier writes, and later writes wait for it
   assert.deepEqual(flush(50), ["persist #5 [10@1 10@1]"]);
 });
 
-test("a refused snapshot install is retried along with the later writes", () => {
+test("Raft: a refused snapshot install is retried along with the later writes", () => {
   const { log, persistence, flush } = setUp(3);
   const snapshot = { index: 9, term: 1, configuration: configurationOf(["a"]), configurationIndex: 1 };
   log.reset(9, 1);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { majority, reachedByMajority, VoteTally } from "../../src/raft/quorum.ts";
 
-test("a majority is more than half", () => {
+test("Raft: a majority is more than half", () => {
   const sizes = [1, 2, 3, 4, 5, 6, 7];
   assert.deepEqual(sizes.map(majority), [1, 2, 2, 3, 3, 4, 4]);
 });
@@ -22,12 +22,12 @@ for (const [values, reached] of [
   [[-Infinity, 10, 20], 10],
   [[-Infinity, -Infinity, 20], -Infinity],
 ] as const) {
-  test(`the quorum value of [${values.join(", ")}] is ${reached}`, () => {
+  test(`Raft: the quorum value of [${values.join(", ")}] is ${reached}`, () => {
     assert.equal(reachedByMajority([...values]), reached);
   });
 }
 
-test("the quorum value is correct for every combination of five small values", () => {
+test("Raft: the quorum value is correct for every combination of five small values", () => {
   for (let code = 0; code < 5 ** 5; code += 1) {
     const values = [0, 1, 2, 3, 4].map((place) => Math.floor(code / 5 ** place) % 5);
     const reached = reachedByMajority([...values]);
@@ -55,7 +55,7 @@ for (const [granted, refused, result] of [
   });
 }
 
-test("only a server's first vote counts", () => {
+test("Raft: only a server's first vote counts", () => {
   const tally = new VoteTally();
   tally.record("a", true);
   tally.record("a", false);

@@ -10,7 +10,7 @@ const recover = (term: number, ids: readonly string[] = ["a"]): RaftInput => ({
   term,
 });
 
-test("recovery: the survivor leads alone in a new term, and commits its whole log", () => {
+test("after a quorum recovery, the survivor leads alone in a new term, and commits its whole log", () => {
   const a = new Machine({ terms: [1, 2, 2, 3] });
   a.now += 1000;
   const effects = a.step(recover(7));
@@ -29,7 +29,7 @@ test("recovery: the survivor leads alone in a new term, and commits its whole lo
   assert.equal(done?.entries[0]?.index, 7);
 });
 
-test("recovery: the new configuration, term and first entry are written atomically", () => {
+test("a quorum recovery writes the new configuration, term and first entry atomically", () => {
   const a = new Machine({ terms: [1, 2] });
   a.now += 1000;
   a.writes = false;
@@ -40,7 +40,7 @@ test("recovery: the new configuration, term and first entry are written atomical
   assert.equal(persist.type === "persist" && persist.entries.length, 2);
 });
 
-test("recovery: it is not blocked by committed entries that only the lost servers had", () => {
+test("a quorum recovery is not blocked by committed entries that only the lost servers had", () => {
   const a = new Machine({ terms: [1] });
   a.from("b", {
     type: "append-entries",
@@ -58,7 +58,7 @@ test("recovery: it is not blocked by committed entries that only the lost server
   assert.equal(a.raft.role, "leader");
 });
 
-test("recovery: it is refused on a group's leader, on an empty server and with other servers listed", () => {
+test("a quorum recovery is refused on a group's leader, on an empty server and with other servers listed", () => {
   const leader = new Machine();
   leader.lead("b", "c");
   const empty = new Machine({ terms: [] });
@@ -79,7 +79,7 @@ test("recovery: it is refused on a group's leader, on an empty server and with o
   }
 });
 
-test("recovery: a single server can use it to change its address", () => {
+test("a single server can use a quorum recovery to change its address", () => {
   const a = new Machine({ configuration: configurationOf(["a"]) });
   assert.equal(a.raft.role, "leader");
   a.step({

@@ -70,7 +70,7 @@ class Play {
   }
 }
 
-test("replicator: an answer is written in bounded batches, then it waits for changes", () => {
+test("the replicator writes an answer in bounded batches, then waits for changes", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
   assert.deepEqual(play.take(), ["ask from 0", "write 1 2"]);
   assert.equal(play.machine.status.isCaughtUp, false);
@@ -86,7 +86,7 @@ test("replicator: an answer is written in bounded batches, then it waits for cha
   );
 });
 
-test("replicator: queries are rate-limited when empty answers return at once", () => {
+test("the replicator limits its rate of queries when empty answers return at once", () => {
   const play = new Play().step({ type: "start" }).answer();
   assert.deepEqual(play.take(), ["ask from 0"]);
   assert.equal(play.machine.deadline, 50);
@@ -94,7 +94,7 @@ test("replicator: queries are rate-limited when empty answers return at once", (
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("replicator: a failure is reported once, and retried with capped, jittered backoff", () => {
+test("the replicator reports a failure once, and retries with capped, jittered backoff", () => {
   const play = new Play().step({ type: "start" });
   const delays: number[] = [];
   for (let i = 0; i < 7; i += 1) {
@@ -119,14 +119,14 @@ test("replicator: a failure is reported once, and retried with capped, jittered 
   assert.equal(play.machine.status.lastError, "no way");
 });
 
-test("replicator: it never gives up, and keeps reporting a lasting failure", () => {
+test("the replicator never gives up, and keeps reporting a lasting failure", () => {
   const play = new Play().step({ type: "start" });
   for (let i = 0; i < 40; i += 1) play.fail("down").wait();
   assert.equal(play.take().filter((line) => line.startsWith("warn")).length, 3);
   assert.notEqual(play.machine.deadline, null);
 });
 
-test("replicator: an unanswered query times out, and its late answer is dropped", () => {
+test("the replicator times out an unanswered query, and drops its late answer", () => {
   const play = new Play().step({ type: "start" });
   const late = play.call;
   play.wait();
@@ -138,7 +138,7 @@ test("replicator: an unanswered query times out, and its late answer is dropped"
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("replicator: after a failed write, it reads its position again", () => {
+test("the replicator reads its position again after a failed write", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
   // The write succeeded, but its acknowledgement was lost.
   play.kind.here.push(1, 2);
@@ -152,12 +152,12 @@ test("replicator: after a failed write, it reads its position again", () => {
   ]);
 });
 
-test("replicator: an unusable answer is reported as a failure with its reason", () => {
+test("the replicator reports an unusable answer as a failure, with the reason", () => {
   const play = new Play().step({ type: "start" }).answer(-1);
   assert.deepEqual(play.take(), ["ask from 0", "warn: replication failed (the source is odd)"]);
 });
 
-test("replicator: hurry only ends a wait, stop ends everything, and start begins again", () => {
+test("the replicator can be told to stop waiting, to stop altogether and to start again", () => {
   const play = new Play().step({ type: "start" }).step({ type: "hurry" }).fail("down");
   play.take();
   play.step({ type: "hurry" });
@@ -171,7 +171,7 @@ test("replicator: hurry only ends a wait, stop ends everything, and start begins
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("replicator: in resting mode, it queries again only when hurried or after a failure", () => {
+test("a replicator that may rest queries again only on request or after a failure", () => {
   const play = new Play({ ...TIMINGS, rests: true });
   play.step({ type: "start" }).answer(1, 2).written([1, 2]).answer(1, 2);
   assert.equal(play.machine.deadline, null);

@@ -107,7 +107,7 @@ describe("long lists between agents", () => {
     assert.deepEqual(value.slice(8, 10), (await page(await open())).value);
   });
 
-  test("only the agent and the token that opened an answer can read or close it", async () => {
+  test("only the agent and the token that opened a paged answer can read or close it", async () => {
     const id = await open();
     await assert.rejects(page(id, { token: "other" }), /not open/);
     await assert.rejects(page(id, {}, "b"), /not open/);
@@ -119,7 +119,7 @@ describe("long lists between agents", () => {
     await assert.rejects(page(id), /not open/);
   });
 
-  test("at most 64 answers are open, and unread ones expire", async () => {
+  test("at most 64 paged answers are open, and unread ones expire", async () => {
     onCall = () => {};
     await cluster.advance(16_000);
     // A caller that has read all pages leaves nothing open.

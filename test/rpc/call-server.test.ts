@@ -21,7 +21,7 @@ async function call({ running }: TestAgent, by: "port" | "gateway", request: obj
   );
 }
 
-test("calls: an agent's local actions cannot be run by another agent", async () => {
+test("RPC: an agent's local actions cannot be run by another agent", async () => {
   const agent = await startTestAgent();
   for (const { name } of [agentSelf, agentLeave, localCheckRegister, recoveryRun])
     await assert.rejects(call(agent, "port", { name, args: null, local: true }), { code: "unsupported" });
@@ -30,7 +30,7 @@ test("calls: an agent's local actions cannot be run by another agent", async () 
   await agent.stop();
 });
 
-test("calls: a gateway gives access to the gossip keys of its own datacenter only", async () => {
+test("RPC: a gateway gives access to the gossip keys of its own datacenter only", async () => {
   const agent = await startTestAgent();
   const list = { args: { operation: "list", key: "", relayFactor: 0 }, local: true };
   await call(agent, "gateway", { ...list, name: "keyring.lan-pool", datacenter: "dc1" });
@@ -39,7 +39,7 @@ test("calls: a gateway gives access to the gossip keys of its own datacenter onl
   await agent.stop();
 });
 
-test("calls: malformed tokens and arguments of actions are refused as invalid", async () => {
+test("RPC: malformed tokens and arguments of actions are refused as invalid", async () => {
   const agent = await startTestAgent();
   for (const request of [
     { name: "datacenter.list", args: null, token: 7 },

@@ -32,7 +32,7 @@ function makeServers(first: readonly KnownServer[], answers: (peer: Peer) => boo
 
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
 
-test("datacenter servers: a server that gossip marks as failed stays in use if it responds", async () => {
+test("remote datacenter: a server that gossip marks as failed stays in use if it responds", async () => {
   const { servers, tell } = makeServers([server("s1", true)], () => true);
   const peer = (await servers.choose()) as Peer;
   servers.answered(peer);
@@ -44,7 +44,7 @@ test("datacenter servers: a server that gossip marks as failed stays in use if i
   assert.equal((await servers.choose()).id, "s1");
 });
 
-test("datacenter servers: a server that gossip marks as failed is lost if it does not respond", async () => {
+test("remote datacenter: a server that gossip marks as failed is lost if it does not respond", async () => {
   const { servers, tell } = makeServers([server("s1", true)], () => false);
   const peer = (await servers.choose()) as Peer;
   tell([server("s1", false)]);
@@ -54,7 +54,7 @@ test("datacenter servers: a server that gossip marks as failed is lost if it doe
   await assert.rejects(async () => servers.choose(), /s1\.dc2 at 10\.0\.0\.1:8300: no answer in time/);
 });
 
-test("datacenter servers: a live member is preferred to a failed member that still responds", async () => {
+test("remote datacenter: a live member is preferred to a failed member that still responds", async () => {
   const { servers, tell } = makeServers([server("s1", true)], () => true);
   servers.answered((await servers.choose()) as Peer);
   tell([server("s1", false), server("s2", true)]);
@@ -65,7 +65,7 @@ test("datacenter servers: a live member is preferred to a failed member that sti
   assert.equal((await servers.choose()).id, "s1", "its own answer is worth more than the pool's word");
 });
 
-test("datacenter servers: an earlier failure does not abort a request that was sent later", async () => {
+test("remote datacenter: an earlier failure does not abort a request that was sent later", async () => {
   const { servers, state } = makeServers([server("s1", true)], () => false);
   const peer = (await servers.choose()) as Peer;
   servers.failed(peer, "connection refused");
@@ -80,7 +80,7 @@ test("datacenter servers: an earlier failure does not abort a request that was s
   assert.match(servers.lost(peer, 40_000) ?? "", /no answer in time/);
 });
 
-test("datacenter servers: a timeout is ignored if the server has responded since", async () => {
+test("remote datacenter: a timeout is ignored if the server has responded since", async () => {
   let answers = true;
   const { servers, state } = makeServers([server("s1", true)], () => answers);
   const peer = (await servers.choose()) as Peer;
@@ -96,7 +96,7 @@ test("datacenter servers: a timeout is ignored if the server has responded since
   assert.equal(servers.isSilent, true, "it was asked again, and did not answer");
 });
 
-test("datacenter servers: a lost ping is ignored if the server answered another call meanwhile", async () => {
+test("remote datacenter: a lost ping is ignored if the server answered another call meanwhile", async () => {
   let lose: (() => void) | null = null;
   const known = [server("s1", true)];
   let nowMs = 0;

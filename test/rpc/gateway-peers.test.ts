@@ -27,7 +27,7 @@ function make(fetch: (request: Request) => Promise<Response>) {
 
 const call = (peers: GatewayPeers): Promise<Uint8Array> => peers.call(EDGE, "/rpc/1/ping", Uint8Array.of(1, 2), 1000);
 
-test("gateway peers: a call is a POST with the token, and other addresses bypass the gateway", async () => {
+test("gateway transport: a call is a POST with the token, and other addresses bypass the gateway", async () => {
   const seen: Request[] = [];
   const { peers, others, timers } = make(async (request) => {
     seen.push(request.clone());
@@ -45,7 +45,7 @@ test("gateway peers: a call is a POST with the token, and other addresses bypass
   assert.equal(timers.pending, 0);
 });
 
-test("gateway peers: an error says whether the request may have arrived", async () => {
+test("gateway transport: an error says whether the request may have arrived", async () => {
   const failing = (cause: Record<string, unknown>, message = ""): Error =>
     new TypeError("fetch failed", { cause: Object.assign(new Error(message), cause) });
   const cases: readonly [answer: Error | number, code: ErrorCode, says: RegExp][] = [
@@ -87,7 +87,7 @@ test("gateway peers: an error says whether the request may have arrived", async 
   }
 });
 
-test("gateway peers: a call that times out fails, and its request is aborted", async () => {
+test("gateway transport: a call that times out fails, and its request is aborted", async () => {
   let aborted = false;
   const { peers, clock, timers } = make(
     (request) =>
@@ -105,7 +105,7 @@ test("gateway peers: a call that times out fails, and its request is aborted", a
   assert.ok(aborted);
 });
 
-test("gateway peers: a call times out even if its request ignores the abort", async () => {
+test("gateway transport: a call times out even if its request ignores the abort", async () => {
   const { peers, clock, timers } = make(() => new Promise(() => {}));
   const answer = call(peers);
   clock.now = 1001;

@@ -104,7 +104,7 @@ async function answer(agent: TestAgent, path: string, bytes: Uint8Array): Promis
   }
 }
 
-test("hostile calls: random bytes of any length get a reply", async () => {
+test("malformed RPC: random bytes of any length get a reply", async () => {
   await withAgent(async (agent) => {
     const random = new Random(3);
     for (let i = 0; i < 700; i += 1) {
@@ -116,7 +116,7 @@ test("hostile calls: random bytes of any length get a reply", async () => {
 });
 
 for (const [path, right] of RIGHT)
-  test(`hostile calls: a truncated or corrupted call to ${path} gets a reply`, async () => {
+  test(`malformed RPC: a truncated or corrupted call to ${path} gets a reply`, async () => {
     await withAgent(async (agent) => {
       const random = new Random(5);
       const whole = call(path, right);
@@ -135,7 +135,7 @@ for (const [path, right] of [
   [HELLO, hello],
   [SNAPSHOT, part],
 ] as const)
-  test(`hostile calls: a call to ${path} with a field of the wrong type is refused or answered`, async () => {
+  test(`malformed RPC: a call to ${path} with a field of the wrong type is refused or answered`, async () => {
     await withAgent(async (agent) => {
       for (const value of [...WRONG, ...variants(right)])
         // Skip invalid arguments, which each endpoint handles itself.
@@ -150,13 +150,13 @@ for (const [path, right] of [
     });
   });
 
-test("hostile calls: arguments of the wrong type are refused or answered", async () => {
+test("malformed RPC: arguments of the wrong type are refused or answered", async () => {
   await withAgent(async (agent) => {
     for (const args of WRONG) await answer(agent, CALL, call(CALL, encode({ ...query, args })));
   }, true);
 });
 
-test("hostile calls: keys such as __proto__ do not pollute prototypes", async () => {
+test("malformed RPC: keys such as __proto__ do not pollute prototypes", async () => {
   await withAgent(async (agent) => {
     // A map of one pair: __proto__ → { polluted: true }.
     const pair = concat([Uint8Array.of(0x81, 0xa9), new TextEncoder().encode("__proto__"), encode({ polluted: true })]);
@@ -164,7 +164,7 @@ test("hostile calls: keys such as __proto__ do not pollute prototypes", async ()
   });
 });
 
-test("hostile calls: the number of partial snapshots from new senders is limited", async () => {
+test("malformed RPC: the number of partial snapshots from new senders is limited", async () => {
   let open = 0;
   let most = 0;
   const agent = await startTestAgent();
@@ -189,7 +189,7 @@ test("hostile calls: the number of partial snapshots from new senders is limited
   await agent.stop();
 });
 
-test("hostile calls: the number of introductions under new names is limited", async () => {
+test("malformed RPC: the number of introductions under new names is limited", async () => {
   await withAgent(async (agent) => {
     const codes = new Map<string | null, number>();
     for (let i = 0; i < 400; i += 1) {

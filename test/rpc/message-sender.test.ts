@@ -12,7 +12,7 @@ function append(prevIndex: number, bytes: number | null): AppendEntries {
   return { type: "append-entries", term: 1, prevIndex, prevTerm: 1, commit: 0, round: 1, leaseMs: 0, entries };
 }
 
-test("message sender: heartbeats do not wait for a large entry, even right after another one", async () => {
+test("Raft heartbeats do not wait for a large entry, even right after another one", async () => {
   const calls: { first: number; answer: () => void }[] = [];
   const limits = { timeoutMs: 1000, hangsMs: 100 };
   const sender = new MessageSender({
@@ -47,7 +47,7 @@ test("message sender: heartbeats do not wait for a large entry, even right after
   sender.stop();
 });
 
-test("message sender: the queue for an unresponsive server has a byte limit", async () => {
+test("the queue of Raft messages for an unresponsive server has a byte limit", async () => {
   const limits = { timeoutMs: 1000, hangsMs: 100 };
   let refused = 0;
   const sender = new MessageSender({

@@ -78,7 +78,7 @@ test("a refused command is refused again without being run", async () => {
   assert.equal(done, 1);
 });
 
-test("outcomes expire after a minute, and a later retry gets an unknown outcome", async () => {
+test("remembered call results expire after a minute, and a later retry gets an unknown outcome", async () => {
   let nowMs = 0;
   const outcomes = new RequestOutcomes(() => nowMs);
   const ids = source();
@@ -97,7 +97,7 @@ test("outcomes expire after a minute, and a later retry gets an unknown outcome"
   assert.equal(await outcomes.once(source().next(), () => 5), 5);
 });
 
-test("the number of outcomes is limited, and eviction does not wait for calls in flight", async () => {
+test("the number of remembered call results is limited, and eviction does not wait for calls in flight", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const ids = source();
   const stuck = ids.next();

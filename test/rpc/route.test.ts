@@ -18,7 +18,7 @@ import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local/local-fixture.ts";
 import { testConfig } from "../support/agent.ts";
 
-test("route: a read times out if no server answers", async () => {
+test("a read times out if no server answers", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   let calls = 0;
@@ -57,7 +57,7 @@ test("route: a read times out if no server answers", async () => {
   assert.deepEqual([ended, calls], ["timeout", 2]);
 });
 
-test("route: a server that reconnects to the same leader does not wait for calls lost in the partition", async () => {
+test("a server that reconnects to the same leader does not wait for calls lost in the partition", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   const leader: Peer = { id: "b", address: "b:8300" };

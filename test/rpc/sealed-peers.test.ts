@@ -35,7 +35,7 @@ async function acquainted(): Promise<{ network: Network; a: SealedAgent; b: Seal
   return { network, a, b, sent: network.requests.at(-1) as Uint8Array };
 }
 
-test("sealed: a call and its reply arrive unchanged", async () => {
+test("encrypted RPC: a call and its reply arrive unchanged", async () => {
   const { network, a, b } = pair();
   const answer = await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
   assert.deepEqual([...answer], [5, 1, 2, 3, 4, 9]);
@@ -47,7 +47,7 @@ test("sealed: a call and its reply arrive unchanged", async () => {
   assert.deepEqual([a.refusals.count, b.refusals.count], [0, 0]);
 });
 
-test("sealed: bodies are encrypted, and equal bodies have different ciphertexts", async () => {
+test("encrypted RPC: bodies are encrypted, and equal bodies have different ciphertexts", async () => {
   const { network, a } = pair();
   const secret = new TextEncoder().encode("a secret of sixteen or more bytes");
   for (let i = 0; i < 2; i += 1) await a.peers.call("b", PATH, secret, TIMEOUT_MS);
@@ -57,7 +57,7 @@ test("sealed: bodies are encrypted, and equal bodies have different ciphertexts"
 });
 
 for (const bytes of [0, 1, 2048, 2049, 65_536, 65_537, 3_000_000])
-  test(`sealed: a body of ${bytes} bytes arrives intact`, async () => {
+  test(`encrypted RPC: a body of ${bytes} bytes arrives intact`, async () => {
     const { a, b } = pair();
     const random = new Random(bytes);
     const body = Uint8Array.from({ length: bytes }, () => random.next());
@@ -65,7 +65,7 @@ for (const bytes of [0, 1, 2048, 2049, 65_536, 65_537, 3_000_000])
     assert.ok(equal(body, b.handled[0]?.body as Uint8Array));
   });
 
-test("sealed: a call with any modified byte is refused", async () => {
+test("encrypted RPC: a call with any modified byte is refused", async () => {
   const { b, sent } = await acquainted();
   for (let at = 0; at < sent.length; at += 1) {
     const changed = sent.slice();
@@ -78,7 +78,7 @@ test("sealed: a call with any modified byte is refused", async () => {
   assert.equal(b.refusals.count, sent.length * 2 + 1);
 });
 
-test("sealed: a reply with any modified byte is rejected", async () => {
+test("encrypted RPC: a reply with any modified byte is rejected", async () => {
   const { network, a } = await acquainted();
   const length = (network.replies.at(-1) as Uint8Array).length;
   for (let at = 0; at < length; at += 1) {
@@ -92,7 +92,7 @@ test("sealed: a reply with any modified byte is rejected", async () => {
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
 });
 
-test("sealed: the reply to a different call is rejected", async () => {
+test("encrypted RPC: the reply to a different call is rejected", async () => {
   const { network, a } = await acquainted();
   const older = network.replies.at(-1) as Uint8Array;
   network.onReply = () => older;
@@ -107,7 +107,7 @@ test("sealed: the reply to a different call is rejected", async () => {
   );
 });
 
-test("sealed: a replayed call is refused and not run twice", async () => {
+test("encrypted RPC: a replayed call is refused and not run twice", async () => {
   const { b, sent } = await acquainted();
   for (let i = 0; i < 3; i += 1) await b.door(PATH, sent, "203.0.113.9");
   assert.equal(b.handled.length, 0);
@@ -116,7 +116,7 @@ test("sealed: a replayed call is refused and not run twice", async () => {
   assert.equal(b.logs[0]?.fields.address, "203.0.113.9");
 });
 
-test("sealed: a replayed call is refused even after old calls from many other agents", async () => {
+test("encrypted RPC: a replayed call is refused even after old calls from many other agents", async () => {
   const { network, b, sent } = await acquainted();
   clock.nowMs = -3_600_000;
   const recorded: Uint8Array[] = [];
@@ -129,7 +129,7 @@ test("sealed: a replayed call is refused even after old calls from many other ag
   assert.equal(b.handled.length, 0);
 });
 
-test("sealed: a call that is overtaken by its own replay has an unknown outcome", async () => {
+test("encrypted RPC: a call that is overtaken by its own replay has an unknown outcome", async () => {
   const { network, a, b } = await acquainted();
   network.onRequest = (bytes) => {
     void b.door(PATH, bytes, "203.0.113.9");
@@ -142,7 +142,7 @@ test("sealed: a call that is overtaken by its own replay has an unknown outcome"
   assert.equal(b.handled.length, 1);
 });
 
-test("sealed: a call is valid only for its target agent, and only until that agent restarts", async () => {
+test("encrypted RPC: a call is valid only for its target agent, and only until that agent restarts", async () => {
   const { network, b, sent } = await acquainted();
   const c = new SealedAgent(network, "c");
   const again = new SealedAgent(network, "b", { seed: 2 });
@@ -154,7 +154,7 @@ test("sealed: a call is valid only for its target agent, and only until that age
   assert.equal(b.handled.length, 0);
 });
 
-test("sealed: calls continue after the other agent restarts", async () => {
+test("encrypted RPC: calls continue after the other agent restarts", async () => {
   const { network, a } = await acquainted();
   const again = new SealedAgent(network, "b", { seed: 2 });
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
@@ -162,13 +162,13 @@ test("sealed: calls continue after the other agent restarts", async () => {
   assert.equal(a.refusals.count, 0);
 });
 
-test("sealed: a call that is reflected back to its sender is refused", async () => {
+test("encrypted RPC: a call that is reflected back to its sender is refused", async () => {
   const { a, sent } = await acquainted();
   await a.door(PATH, sent, "203.0.113.9");
   assert.equal(a.handled.length, 0);
 });
 
-test("sealed: a call that is redirected to another path is refused", async () => {
+test("encrypted RPC: a call that is redirected to another path is refused", async () => {
   const { b, sent } = await acquainted();
   const { b: fresh, network, a } = pair();
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
@@ -189,7 +189,7 @@ for (const [name, offMs, passes] of [
   ["more than a minute behind", -61_000, false],
   ["more than a minute ahead", 61_000, false],
 ] as const)
-  test(`sealed: a call from a clock ${name} ${passes ? "passes" : "is refused, showing both times"}`, async () => {
+  test(`an encrypted call from a clock ${name} ${passes ? "passes" : "is refused, showing both times"}`, async () => {
     const { a, b } = pair();
     a.offMs = offMs;
     const call = a.peers.call("b", PATH, BODY, TIMEOUT_MS);
@@ -202,7 +202,7 @@ for (const [name, offMs, passes] of [
     }
   });
 
-test("sealed: a delayed call is refused, and a large call is allowed more time", async () => {
+test("encrypted RPC: a delayed call is refused, and a large call is allowed more time", async () => {
   for (const [bytes, heldUpMs, passes] of [
     [10, 60_001, false],
     [20_000_000, 75_000, true],
@@ -220,7 +220,7 @@ test("sealed: a delayed call is refused, and a large call is allowed more time",
   }
 });
 
-test("sealed: agents with different keys refuse each other, and both sides say what to do", async () => {
+test("encrypted RPC: agents with different keys refuse each other, and both sides say what to do", async () => {
   const { network, b } = pair();
   const stranger = new SealedAgent(network, "x", { keys: [OTHER_KEY] });
   await assert.rejects(
@@ -233,7 +233,7 @@ test("sealed: agents with different keys refuse each other, and both sides say w
   assert.match(String(stranger.logs[0]?.fields.reason), /peer has no key that decrypts/);
 });
 
-test("sealed: refusals reveal nothing to a caller that guesses", async () => {
+test("encrypted RPC: refusals reveal nothing to a caller that guesses", async () => {
   const { network, b, sent } = await acquainted();
   const wrongTag = sent.slice();
   wrongTag[wrongTag.length - 1] = (wrongTag.at(-1) as number) ^ 1;
@@ -245,7 +245,7 @@ test("sealed: refusals reveal nothing to a caller that guesses", async () => {
   assert.equal(network.requests.length, 2);
 });
 
-test("sealed: any key in the keyring decrypts, and the first shared key encrypts", async () => {
+test("encrypted RPC: any key in the keyring decrypts, and the first shared key encrypts", async () => {
   clock.nowMs = 0;
   const network = new Network();
   const old = new SealedAgent(network, "old", { keys: [OTHER_KEY] });
@@ -258,7 +258,7 @@ test("sealed: any key in the keyring decrypts, and the first shared key encrypts
   await assert.rejects(fresh.peers.call("old", PATH, BODY, TIMEOUT_MS), refusedWith("refused", /no key that decrypts/));
 });
 
-test("sealed: no call is lost during a key rotation", async () => {
+test("encrypted RPC: no call is lost during a key rotation", async () => {
   clock.nowMs = 0;
   const network = new Network();
   const a = new SealedAgent(network, "a", { keys: [OTHER_KEY] });
@@ -292,7 +292,7 @@ test("sealed: no call is lost during a key rotation", async () => {
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
 });
 
-test("sealed: an agent with a key refuses a plaintext call with a readable error", async () => {
+test("encrypted RPC: an agent with a key refuses a plaintext call with a readable error", async () => {
   const { b } = pair();
   const reply = await b.door(PATH, Uint8Array.of(0x50, 1, 0), "198.51.100.7");
   assert.throws(
@@ -303,7 +303,7 @@ test("sealed: an agent with a key refuses a plaintext call with a readable error
   assert.deepEqual(b.logs[0]?.fields.address, "198.51.100.7");
 });
 
-test("sealed: without incoming verification, a plaintext call gets a plaintext reply", async () => {
+test("encrypted RPC: without incoming verification, a plaintext call gets a plaintext reply", async () => {
   clock.nowMs = 0;
   const network = new Network();
   const lenient = new SealedAgent(network, "b", { takesClear: true });
@@ -312,7 +312,7 @@ test("sealed: without incoming verification, a plaintext call gets a plaintext r
   assert.deepEqual([...(await a.peers.call("b", PATH, BODY, TIMEOUT_MS))], [5, 1, 2, 3, 4, 9]);
 });
 
-test("sealed: an agent without a key says that it has none", async () => {
+test("encrypted RPC: an agent without a key says that it has none", async () => {
   const { network, a } = pair();
   network.doors.set("b", (_path, bytes) => noKeyHere(bytes) ?? Promise.resolve(Uint8Array.of(1)));
   await assert.rejects(
@@ -324,7 +324,7 @@ test("sealed: an agent without a key says that it has none", async () => {
   assert.equal(noKeyHere(Uint8Array.of(0x50, 1, 0)), null);
 });
 
-test("sealed: a failure before the call is sent is reported as not delivered", async () => {
+test("encrypted RPC: a failure before the call is sent is reported as not delivered", async () => {
   const { network, a } = pair();
   network.failure = new OperationalError("outcome-unknown", "b: cut");
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("unreachable", /cut/));
@@ -334,7 +334,7 @@ test("sealed: a failure before the call is sent is reported as not delivered", a
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("outcome-unknown", /cut/));
 });
 
-test("sealed: a call to several agents behind one address fails instead of looping", async () => {
+test("encrypted RPC: a call to several agents behind one address fails instead of looping", async () => {
   const { network, a } = pair();
   const doors = [1, 2].map((seed) => new SealedAgent(network, "b", { seed }));
   let turn = 0;
@@ -342,7 +342,7 @@ test("sealed: a call to several agents behind one address fails instead of loopi
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("unreachable", /kept changing/));
 });
 
-test("sealed: repeated refusals are logged only a few times, with a count", async () => {
+test("encrypted RPC: repeated refusals are logged only a few times, with a count", async () => {
   const { b, sent } = await acquainted();
   const wrong = sent.slice();
   wrong[sent.length - 1] = (wrong.at(-1) as number) ^ 1;
@@ -358,7 +358,7 @@ test("sealed: repeated refusals are logged only a few times, with a count", asyn
   assert.equal(b.refusals.count, 1101);
 });
 
-test("sealed: callers without a key use no memory, and the number of tracked peers is limited", async () => {
+test("encrypted RPC: callers without a key use no memory, and the number of tracked peers is limited", async () => {
   const { network, b, sent } = await acquainted();
   const before = b.seal.lives;
   for (let i = 0; i < 500; i += 1) {
@@ -377,7 +377,7 @@ test("sealed: callers without a key use no memory, and the number of tracked pee
   assert.ok(b.seal.lives <= 8192, String(b.seal.lives));
 });
 
-test("sealed: random bytes after a valid prefix cause no crash", async () => {
+test("encrypted RPC: random bytes after a valid prefix cause no crash", async () => {
   const { b, sent } = await acquainted();
   const random = new Random(11);
   for (let i = 0; i < 5000; i += 1) {

@@ -34,14 +34,14 @@ function make(known: KnownServer[], seed = 1) {
   return { servers, clock, answering, pings, known };
 }
 
-test("server choice: near servers come first, and callers spread across them", async () => {
+test("choosing a server: near servers come first, and callers spread across them", async () => {
   const known = [server("far", 80), server("a", 20), server("b", 21), server("c", null)];
   const chosen = new Set<string>();
   for (let seed = 1; seed < 40; seed += 1) chosen.add((await make(known, seed).servers.choose()).id);
   assert.deepEqual([...chosen].sort(), ["a", "b", "c"]);
 });
 
-test("server choice: a caller keeps one server until it fails, then avoids it for a while", async () => {
+test("choosing a server: a caller keeps one server until it fails, then avoids it for a while", async () => {
   const { servers, clock } = make([server("a"), server("b")]);
   const before = await servers.choose();
   for (let i = 0; i < 10; i += 1) assert.equal(await servers.choose(), before);
@@ -54,7 +54,7 @@ test("server choice: a caller keeps one server until it fails, then avoids it fo
   assert.equal((await servers.choose()).id, before.id);
 });
 
-test("server choice: if no server responds, all are pinged and the error lists each failure", async () => {
+test("choosing a server: if no server responds, all are pinged and the error lists each failure", async () => {
   const { servers, clock, answering, pings } = make([server("a"), server("b", null, false)]);
   servers.failed(await servers.choose(), "a:8300: connection refused");
   await assert.rejects(Promise.resolve(servers.choose()), {
@@ -72,7 +72,7 @@ test("server choice: if no server responds, all are pinged and the error lists e
   assert.equal(pings.length, 4);
 });
 
-test("server choice: a slow server triggers pings to all servers, unless it just responded", async () => {
+test("choosing a server: a slow server triggers pings to all servers, unless it just responded", async () => {
   const { servers, pings, answering, clock } = make([server("a"), server("b"), server("c")]);
   const used = await servers.choose();
   servers.answered(used);
@@ -88,7 +88,7 @@ test("server choice: a slow server triggers pings to all servers, unless it just
   assert.equal((await servers.choose()).id, "c");
 });
 
-test("server choice: waiting callers treat a server that moved or left as lost", async () => {
+test("choosing a server: waiting callers treat a server that moved or left as lost", async () => {
   const { servers, known } = make([server("a")]);
   const { peer } = known[0] as KnownServer;
   known[0] = { ...(known[0] as KnownServer), peer: { ...peer, address: "elsewhere:8300" } };

@@ -25,7 +25,7 @@ function makeList(seed: number, now: Clock = { ms: 0, wakeAtMs: null }, ping: ()
   return { list: new ServerList({ timers, random: new Random(seed), ping }), timers };
 }
 
-test("server list: it starts empty, then keeps one server while others come and go", () => {
+test("a client agent's server list starts empty, then keeps one server while others come and go", () => {
   const { list } = makeList(1);
   assert.deepEqual(list.peers, []);
   list.update(three);

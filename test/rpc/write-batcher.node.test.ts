@@ -41,7 +41,7 @@ const creates = (prefix: string, value = "x"): Write[] =>
   [1, 2, 3].map((n) => ["PUT", `/v1/kv/${prefix}${n}?cas=0`, value]);
 const ALL_TRUE = ["200 true", "200 true", "200 true"];
 
-test("batches: random writes give the same results batched as alone, even with duplicate calls", async () => {
+test("batched writes: random writes give the same results batched as alone, even with duplicate calls", async () => {
   const [together, alone] = [await group(1), await group(1)];
   together.cluster.doubling = 1;
   const random = new Random(7);
@@ -66,14 +66,14 @@ test("batches: random writes give the same results batched as alone, even with d
   await alone.cluster.stop();
 });
 
-test("batches: a leader without batch support gets single writes from then on", async () => {
+test("batched writes: a leader without batch support gets single writes from then on", async () => {
   const { cluster, calls, send } = await group(2, async () => encodeError(unknownEndpoint(BATCH)));
   assert.deepEqual([await send(creates("a")), await send(creates("b"))], [ALL_TRUE, ALL_TRUE]);
   assert.deepEqual(calls, [BATCH, ...Array(6).fill("kv.put")]);
   await cluster.stop();
 });
 
-test("batches: writes that are retried after they were applied keep their first results", async () => {
+test("batched writes: writes that are retried after they were applied keep their first results", async () => {
   let batches = 0;
   const { cluster, send } = await group(3, async (deliver) => {
     const reply = await deliver();
@@ -83,7 +83,7 @@ test("batches: writes that are retried after they were applied keep their first 
   await cluster.stop();
 });
 
-test("batches: a lost reply fails every write, and none is sent again", async () => {
+test("batched writes: a lost reply fails every write, and none is sent again", async () => {
   const { cluster, calls, send } = await group(4, () =>
     Promise.reject(new OperationalError("outcome-unknown", "lost")),
   );
@@ -91,7 +91,7 @@ test("batches: a lost reply fails every write, and none is sent again", async ()
   await cluster.stop();
 });
 
-test("batches: large writes are split over several calls", async () => {
+test("batched writes: large writes are split over several calls", async () => {
   const { cluster, calls, send } = await group(5);
   assert.deepEqual([await send(creates("a", "x".repeat(200_000))), calls], [ALL_TRUE, [BATCH, "kv.put"]]);
   await cluster.stop();

@@ -38,7 +38,7 @@ async function get(cluster: Cluster, node: Node, key: string, query = ""): Promi
   return reply.status === 200 ? reply.text : String(reply.status);
 }
 
-test("cluster: all servers agree on one leader within about two election timeouts", async () => {
+test("all servers agree on one leader within about two election timeouts", async () => {
   await withCluster(3, {}, async (cluster) => {
     await cluster.untilLeader();
     assert.ok(cluster.nowMs < 3000, `${cluster.nowMs} ms`);
@@ -53,7 +53,7 @@ test("cluster: all servers agree on one leader within about two election timeout
   });
 });
 
-test("cluster: any server accepts writes, and reads in each consistency mode", async () => {
+test("any server accepts writes, and reads in each consistency mode", async () => {
   await withCluster(3, {}, async (cluster) => {
     const leader = await cluster.untilLeader();
     for (const [at, node] of cluster.nodes.entries()) await put(cluster, node, `k${at}`, `v${at}`);
@@ -74,7 +74,7 @@ test("cluster: any server accepts writes, and reads in each consistency mode", a
   });
 });
 
-test("cluster: writes resume within two seconds of a leader crash, and the old leader catches up", async () => {
+test("writes resume within two seconds of a leader crash, and the old leader catches up", async () => {
   await withCluster(3, { seed: 2 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");
@@ -90,7 +90,7 @@ test("cluster: writes resume within two seconds of a leader crash, and the old l
   });
 });
 
-test("cluster: a partitioned server serves only stale reads, and the others keep working", async () => {
+test("a partitioned server serves only stale reads, and the others keep working", async () => {
   await withCluster(3, { seed: 3 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "old");
@@ -116,7 +116,7 @@ test("cluster: a partitioned server serves only stale reads, and the others keep
   });
 });
 
-test("cluster: a blocking query on a follower sees a write across a leader change", async () => {
+test("a blocking query on a follower sees a write across a leader change", async () => {
   await withCluster(3, { seed: 4 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");
@@ -134,7 +134,7 @@ test("cluster: a blocking query on a follower sees a write across a leader chang
   });
 });
 
-test("cluster: a server that missed compacted entries gets the full snapshot", async () => {
+test("a server that missed compacted entries gets the full snapshot", async () => {
   await withCluster(
     3,
     { seed: 5, raft: { snapshotThreshold: 50, snapshotIntervalMs: 1000, trailingLogs: 10 } },
@@ -159,7 +159,7 @@ test("cluster: a server that missed compacted entries gets the full snapshot", a
   );
 });
 
-test("cluster: all data survives when every server is killed and restarted", async () => {
+test("all data survives when every server is killed and restarted", async () => {
   await withCluster(3, { seed: 6 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));
@@ -171,7 +171,7 @@ test("cluster: all data survives when every server is killed and restarted", asy
   });
 });
 
-test("cluster: any server can request a leadership transfer, and no write fails", async () => {
+test("any server can request a leadership transfer, and no write fails", async () => {
   await withCluster(3, { seed: 7 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     const [to, via] = others(cluster, leader) as [Node, Node];
@@ -185,7 +185,7 @@ test("cluster: any server can request a leadership transfer, and no write fails"
   });
 });
 
-test("cluster: a server joins as a non-voter, is promoted, takes part, and is removed again", async () => {
+test("a server joins as a non-voter, is promoted, takes part, and is removed again", async () => {
   await withCluster(3, { seed: 8 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));
@@ -211,7 +211,7 @@ test("cluster: a server joins as a non-voter, is promoted, takes part, and is re
   });
 });
 
-test("cluster: writes continue under message loss, and all servers converge", async () => {
+test("writes continue under message loss, and all servers converge", async () => {
   await withCluster(3, { seed: 9 }, async (cluster) => {
     await cluster.untilLeader();
     cluster.loss = 0.1;
@@ -227,7 +227,7 @@ test("cluster: writes continue under message loss, and all servers converge", as
   });
 });
 
-test("cluster: bootstrap-expect forms one group in any start order, and admits a later server", async () => {
+test("bootstrap-expect forms one group in any start order, and admits a later server", async () => {
   for (const apartMs of [0, 900]) {
     const cluster = await Cluster.startByJoin(3, { seed: 10 + apartMs }, apartMs);
     try {
@@ -262,7 +262,7 @@ test("cluster: bootstrap-expect forms one group in any start order, and admits a
   }
 });
 
-test("cluster: a server that is partitioned during bootstrap joins when it reconnects", async () => {
+test("a server that is partitioned during bootstrap joins when it reconnects", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 1 });
   try {
     const empty = (): Node[] => cluster.nodes.filter((node) => node.server.isVirgin);
@@ -284,7 +284,7 @@ test("cluster: a server that is partitioned during bootstrap joins when it recon
 
 for (const isWiped of [false, true]) {
   const what = isWiped ? "gets an error and no vote if its disk is empty" : "joins without errors";
-  test(`cluster: a server that restarts and misses the bootstrap ${what}`, async () => {
+  test(`a server that restarts and misses the bootstrap ${what}`, async () => {
     const cluster = await Cluster.startByJoin(3, { seed: 4 });
     try {
       const late = cluster.nodes[1]!;
@@ -310,7 +310,7 @@ for (const isWiped of [false, true]) {
   });
 }
 
-test("cluster: a leader announces its new address, and joining servers forward requests to it", async () => {
+test("a leader announces its new address, and joining servers forward requests to it", async () => {
   await withCluster(1, { seed: 15 }, async (cluster) => {
     const first = await cluster.untilLeader();
     await first.crash();
@@ -323,7 +323,7 @@ test("cluster: a leader announces its new address, and joining servers forward r
   });
 });
 
-test("cluster: servers that all restart at new addresses find each other and elect a leader", async () => {
+test("servers that all restart at new addresses find each other and elect a leader", async () => {
   await withCluster(3, { seed: 16 }, async (cluster) => {
     await put(cluster, await cluster.untilLeader(), "a", "1");
     for (const node of cluster.nodes) {
@@ -336,7 +336,7 @@ test("cluster: servers that all restart at new addresses find each other and ele
   });
 });
 
-test("cluster: a single server that restarts at a new address is found there", async () => {
+test("a single server that restarts at a new address is found there", async () => {
   await withCluster(1, { seed: 17 }, async (cluster) => {
     const server = await cluster.untilLeader();
     await put(cluster, server, "a", "1");
@@ -357,7 +357,7 @@ test("cluster: a single server that restarts at a new address is found there", a
   });
 });
 
-test("cluster: a single server that lost its node ID leads under the new one, or says what to do", async () => {
+test("a single server that lost its node ID leads under the new one, or says what to do", async () => {
   for (const isMoved of [false, true])
     await withCluster(1, { seed: 18 }, async (cluster) => {
       const server = await cluster.untilLeader();
@@ -391,7 +391,7 @@ test("cluster: a single server that lost its node ID leads under the new one, or
     });
 });
 
-test("cluster: a server that lost its disk cannot take part under its old ID", async () => {
+test("a server that lost its disk cannot take part under its old ID", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 11 });
   try {
     const leader = await cluster.untilLeader();
@@ -412,7 +412,7 @@ test("cluster: a server that lost its disk cannot take part under its old ID", a
   }
 });
 
-test("cluster: a snapshot saved on one follower can be restored through another", async () => {
+test("a snapshot saved on one follower can be restored through another", async () => {
   await withCluster(3, { seed: 12 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     const [saver, restorer] = others(cluster, leader) as [Node, Node];
@@ -427,7 +427,7 @@ test("cluster: a snapshot saved on one follower can be restored through another"
   });
 });
 
-test("cluster: a large restore replicates over a slow link, and writes continue", async () => {
+test("a large restore replicates over a slow link, and writes continue", async () => {
   await withCluster(3, { seed: 14 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     for (let i = 0; i < 24; i += 1) await put(cluster, leader, `k${i}`, "x".repeat(500_000));
@@ -439,7 +439,7 @@ test("cluster: a large restore replicates over a slow link, and writes continue"
   });
 });
 
-test("cluster: the last server keeps working after the others leave one by one", async () => {
+test("the last server keeps working after the others leave one by one", async () => {
   await withCluster(3, { seed: 17 }, async (cluster) => {
     for (const size of [2, 1]) {
       const leaver = await cluster.untilLeader();
@@ -452,7 +452,7 @@ test("cluster: the last server keeps working after the others leave one by one",
   });
 });
 
-test("cluster: a leader transfers leadership before it leaves", async () => {
+test("a leader transfers leadership before it leaves", async () => {
   await withCluster(3, { seed: 13 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     await cluster.advance(500);

@@ -27,7 +27,7 @@ async function pass(events: EventQueue, untilMs: number): Promise<void> {
 
 const now = (then: () => void): void => then();
 
-test("sim: events run in time order, and ties run in the order they were scheduled", () => {
+test("simulator: events run in time order, and ties run in the order they were scheduled", () => {
   const events = new EventQueue();
   const seen: string[] = [];
   events.at(5, () => seen.push("b"));
@@ -39,7 +39,7 @@ test("sim: events run in time order, and ties run in the order they were schedul
   assert.equal(events.now, 5);
 });
 
-test("sim: rest() waits for promise chains of any length", async () => {
+test("simulator: rest() waits for promise chains of any length", async () => {
   // On Bun, the very first `rest` resolves too early.
   await rest();
   let isDone = false;
@@ -51,7 +51,7 @@ test("sim: rest() waits for promise chains of any length", async () => {
   assert.ok(isDone);
 });
 
-test("sim: the random streams of a seed are repeatable and independent", () => {
+test("simulator: the random streams of a seed are repeatable and independent", () => {
   const a = new Streams(7);
   const b = new Streams(7);
   b.of("other").next();
@@ -60,14 +60,14 @@ test("sim: the random streams of a seed are repeatable and independent", () => {
   assert.equal(a.of("network"), a.of("network"));
 });
 
-test("sim: exponential delays have the requested mean", () => {
+test("simulator: exponential delays have the requested mean", () => {
   const random = new Random(1);
   let sum = 0;
   for (let i = 0; i < 20_000; i += 1) sum += exponential(random, 10);
   assert.ok(Math.abs(sum / 20_000 - 10) < 0.3, String(sum / 20_000));
 });
 
-test("sim: guarded globals block access to the real world, and are restored afterwards", () => {
+test("simulator: guarded globals block access to the real world, and are restored afterwards", () => {
   const before = [globalThis.setTimeout, Date, Date.now, Math.random, globalThis.fetch];
   const release = guardGlobals();
   try {
@@ -89,7 +89,7 @@ test("sim: guarded globals block access to the real world, and are restored afte
   assert.equal(typeof performance.now(), "number");
 });
 
-test("sim: a disk keeps acknowledged writes, and a crash drops whole batches from the end", async () => {
+test("simulator: a disk keeps acknowledged writes, and a crash drops whole batches from the end", async () => {
   let lost = 0;
   for (let seed = 1; seed <= 50; seed += 1) {
     const events = new EventQueue();
@@ -115,7 +115,7 @@ test("sim: a disk keeps acknowledged writes, and a crash drops whole batches fro
   assert.ok(lost > 0, "nothing was ever lost");
 });
 
-test("sim: a full disk refuses entries and the writes queued behind them, then recovers", async () => {
+test("simulator: a full disk refuses entries and the writes queued behind them, then recovers", async () => {
   const events = new EventQueue();
   const fired: string[] = [];
   const disk = diskOf(events, fired);
@@ -137,7 +137,7 @@ test("sim: a full disk refuses entries and the writes queued behind them, then r
   await later;
 });
 
-test("sim: after a failed sync, nothing is written until a restart", async () => {
+test("simulator: after a failed sync, nothing is written until a restart", async () => {
   const events = new EventQueue();
   const disk = diskOf(events);
   const { log } = disk.open(now);
@@ -155,7 +155,7 @@ test("sim: after a failed sync, nothing is written until a restart", async () =>
   await again;
 });
 
-test("sim: log damage is detected and reported on read", async () => {
+test("simulator: log damage is detected and reported on read", async () => {
   const events = new EventQueue();
   const disk = diskOf(events);
   disk.damage = "a record";
@@ -164,7 +164,7 @@ test("sim: log damage is detected and reported on read", async () => {
   await load;
 });
 
-test("sim: a fast or slow clock fires its timer by its own time", () => {
+test("simulator: a fast or slow clock fires its timer by its own time", () => {
   const events = new EventQueue();
   let wokenAt = -1;
   const clock: NodeClock = new NodeClock(events, () => (wokenAt = clock.now()));
@@ -182,7 +182,7 @@ test("sim: a fast or slow clock fires its timer by its own time", () => {
   assert.equal(clock.wall(), wall - 5000);
 });
 
-test("sim: a scenario depends only on its seed, and has the requested kinds of fault", () => {
+test("simulator: a scenario depends only on its seed, and has the requested kinds of fault", () => {
   assert.deepEqual(makeScenario(3, faultKinds), makeScenario(3, faultKinds));
   assert.notDeepEqual(makeScenario(3, faultKinds), makeScenario(4, faultKinds));
   const only = makeScenario(3, faultKinds, { kinds: ["crash", "net-loss"] });
@@ -195,13 +195,13 @@ test("sim: a scenario depends only on its seed, and has the requested kinds of f
   );
 });
 
-test("sim: there are at least thirty kinds of fault, with unique names", () => {
+test("simulator: there are at least thirty kinds of fault, with unique names", () => {
   const names = faultKinds.map(({ name }) => name);
   assert.equal(new Set(names).size, names.length);
   assert.ok(names.length >= 30, String(names.length));
 });
 
-test("sim: different traces have different hashes", () => {
+test("simulator: different traces have different hashes", () => {
   const hashOf = (text: string, ms: number): string => {
     const trace = new Trace(false);
     trace.time(ms);

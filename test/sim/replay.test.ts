@@ -8,7 +8,7 @@ import { simulate, type SimulateOptions } from "./simulate.ts";
 
 const SHORT = { chaosMs: 12_000, servers: 3, opsPerSecond: 40 };
 
-test("sim: a replayed run has the same hash, with or without a readable trace", async () => {
+test("simulator: a replayed run has the same hash, with or without a readable trace", async () => {
   const scenario = makeScenario(11, faultKinds, {
     ...SHORT,
     kinds: ["crash", "net-loss", "net-duplicate", "disk-lost-writes"],
@@ -37,7 +37,7 @@ const wrong: SimulateOptions["parties"] = () => ({
   ],
 });
 
-test("sim: a violation ends the run, and the scenario shrinks to the faults that cause it", async () => {
+test("simulator: a violation ends the run, and the scenario shrinks to the faults that cause it", async () => {
   const kinds = ["crash", "freeze", "net-loss", "net-delay", "clock-skew", "leadership-transfer"];
   const scenario = makeScenario(5, faultKinds, { ...SHORT, chaosMs: 60_000, kinds });
   const outcome = await simulate(scenario, { parties: wrong });
@@ -49,7 +49,7 @@ test("sim: a violation ends the run, and the scenario shrinks to the faults that
   assert.equal(small.outcome.violation?.checker, "a crash and a freeze");
 });
 
-test("sim: using the real clock ends the run with a violation", async () => {
+test("simulator: using the real clock ends the run with a violation", async () => {
   const real: SimulateOptions["parties"] = () => ({
     workloads: [],
     operations: () => 0,

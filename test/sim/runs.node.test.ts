@@ -3,4 +3,4 @@ import { test } from "node:test";
 import { seedPasses } from "./passes.ts";
 
 for (const seed of [1, 2, 3])
-  test(`sim: seed ${seed} passes all checks under its random faults`, () => seedPasses(seed));
+  test(`simulator: seed ${seed} passes all checks under its random faults`, () => seedPasses(seed));

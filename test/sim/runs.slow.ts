@@ -13,36 +13,36 @@ const SCENARIOS = new URL("scenarios/", import.meta.url);
 const PROGRAM = fileURLToPath(new URL("main.ts", import.meta.url));
 
 for (const seed of [4, 5, 6])
-  test(`sim: seed ${seed} passes all checks under its random faults`, () => seedPasses(seed));
+  test(`simulator: seed ${seed} passes all checks under its random faults`, () => seedPasses(seed));
 
-test("sim: a seed with two servers and a witness passes all checks", async () => {
+test("simulator: a seed with two servers and a witness passes all checks", async () => {
   await passes(makeScenario(2, faultKinds, { witness: true, chaosMs: CHAOS_MS }));
 });
 
-test("sim: a seed with agents that upgrade from 0.1.0 passes all checks", async () => {
+test("simulator: a seed with agents that upgrade from 0.1.0 passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { upgrade: true, chaosMs: 2 * CHAOS_MS }));
 });
 
-test("sim: a seed with ACLs on passes all checks", async () => {
+test("simulator: a seed with ACLs on passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { acl: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
-test("sim: long lists that are sent in tiny pages match the store at their index", async () => {
+test("simulator: long lists that are sent in tiny pages match the store at their index", async () => {
   await passes(makeScenario(1, faultKinds, { wide: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
 for (const name of readdirSync(SCENARIOS).filter((file) => file.endsWith(".json")))
-  test(`sim: scenario ${name} passes all checks`, async () => {
+  test(`simulator: scenario ${name} passes all checks`, async () => {
     await passes(JSON.parse(readFileSync(new URL(name, SCENARIOS), "utf8")) as Scenario);
   });
 
-test("sim: a run without faults keeps one leader throughout", async () => {
+test("simulator: a run without faults keeps one leader throughout", async () => {
   const { fired, recoveryMs } = await passes(makeScenario(1, faultKinds, { kinds: [], chaosMs: CHAOS_MS / 3 }));
   assert.deepEqual([...fired], []);
   assert.ok(recoveryMs < 1000, String(recoveryMs));
 });
 
-test("sim: a seed gives the same trace hash on Node, Bun and Deno", () => {
+test("simulator: a seed gives the same trace hash on Node, Bun and Deno", () => {
   const words = ["--seed", "26", "--seconds", "15", "--report"];
   const hashOf = (program: string, first: readonly string[]): string => {
     const { stdout, stderr } = spawnSync(program, [...first, PROGRAM, ...words], { encoding: "utf8" });

@@ -10,7 +10,7 @@ import { World } from "./world.ts";
 const ROUNDS = 4;
 const GAP_MS_MAX = 2000;
 
-test("sim: with a witness, writes resume within two seconds after the leader of two servers dies", async (t) => {
+test("simulator: with a witness, writes resume within two seconds after the leader of two servers dies", async (t) => {
   const scenario = makeScenario(1, [], { witness: true });
   const world = new World(
     { ...scenario, settings: { ...scenario.settings, electionTimeoutMs: 500, joining: false } },

@@ -187,7 +187,7 @@ function* damaged(value: unknown, path: string[] = []): Generator<[path: string,
 }
 
 for (const [type, valid] of Object.entries(VALID))
-  test(`a damaged ${type} command is either applied or refused with the field's name`, () => {
+  test(`a damaged ${type} log command is either applied or refused with the field's name`, () => {
     checkCommand(valid, 2);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
@@ -209,14 +209,14 @@ for (const [type, valid] of Object.entries(VALID))
     assert.ok(refused > 0);
   });
 
-test("a command may have fields from newer versions, but unknown commands are refused", () => {
+test("a log command may have fields from newer versions, but unknown commands are refused", () => {
   const newer = { ...kv.set("a"), newer: 1 };
   checkCommand(newer, 1);
   for (const type of ["server.restore", "constructor", "", undefined])
     assert.throws(() => checkCommand({ ...newer, type } as never, 1), /field type is missing or of the wrong type/);
 });
 
-test("a new command is kept out of the log until every server supports it", () => {
+test("a new log command is kept out of the log until every server supports it", () => {
   const command: Command = { type: "timeline.start", id: "a" };
   assert.throws(() => checkCommand(command, 1), {
     code: "refused",

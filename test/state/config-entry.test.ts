@@ -16,7 +16,7 @@ const remove = (name: string, cas: Uint64 | null = null): Command => ({
   cas,
 });
 
-test("config entries are set, replaced and deleted, with and without an index", () => {
+test("config entries are set, replaced and deleted, with and without a cas index", () => {
   const log = new Log();
   const steps: [Command, boolean, string | null][] = [
     [set("web", "http", 5), false, null],
@@ -39,7 +39,7 @@ test("config entries are set, replaced and deleted, with and without an index", 
   }
 });
 
-test("rewriting the same entry advances no index, and each kind has its own index", () => {
+test("rewriting the same config entry advances no index, and each kind has its own index", () => {
   const log = new Log();
   log.value(set("web", "http"));
   log.value(set("global", "http", null, "proxy-defaults"));
@@ -59,7 +59,7 @@ test("rewriting the same entry advances no index, and each kind has its own inde
   );
 });
 
-test("an entry keeps a field named __proto__ as an ordinary field", () => {
+test("a config entry keeps a field named __proto__ as an ordinary field", () => {
   const log = new Log();
   const entry = JSON.parse('{"Kind":"mesh","Name":"mesh","__proto__":{"x":1}}') as { Kind: string; Name: string };
   log.value({ type: "config.set", entry, cas: null });

@@ -20,7 +20,7 @@ const replicate = (epoch: number, commands: Command[], more: Primary | null = nu
   primary: more,
 });
 
-test("federation: a newer primary replaces an older one, but never the reverse", () => {
+test("federation: a newer primary datacenter replaces an older one, but never the reverse", () => {
   const log = new Log();
   const now = (): string => {
     const known = log.store.federation().value?.Primary;
@@ -54,7 +54,7 @@ test("federation: a store keeps its first ID, and records the index of a restore
   assert.notEqual(restored.hash(), log.store.hash());
 });
 
-test("federation: restoring an older backup does not undo a move of the primary", () => {
+test("federation: restoring an older backup does not undo a move of the primary datacenter", () => {
   const log = new Log();
   log.value(set({ storeId: "one" }));
   const backup = [...log.store.snapshot().records()];
@@ -70,7 +70,7 @@ test("federation: restoring an older backup does not undo a move of the primary"
   assert.equal(older.federation().value?.Primary, null);
 });
 
-test("federation: replicated data is accepted only from the current primary", () => {
+test("federation: replicated data is accepted only from the current primary datacenter", () => {
   const log = new Log();
   assert.equal(log.value(replicate(0, [entry("a")])), true);
   log.value(set({ primary: primary("dc3", 1) }));
@@ -84,7 +84,7 @@ test("federation: replicated data is accepted only from the current primary", ()
   );
 });
 
-test("federation: an entry in flight when the primary stepped down writes nothing", () => {
+test("federation: an entry in flight when the primary datacenter stepped down writes nothing", () => {
   const log = new Log();
   log.value(set({ primary: primary("dc2", 1) }));
   log.value(entry("a"));
@@ -96,14 +96,14 @@ test("federation: an entry in flight when the primary stepped down writes nothin
   }
 });
 
-test("federation: a takeover and the old primary's last data are applied in one entry", () => {
+test("federation: a takeover and the old primary datacenter's last data are applied in one entry", () => {
   const log = new Log();
   assert.equal(log.value(replicate(0, [entry("a")], primary("dc2", 1))), true);
   assert.deepEqual(log.store.federation().value?.Primary, primary("dc2", 1));
   assert.notEqual(log.store.configEntry("service-defaults", "a").value, null);
 });
 
-test("federation: an unchanged rule keeps its start index, and a removed rule loses its links and stamps", () => {
+test("an unchanged KV replication rule keeps its start index, and a removed one loses its state", () => {
   const log = new Log();
   const rule = { From: "dc1", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" };
   const other = { From: "dc1", Prefix: "b/", ToPrefix: "b/", Mode: "two-way" };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { sameData, sameRecord } from "../../src/state/equal.ts";
 import { fold, isKeyPart, keyOf, prefixEnd } from "../../src/state/key.ts";
 
-test("fold lowercases only A to Z", () => {
+test("case folding of names lowercases only A to Z", () => {
   assert.equal(fold("AbZ-é-É-İ"), "abz-é-É-İ");
   assert.equal(fold("abc"), "abc");
   assert.equal(keyOf("A", "b"), "a\u0000b");
@@ -11,7 +11,7 @@ test("fold lowercases only A to Z", () => {
   assert.deepEqual([isKeyPart("a b"), isKeyPart("a\u0000")], [true, false]);
 });
 
-test("prefixEnd is the smallest string above all strings with the prefix", () => {
+test("the end of a prefix's key range is the smallest string above all strings with that prefix", () => {
   const table: [string, string | null][] = [
     ["", null],
     ["a", "b"],
@@ -23,7 +23,7 @@ test("prefixEnd is the smallest string above all strings with the prefix", () =>
   for (const [prefix, end] of table) assert.equal(prefixEnd(prefix), end);
 });
 
-test("sameData compares plain data deeply", () => {
+test("the store compares plain data deeply", () => {
   const same: [unknown, unknown][] = [
     [1, 1],
     [{ a: [1, { b: null }] }, { a: [1, { b: null }] }],
@@ -51,7 +51,7 @@ test("sameData compares plain data deeply", () => {
   for (const [a, b] of other) assert.ok(!sameData(a, b));
 });
 
-test("sameRecord ignores top-level indexes, but compares nested ones", () => {
+test("comparing two records ignores their top-level indexes, but not nested ones", () => {
   assert.ok(sameRecord({ a: 1, CreateIndex: 1, ModifyIndex: 2 }, { a: 1 }));
   assert.ok(!sameRecord({ a: 1, CreateIndex: 1 }, { a: 2, CreateIndex: 1 }));
   assert.ok(!sameRecord({ a: { CreateIndex: 1 } }, { a: { CreateIndex: 2 } }));

@@ -16,7 +16,7 @@ const LIMITS = { versionsMax: 3, bytesMax: 1_000_000 };
 const shown = ({ Versions }: Feed): string =>
   Versions.map(({ Key, Value }) => `${Key}=${text(Value) ?? "-"}`).join(" ");
 
-test("change feed: changes and deletions come in order, in pages", () => {
+test("KV change feed: changes and deletions come in order, in pages", () => {
   const log = new Log();
   for (const key of ["a/3", "a/1", "b", "a/2", "a/4"]) log.value(kv.set(key, key));
   log.value(kv.delete("a/1"));
@@ -33,7 +33,7 @@ test("change feed: changes and deletions come in order, in pages", () => {
   assert.equal(shown(log.store.kvChanges({ prefix: "a/", index, after, ...LIMITS }).value), "");
 });
 
-test("change feed: one command's changes are paged by key, and none is missed", () => {
+test("KV change feed: one command's changes are paged by key, and none is missed", () => {
   const log = new Log();
   for (let i = 0; i < 8; i += 1) log.value(kv.set(`k${i}`));
   const since = log.index;
@@ -48,7 +48,7 @@ test("change feed: one command's changes are paged by key, and none is missed", 
   assert.deepEqual(seen, ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"]);
 });
 
-test("change feed: it reports when unseen deletions have been reaped", () => {
+test("the KV change feed reports when deletions that a reader has not seen have been reaped", () => {
   const log = new Log();
   log.value(kv.set("a"));
   const since = log.index;
@@ -61,7 +61,7 @@ test("change feed: it reports when unseen deletions have been reaped", () => {
   assert.equal(known(log.index), true);
 });
 
-test("change feed: a reader that is far behind must scan all keys", () => {
+test("KV change feed: a reader that is far behind must scan all keys", () => {
   const log = new Log();
   const known = (): boolean => log.store.kvChanges({ prefix: "", index: 1, after: "", ...LIMITS }).value.Known;
   for (let i = 0; i < 32_768; i += 1) log.apply(kv.set(`k${i}`));
@@ -70,7 +70,7 @@ test("change feed: a reader that is far behind must scan all keys", () => {
   assert.equal(known(), false);
 });
 
-test("change feed: a reader can continue after a full scan, even if many keys changed meanwhile", () => {
+test("KV change feed: a reader can continue after a full scan, even if many keys changed meanwhile", () => {
   const log = new Log();
   for (let i = 0; i < 160_000; i += 1) log.apply(kv.set(`k${i}`));
   const since = log.index;
@@ -78,7 +78,7 @@ test("change feed: a reader can continue after a full scan, even if many keys ch
   assert.equal(log.store.kvChanges({ prefix: "", index: since, after: "", ...LIMITS }).value.Known, true);
 });
 
-test("an answer respects its byte limit, but always has at least one version", () => {
+test("KV replication: an answer respects its byte limit, but always has at least one version", () => {
   const log = new Log();
   for (const key of ["a", "b", "c"]) log.value(kv.set(key, "x".repeat(100)));
   const feed = (bytesMax: number): string =>
@@ -89,7 +89,7 @@ test("an answer respects its byte limit, but always has at least one version", (
   assert.deepEqual([feed(1), feed(250), feed(1000)], ["a", "ab", "abc"]);
 });
 
-test("a full scan pages keys in name order, and includes the deletions of stamped keys", () => {
+test("KV replication: a full scan pages keys in name order, and includes the deletions of stamped keys", () => {
   const log = new Log();
   log.value({
     type: "federation.set",
@@ -108,7 +108,7 @@ test("a full scan pages keys in name order, and includes the deletions of stampe
   assert.deepEqual(parts, ["s/1=s/1 s/2=s/2", "s/3=- s/4=s/4", "s/5=s/5"]);
 });
 
-test("stamps: a key deleted by its session counts as a local write, but a lock alone does not", () => {
+test("KV replication: a key deleted by its session counts as a local write, but a lock alone does not", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n", { Behavior: "delete" }) });
@@ -130,7 +130,7 @@ test("stamps: a key deleted by its session counts as a local write, but a lock a
   assert.equal(stamp(), "dc1 300 -");
 });
 
-test("stamps: a write's stamp is later than the one it replaces, whatever the clock says", () => {
+test("KV replication: a write's stamp is later than the one it replaces, whatever the clock says", () => {
   const log = new Log();
   log.value({
     type: "federation.set",
@@ -417,7 +417,7 @@ const SHAPES: readonly (readonly [string, Readonly<Record<string, readonly strin
 ];
 
 for (const [title, froms] of SHAPES)
-  test(`datacenters converge under any schedule: ${title}`, () => {
+  test(`KV replication: datacenters converge under any schedule: ${title}`, () => {
     let distinct = 0;
     for (let seed = 1; seed <= 150; seed += 1) {
       const contents = schedule(seed, froms);
@@ -427,7 +427,7 @@ for (const [title, froms] of SHAPES)
     assert.ok(distinct > 100, "they hold something");
   });
 
-test("an idle reader resumes at its position, even after tombstones are reaped", () => {
+test("KV replication: an idle reader resumes at its position, even after tombstones are reaped", () => {
   const rule: KVRuleInput = { From: "dc1", Prefix: "s/", ToPrefix: "s/", Mode: "one-way" };
   const source = new Place("dc1", []);
   const target = new Place("dc2", [rule], true);
@@ -449,7 +449,7 @@ test("an idle reader resumes at its position, even after tombstones are reaped",
   );
 });
 
-test("a newer version with an unchanged value still propagates through a third datacenter", () => {
+test("KV replication: a newer version with an unchanged value still propagates through a third datacenter", () => {
   const rule = (From: string): KVRuleInput => ({ ...RULE, From });
   const [dc1, dc2, dc3] = [
     new Place("dc1", [rule("dc2")]),
@@ -469,7 +469,7 @@ test("a newer version with an unchanged value still propagates through a third d
   assert.deepEqual([dc1, dc2, dc3].map(content), ["s/k=on/0", "s/k=on/0", "s/k=on/0"]);
 });
 
-test("a copy converges on its source despite leader changes, stray writes and reaped tombstones", () => {
+test("a KV copy converges on its source despite leader changes, stray writes and reaped tombstones", () => {
   const rule: KVRuleInput = { From: "dc1", Prefix: "s/", ToPrefix: "copy/", Mode: "one-way" };
   for (let seed = 1; seed <= 150; seed += 1) {
     const random = new Random(seed);

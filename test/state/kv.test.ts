@@ -222,7 +222,7 @@ test("a prefix's index is that of the last write or deletion under it", () => {
   assert.deepEqual(indexes(), [6, 6, 2, 4, 1]);
 });
 
-test("a value is shared, not copied", () => {
+test("the store shares a key's value instead of copying it", () => {
   const log = new Log();
   const value = bytes("x");
   log.value({ type: "kv.set", key: "k", value, flags: 0 });

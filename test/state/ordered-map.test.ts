@@ -60,7 +60,7 @@ function randomKey(next: (n: number) => number): string {
 }
 
 for (const seed of [1, 2, 3]) {
-  test(`a map and its snapshots match a sorted array under random writes, seed ${seed}`, () => {
+  test(`an ordered map and its snapshots match a sorted array under random writes, seed ${seed}`, () => {
     const next = random(seed);
     const map = createOrderedMap<Item>((item) => item.weight);
     const model = new Map<string, Item>();
@@ -91,7 +91,7 @@ for (const seed of [1, 2, 3]) {
   });
 }
 
-test("a map holds all keys after loading in ascending or descending order", () => {
+test("an ordered map holds all keys after loading in ascending or descending order", () => {
   for (const descending of [false, true]) {
     const map = createOrderedMap<number>((value) => value);
     const keys = Array.from({ length: 20_000 }, (_, i) => String(i).padStart(6, "0"));
@@ -107,7 +107,7 @@ test("a map holds all keys after loading in ascending or descending order", () =
   }
 });
 
-test("concurrent writes do not affect a scan of a snapshot", () => {
+test("concurrent writes do not affect a scan of an ordered map's snapshot", () => {
   const map = createOrderedMap<number>();
   for (let i = 0; i < 1000; i++) map.set(`k${i}`, i);
   const expected = [...map.scan()];
@@ -121,7 +121,7 @@ test("concurrent writes do not affect a scan of a snapshot", () => {
   assert.equal(map.size, 1000);
 });
 
-test("keys are sorted by UTF-16 code unit", () => {
+test("an ordered map sorts its keys by UTF-16 code unit", () => {
   const keys = ["", "A", "a", "a\u0000", "a\u0000b", "aa", "é", "\ud800\udc00", "\uffff"];
   const map = createOrderedMap<number>();
   for (const key of keys.toReversed()) map.set(key, 0);
@@ -131,7 +131,7 @@ test("keys are sorted by UTF-16 code unit", () => {
   );
 });
 
-test("collect and hasPrefix treat the prefix as plain text", () => {
+test("an ordered map's prefix searches treat the prefix as plain text", () => {
   const map = createOrderedMap<number>();
   for (const [i, key] of ["a", "ab", "ab\uffff", "ab\uffffc", "ac", "b"].entries()) map.set(key, i);
   assert.deepEqual(collect(map, "ab"), [1, 2, 3]);
@@ -142,7 +142,7 @@ test("collect and hasPrefix treat the prefix as plain text", () => {
   assert.equal(hasPrefix(createOrderedMap<number>(), ""), false);
 });
 
-test("visit stops when its callback says so", () => {
+test("a visit of an ordered map stops when its callback says so", () => {
   const map = createOrderedMap<number>();
   for (let i = 0; i < 500; i++) map.set(String(i).padStart(3, "0"), i);
   const seen: number[] = [];

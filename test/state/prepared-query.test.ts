@@ -8,7 +8,7 @@ const ID = "f004177f-2c28-83b7-4229-eacc25fe55d1";
 const template = { Template: { Type: "name_prefix_match", Regexp: "", RemoveEmptyTags: false } };
 const set = (input: Unindexed<PreparedQuery>): Command => ({ type: "query.set", query: input });
 
-test("a query is created and replaced by ID, and an identical write advances no index", () => {
+test("a prepared query is created and replaced by ID, and an identical write advances no index", () => {
   const log = new Log();
   assert.equal(log.value(set(query(ID, "find"))), ID);
   log.value(set(query(ID, "find", { DNS: { TTL: "10s" } })));
@@ -23,7 +23,7 @@ test("a query is created and replaced by ID, and an identical write advances no 
   assert.equal(log.value({ type: "query.delete", id: ID }), true);
 });
 
-test("a refused query returns Consul's error", () => {
+test("a refused prepared query returns Consul's error", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n") });
@@ -42,7 +42,7 @@ test("a refused query returns Consul's error", () => {
   log.value(set(query("t", "", { ...template, DNS: { TTL: "1s" } })));
 });
 
-test("a name resolves by ID, then by name, then to the template with the longest prefix", () => {
+test("a prepared query is found by ID, then by name, then as the template with the longest prefix", () => {
   const log = new Log();
   log.value(set(query("a", "geo-exact")));
   log.value(set(query("b", "geo-", template)));
@@ -66,7 +66,7 @@ test("a name resolves by ID, then by name, then to the template with the longest
   assert.deepEqual(resolve("plainer"), ["e", true, false]);
 });
 
-test("the template for a very long name is found quickly", () => {
+test("the query template for a very long name is found quickly", () => {
   const log = new Log();
   log.value(set(query("a", "geo-", template)));
   log.value(set(query("b", "geo-eu-", template)));

@@ -166,7 +166,7 @@ test("a snapshot from a newer version gets an upgrade error, not a corruption er
     });
 });
 
-test("a restorer accepts records one at a time", () => {
+test("a store can be restored from a snapshot's records one at a time", () => {
   const { store } = filled();
   const restorer = new StateRestorer();
   for (const record of store.snapshot().records()) restorer.add(record);

@@ -9,7 +9,7 @@ function hashOf(value: unknown): string {
   return hash.toString();
 }
 
-test("different values have different hashes", () => {
+test("different values have different state hashes", () => {
   const values: unknown[] = [
     0,
     1,
@@ -47,13 +47,13 @@ test("different values have different hashes", () => {
   assert.equal(new Set(values.map(hashOf)).size, values.length);
 });
 
-test("field order and undefined fields do not affect the hash", () => {
+test("field order and undefined fields do not affect the state hash", () => {
   assert.equal(hashOf({ a: 1, b: { c: 2, d: 3 } }), hashOf({ b: { d: 3, c: 2 }, a: 1 }));
   assert.equal(hashOf({ a: 1, b: undefined }), hashOf({ a: 1 }));
   assert.equal(hashOf(Object.assign(Object.create(null) as object, { a: 1 })), hashOf({ a: 1 }));
 });
 
-test("adding and removing values in any order restores the hash", () => {
+test("adding and removing values in any order restores the state hash", () => {
   const hash = new StateHash();
   const entry = (key: string) => ({ Kind: "k", Name: key, CreateIndex: 1, ModifyIndex: 1 });
   const empty = hash.toString();

@@ -86,7 +86,7 @@ function newStorage(): StateStorage & { dump(): unknown[][] } {
 const tablesAt = (level: number, storage: StateStorage | null = null) => Object.assign(new Tables(storage), { level });
 const recordsOf = (store: StateStore) => [...store.snapshot().records()];
 
-test("tables: every file is listed, and names and positions do not clash", () => {
+test("every state table's file is listed, and the tables' names and positions do not clash", () => {
   const files = readdirSync(new URL("../../src/state/tables/", import.meta.url));
   const listed = TABLES.map(({ name }) => `${name.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}.ts`);
   assert.deepEqual(files.sort(), [...listed, "index.ts"].sort());
@@ -151,7 +151,7 @@ for (const table of TABLES) {
   });
 }
 
-test("tables: all survive a restore onto storage and a restart, and STATE_TABLES covers their rows", () => {
+test("all state tables survive a restore onto storage and a restart, and STATE_TABLES covers their rows", () => {
   const records = recordsOf(log.store);
   const storage = newStorage();
   const restorer = new StateRestorer(storage);
@@ -161,7 +161,7 @@ test("tables: all survive a restore onto storage and a restart, and STATE_TABLES
   assert.deepEqual(storage.dump(), []);
 });
 
-test("tables: at level 1, the stored rows, snapshot and mark match version 0.1.0", async () => {
+test("at level 1, the state tables' stored rows, snapshot and mark match version 0.1.0", async () => {
   const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };

@@ -27,7 +27,7 @@ test("reaping drops tombstones up to the index, and no index goes backwards", ()
   assert.deepEqual(indexes(), [7, 7, 7, 7, 7, 7]);
 });
 
-test("reaping nothing advances no index", () => {
+test("reaping no tombstones advances no index", () => {
   const log = new Log();
   log.value(kv.set("a"));
   assert.deepEqual(log.apply({ type: "tombstone.reap", index: 2 }).topics, []);
@@ -48,7 +48,7 @@ test("a recreated key loses its tombstone, and gets a new one when it is deleted
   assert.equal(log.value({ type: "tombstone.reap", index: 6 }), 1);
 });
 
-test("the topics of deleted records stay until reaped, and those of live records always stay", () => {
+test("the watch topics of deleted records stay until reaped, and those of live records always stay", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   log.value(register("m", { service: service("db") }));
@@ -80,7 +80,7 @@ test("the topics of deleted records stay until reaped, and those of live records
   assert.equal(log.store.healthService("web").index, log.index);
 });
 
-test("the queue returns each pushed item exactly once", () => {
+test("the queue of tombstones to reap returns each item exactly once", () => {
   const queue = new ReapQueue();
   const taken: string[] = [];
   for (let i = 1; i <= 100; i++) queue.push(`k${i}`, i);

@@ -62,7 +62,7 @@ const table: [name: string, change: Change, topics: string[]][] = [
 ];
 
 for (const [name, change, topics] of table) {
-  test(`the topics of ${name}`, () => {
+  test(`a change of ${name} notifies the expected watch topics`, () => {
     assert.deepEqual(topicsOf(change), topics);
   });
 }

@@ -79,7 +79,7 @@ test("waiters wake in order, and one added during a notify waits for the next", 
   assert.deepEqual(woken, [0, 1, 2, 3, 4, 100]);
 });
 
-test("onTouch is called once per notify, before any waiter wakes, until it is cancelled", () => {
+test("a listener for all changes is called once per notification, before any waiter, until cancelled", () => {
   const watches = new Watches();
   const calls: string[] = [];
   watches.add(["nodes"], 0, () => calls.push("wake"));
@@ -94,7 +94,7 @@ test("onTouch is called once per notify, before any waiter wakes, until it is ca
   assert.deepEqual([calls.length, watches.size], [3, 0]);
 });
 
-test("notifyAll wakes every waiter, whatever its index", () => {
+test("notifying all waiters wakes each one, whatever its index", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes"], 1e12, () => woken++);

@@ -51,11 +51,11 @@ const unsupported =
   };
 
 for (const [name, flags, settings, says] of REFUSED)
-  test(`${name} is refused rather than ignored`, async () => {
+  test(`the test helper's agent refuses ${name} rather than ignoring it`, async () => {
     await assert.rejects(startTestAgent({ flags, settings }), unsupported(says));
   });
 
-test("unsupported settings are also refused when bootstrap servers are passed in", async () => {
+test("the test helper's agent refuses unsupported settings even when given bootstrap servers", async () => {
   for (const [settings, says] of [[{ ...FILES, verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
     const config = testConfig({ settings });
     const made = createAgent({ config, platform: new TestPlatform({}), bootstrap: { servers: [] }, stopped: () => {} });
@@ -63,7 +63,7 @@ test("unsupported settings are also refused when bootstrap servers are passed in
   }
 });
 
-test("a reload refuses unsupported settings, as a start does", async () => {
+test("the test helper's agent refuses unsupported settings on a reload, as at a start", async () => {
   const { running, stop } = await startTestAgent();
   try {
     const config = testConfig({ settings: { ...FILES, verify_outgoing: true } });

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decodeBase64, decodeBase64Url, encodeBase64, encodeBase64Url } from "../../src/util/base64.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 
-test("base64: the vectors of RFC 4648", () => {
+test("base64 matches the test vectors of RFC 4648", () => {
   const vectors: readonly [string, string][] = [
     ["", ""],
     ["f", "Zg=="],
@@ -32,12 +32,12 @@ test("base64: every length and byte value round-trips", () => {
   }
 });
 
-test("decodeBase64: line breaks are skipped", () => {
+test("decoding base64 skips line breaks", () => {
   for (const text of ["YW\nJj", "\r\nYWJj\r\n", "YWJ\nj"]) assert.deepEqual([...decodeBase64(text)], [97, 98, 99]);
   assert.deepEqual([...decodeBase64("YQ=\n=")], [97]);
 });
 
-test("decodeBase64: the error for bad input gives the byte's position", () => {
+test("the error for invalid base64 gives the byte's position", () => {
   const bad: readonly [string, number][] = [
     ["YQ", 0],
     ["YQ=", 3],

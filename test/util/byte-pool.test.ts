@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { allocate } from "../../src/util/byte-pool.ts";
 
-test("allocate: arrays are zeroed, have the requested length and do not overlap", () => {
+test("arrays from the byte pool are zeroed, have the requested length and do not overlap", () => {
   const lengths = [0, 1, 200, 1024, 1025, 5000, 7, 1000, 1000, 1000, 1000, 3];
   const arrays = lengths.map((length) => allocate(length));
   for (const [i, array] of arrays.entries()) {

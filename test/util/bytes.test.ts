@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { concat, equal, hex, isUtf8, isUuid, longUtf8, text, utf8, uuid } from "../../src/util/bytes.ts";
 
-test("utf8 and text round-trip, keep a byte order mark and replace invalid bytes", () => {
+test("UTF-8 conversion round-trips, keeps a byte order mark and replaces invalid bytes", () => {
   assert.deepEqual([...utf8("é")], [0xc3, 0xa9]);
   assert.equal(text(utf8("\ufeffaé😀")), "\ufeffaé😀");
   assert.equal(text(Uint8Array.from([0x61, 0xff])), "a\ufffd");
@@ -10,7 +10,7 @@ test("utf8 and text round-trip, keep a byte order mark and replace invalid bytes
   assert.equal(isUtf8(Uint8Array.from([0x61, 0xff])), false);
 });
 
-test("concat and equal", () => {
+test("byte arrays are concatenated and compared correctly", () => {
   const whole = concat([utf8("ab"), utf8(""), utf8("c")]);
   assert.ok(equal(whole, utf8("abc")));
   assert.equal(equal(whole, utf8("abd")), false);
@@ -18,7 +18,7 @@ test("concat and equal", () => {
   assert.equal(concat([]).length, 0);
 });
 
-test("hex, uuid and isUuid", () => {
+test("bytes are formatted as hex and as UUIDs, and UUIDs are recognized", () => {
   const bytes = Uint8Array.from({ length: 16 }, (_, i) => i * 17);
   assert.equal(hex(bytes), "00112233445566778899aabbccddeeff");
   assert.equal(uuid(bytes), "00112233-4455-6677-8899-aabbccddeeff");
@@ -35,7 +35,7 @@ test("hex, uuid and isUuid", () => {
   }
 });
 
-test("longUtf8 matches utf8 wherever a multi-byte character falls", () => {
+test("the UTF-8 encoder for long texts matches the plain one wherever a multi-byte character falls", () => {
   for (const wide of ["", "é", "€", "😀", "é😀€😀"])
     for (const before of [0, 1, 40, 5000])
       for (let after = 0; after < 8; after += 1) {

@@ -25,7 +25,7 @@ test("crc32c: an incremental checksum matches the whole at every split", () => {
   }
 });
 
-test("crc32c: it matches the bitwise definition for every length up to 40", () => {
+test("CRC-32C matches its bitwise definition for every length up to 40", () => {
   for (let length = 0; length <= 40; length++) {
     const bytes = Uint8Array.from({ length }, (_, i) => (i * 151 + length) & 255);
     let crc = 0xffffffff;

@@ -39,7 +39,7 @@ const service = object(
   { snakeCase: true, aliases: { Name: ["ServiceName"] } },
 );
 
-test("object: absent fields, nulls and absent objects decode to zero values", () => {
+test("request decoding: absent fields, nulls and absent objects decode to zero values", () => {
   const zero: Decoded<typeof service> = decode(service, null);
   assert.deepEqual(Object.keys(zero), [
     "Name",
@@ -72,7 +72,7 @@ test("object: absent fields, nulls and absent objects decode to zero values", ()
   assert.deepEqual(decode(service, nulls), zero);
 });
 
-test("object: keys match in any case, by alias and with underscores", () => {
+test("request decoding: keys match in any case, by alias and with underscores", () => {
   const decoded = decode(service, {
     SERVICENAME: "web",
     port: 80,
@@ -88,7 +88,7 @@ test("object: keys match in any case, by alias and with underscores", () => {
   assert.equal(decode(object({ A: int }), { A: 2, a: 1 }).A, 1);
 });
 
-test("object: unknown fields are an error only when strict", () => {
+test("request decoding: unknown fields are an error only when strict", () => {
   assert.deepEqual(decode(object({ A: int }), { A: 1, Nope: 1 }), { A: 1 });
   assert.throws(() => decode(object({ A: int }, { strict: true }), { A: 1, 'No"pe': 1 }), {
     name: "DecodeError",
@@ -96,14 +96,14 @@ test("object: unknown fields are an error only when strict", () => {
   });
 });
 
-test("map: a decoded map inherits no keys", () => {
+test("a decoded map inherits no keys", () => {
   const meta = decode(map(string), JSON.parse('{"__proto__":"x","constructor":"y"}'));
   assert.equal(meta["__proto__"], "x");
   assert.equal(meta["constructor"], "y");
   assert.equal(meta["toString"], undefined);
 });
 
-test("decode: values of each kind", () => {
+test("request decoding reads values of each kind", () => {
   const table: readonly [Decoder<unknown>, unknown, unknown][] = [
     [uint64, 18_446_744_073_709_551_615n, 18_446_744_073_709_551_615n],
     [uint64, 7, 7],
@@ -124,7 +124,7 @@ test("decode: values of each kind", () => {
   assert.equal(decode(bytes, null).length, 0);
 });
 
-test("decode: a type error names the field and the value that was sent", () => {
+test("request decoding: a type error names the field and the value that was sent", () => {
   const table: readonly [Decoder<unknown>, unknown, string][] = [
     [service, { Name: 5 }, "json: cannot unmarshal number 5 into field Name of type string"],
     [service, { Port: "80" }, "json: cannot unmarshal string into field Port of type int"],

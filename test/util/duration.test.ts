@@ -27,14 +27,14 @@ const readings: readonly [string, number, string][] = [
   ["1s1s", 2e9, "2s"],
 ];
 
-test("parseDuration and formatDuration match Go", () => {
+test("durations are parsed and formatted as in Go", () => {
   for (const [text, ns, written] of readings) {
     assert.equal(parseDuration(text), ns, text);
     assert.equal(formatDuration(ns), written, text);
   }
 });
 
-test("parseDuration gives the same errors as Go", () => {
+test("an invalid duration gets the same error as in Go", () => {
   const errors: readonly [string, string][] = [
     ["", 'time: invalid duration ""'],
     ["abc", 'time: invalid duration "abc"'],
@@ -52,12 +52,12 @@ test("parseDuration gives the same errors as Go", () => {
   for (const [text, message] of errors) assert.throws(() => parseDuration(text), { message }, text);
 });
 
-test("durationMs keeps fractions of a millisecond", () => {
+test("a duration in milliseconds keeps its fraction", () => {
   assert.equal(durationMs("1.5s"), 1500);
   assert.equal(durationMs("250us"), 0.25);
 });
 
-test("parseDuration: reads back whatever formatDuration writes", () => {
+test("every formatted duration is parsed back to the same value", () => {
   const random = new Random(3);
   for (let i = 0; i < 5000; i += 1) {
     const ns = Math.floor(random.float() * 10 ** random.below(16)) * (random.below(2) === 0 ? 1 : -1);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Heap, type HeapEntry } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
 
-test("Heap: entries pop in time order, and ties pop in insertion order", () => {
+test("priority queue: entries pop in time order, and ties pop in insertion order", () => {
   const heap = new Heap<string>();
   for (const [at, value] of [
     [3, "c"],
@@ -20,7 +20,7 @@ test("Heap: entries pop in time order, and ties pop in insertion order", () => {
   assert.equal(heap.peek(), undefined);
 });
 
-test("Heap: an entry can be cancelled only once, and not after it is popped", () => {
+test("priority queue: an entry can be cancelled only once, and not after it is popped", () => {
   const heap = new Heap<string>();
   const a = heap.push(1, "a");
   const b = heap.push(2, "b");
@@ -32,7 +32,7 @@ test("Heap: an entry can be cancelled only once, and not after it is popped", ()
   assert.equal(heap.size, 1);
 });
 
-test("Heap: agrees with a sorted list under random pushes, pops and cancels", () => {
+test("the priority queue agrees with a sorted list under random pushes, pops and cancels", () => {
   const random = new Random(5);
   const heap = new Heap<number>();
   let model: { at: number; id: number; handle: HeapEntry<number> }[] = [];

@@ -10,7 +10,7 @@ function of(values: Iterable<number>): Histogram {
   return histogram;
 }
 
-test("a quantile is within a sixteenth of the exact value", () => {
+test("a histogram's quantile is within a sixteenth of the exact value", () => {
   const values = Array.from({ length: 10_000 }, (_, i) => 0.001 * 1.0017 ** i);
   const histogram = of(values);
   for (const q of [0.001, 0.1, 0.5, 0.9, 0.99, 0.999, 1]) {
@@ -29,7 +29,7 @@ test("two histograms can be read as one", () => {
   assert.ok(of([1]).quantile(0.5, of([100])) < 2);
 });
 
-test("values beyond the buckets count in the outermost ones", () => {
+test("values beyond a histogram's buckets count in the outermost ones", () => {
   const cases: [number, (found: number) => boolean][] = [
     [0, (found) => found === 0],
     [-5, (found) => found === 0],

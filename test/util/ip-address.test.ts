@@ -45,7 +45,7 @@ const addresses: readonly [string, string | null][] = [
   ["::1.2.3.256", null],
 ];
 
-test("parseIp and formatIp: every form", () => {
+test("every form of IP address is parsed and formatted", () => {
   for (const [text, wanted] of addresses) {
     const address = parseIp(text);
     assert.equal(address === null ? null : formatIp(address), wanted, text);
@@ -70,7 +70,7 @@ const networks: readonly [string, string | null][] = [
   ["::ffff:10.1.2.3/95", null],
 ];
 
-test("parseCidr and formatCidr: every form", () => {
+test("every form of CIDR network is parsed and formatted", () => {
   for (const [text, wanted] of networks) {
     const network = parseCidr(text);
     assert.equal(network === null ? null : formatCidr(network), wanted, text);
@@ -93,7 +93,7 @@ const members: readonly [string, string, boolean][] = [
   ["10.0.0.0/8", "::ffff:10.1.1.1", true],
 ];
 
-test("networkContains: inside, outside, across families", () => {
+test("a network's membership test handles addresses inside, outside and of the other family", () => {
   for (const [cidr, address, wanted] of members) {
     const [network, ip] = [parseCidr(cidr), parseIp(address)];
     assert.ok(network !== null && ip !== null);
@@ -101,7 +101,7 @@ test("networkContains: inside, outside, across families", () => {
   }
 });
 
-test("isUnspecified, maskIp and joinHostPort", () => {
+test("IP addresses are recognized as unspecified, masked, and joined with a port", () => {
   const [any4, any6, loopback] = ["0.0.0.0", "::", "127.0.0.1"].map((text) => parseIp(text));
   assert.ok(any4 && any6 && loopback);
   assert.deepEqual([any4, any6, loopback].map(isUnspecified), [true, true, false]);

@@ -4,7 +4,7 @@ import { decode, encode } from "../../src/codec/value.ts";
 import { JsonError, parseJson, parseJsonBody, stringifyJson, stringifyWithoutBytes } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
 
-test("parseJson: integers past 2^53 are exact", () => {
+test("JSON parser: integers past 2^53 are exact", () => {
   const value = parseJson(
     '{"Flags":18446744073709551615,"Less":-9223372036854775808,"Safe":1234567890123456,"Float":1.5e20}',
   );
@@ -19,7 +19,7 @@ test("parseJson: integers past 2^53 are exact", () => {
   assert.equal(parseJson("9".repeat(300)), 1e300);
 });
 
-test("parseJson: a number outside the float range is refused", () => {
+test("JSON parser: a number outside the float range is refused", () => {
   const rows: readonly string[] = ['{"a":1e400}', '{"a":[1, -1.5E+309]}', "[1e999999]", `{"a":${"9".repeat(400)}}`];
   for (const text of rows) {
     assert.throws(() => parseJson(text), { name: "JsonError", message: /^json: cannot unmarshal number / }, text);
@@ -28,14 +28,14 @@ test("parseJson: a number outside the float range is refused", () => {
   assert.deepEqual(parseJson('{"a":1e308,"b":"x: 1e400","c":1e-400}'), { a: 1e308, b: "x: 1e400", c: 0 });
 });
 
-test("parseJson: an integer beyond 64 bits becomes a float", () => {
+test("JSON parser: an integer beyond 64 bits becomes a float", () => {
   for (const text of ["18446744073709551616", "99999999999999999999", "-9223372036854775809"]) {
     assert.equal(parseJson(text), Number(text));
     assert.deepEqual(decode(encode(parseJson(text))), Number(text));
   }
 });
 
-test("parseJson: __proto__ is an ordinary key in every parser", () => {
+test("JSON parser: __proto__ is an ordinary key in every parser", () => {
   for (const text of ['{"__proto__":{"admin":true}}', '{"__proto__":{"admin":true},"n":12345678901234567890}']) {
     const value = parseJson(text) as Record<string, unknown>;
     assert.equal(Object.getPrototypeOf(value), Object.prototype);
@@ -44,11 +44,11 @@ test("parseJson: __proto__ is an ordinary key in every parser", () => {
   }
 });
 
-test("parseJson: a lone surrogate becomes U+FFFD in values and keys, as in Go", () => {
+test("JSON parser: a lone surrogate becomes U+FFFD in values and keys, as in Go", () => {
   assert.deepEqual(parseJson('{"a\\uDC00":"\\ud83d\\ude00 \\ud800x"}'), { "a\ufffd": "\u{1f600} \ufffdx" });
 });
 
-test("parseJson: depth is limited to 64, not counting brackets in strings", () => {
+test("JSON parser: depth is limited to 64, not counting brackets in strings", () => {
   const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
   assert.ok(Array.isArray(parseJson(nested(64))));
   assert.throws(() => parseJson(nested(65)), { message: "exceeded max depth" });
@@ -89,11 +89,11 @@ const malformed: readonly [string, string][] = [
   ['"\\u12G4"', "invalid character 'G' in \\u hexadecimal character escape"],
 ];
 
-test("parseJson: error messages match Go's", () => {
+test("JSON parser: error messages match Go's", () => {
   for (const [text, message] of malformed) assert.throws(() => parseJson(text), { name: "JsonError", message }, text);
 });
 
-test("parseJsonBody: reads the first value, and reports EOF for truncated text", () => {
+test("a JSON body is read up to its first value, and truncated text reports EOF", () => {
   assert.deepEqual(parseJsonBody('{"a":1} trailing'), { a: 1 });
   assert.throws(() => parseJsonBody(""), { message: "EOF", truncated: true });
   assert.throws(() => parseJsonBody(" \n"), { message: "EOF" });
@@ -101,7 +101,7 @@ test("parseJsonBody: reads the first value, and reports EOF for truncated text",
   assert.throws(() => parseJsonBody("{a"), { message: /invalid character 'a'/, truncated: false });
 });
 
-test("parseJson: agrees with JSON.parse on mutated texts", () => {
+test("the JSON parser agrees with JSON.parse on mutated texts", () => {
   const random = new Random(11);
   const seed = '{"Name":"w\\u00e9b","Tags":["a",null,true,-1.5e3],"Meta":{"x":{}},"Port":80, "n":12345678901234567}';
   const letters = '{}[]",:0123456789.eE+-tfn\\u \n';
@@ -127,7 +127,7 @@ test("parseJson: agrees with JSON.parse on mutated texts", () => {
   assert.ok(accepted > 100);
 });
 
-test("stringifyJson: writes bigints as numbers and bytes as base64, and omits undefined", () => {
+test("the JSON writer writes bigints as numbers and bytes as base64, and omits undefined", () => {
   const value = {
     a: 18_446_744_073_709_551_615n,
     b: new Uint8Array([1, 2, 3]),
@@ -141,7 +141,7 @@ test("stringifyJson: writes bigints as numbers and bytes as base64, and omits un
   assert.equal(stringifyJson(undefined), "null");
 });
 
-test("stringifyJson: both writers agree, pretty or not", () => {
+test("both JSON writers give the same text, pretty or not", () => {
   const plain = { a: [1, { b: "x" }, []], "k\n": { deep: { er: [[2]] } }, e: {}, t: true, n: null };
   for (const pretty of [false, true]) {
     const expected = JSON.stringify({ ...plain, z: 1 }, undefined, pretty ? 4 : undefined);
@@ -150,11 +150,11 @@ test("stringifyJson: both writers agree, pretty or not", () => {
   }
 });
 
-test("stringifyJson: escapes what Go escapes for HTML", () => {
+test("the JSON writer escapes what Go escapes for HTML", () => {
   assert.equal(stringifyJson({ "<k>": "a&b\u2028\u2029" }), '{"\\u003ck\\u003e":"a\\u0026b\\u2028\\u2029"}');
 });
 
-test("stringifyWithoutBytes: writes what stringifyJson does, with and without a bigint", () => {
+test("the JSON writer for data without bytes matches the general one, with and without a bigint", () => {
   for (const TTL of [5, 2n ** 60n])
     for (const pretty of [false, true]) {
       const rows = [{ Output: "<a> & \u2028", Definition: { TTL }, Absent: undefined }];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eitherOf, nearest } from "../../src/util/nearest.ts";
 
-test("nearest suggests the closest names for a typo or a prefix", () => {
+test("the closest names are suggested for a typo or a prefix", () => {
   const names = ["agent", "dev", "event", "data-dir", "log-file", "log-level", "members", "kv"];
   const rows: [string, string[]][] = [
     ["agnet", ["agent"]],
@@ -20,6 +20,6 @@ test("nearest suggests the closest names for a typo or a prefix", () => {
   for (const [word, expected] of rows) assert.deepEqual(nearest(word, names), expected, word);
 });
 
-test("eitherOf joins names for use in a sentence", () => {
+test("alternative names are joined for use in a sentence", () => {
   assert.deepEqual([[], ["a"], ["a", "b"], ["a", "b", "c"]].map(eitherOf), ["", "a", "a or b", "a, b or c"]);
 });

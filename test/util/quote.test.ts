@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { quote } from "../../src/util/quote.ts";
 
-test("quote matches Go's %q", () => {
+test("strings are quoted as by Go's %q", () => {
   const table: readonly [string, string][] = [
     ["plain", '"plain"'],
     ['a"b\\c', '"a\\"b\\\\c"'],

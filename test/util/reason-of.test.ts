@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonOf } from "../../src/util/reason-of.ts";
 
-test("reasonOf returns the innermost message of any thrown value", () => {
+test("the reason for any thrown value is its innermost message", () => {
   const looped = new Error("outer");
   looped.cause = looped;
   const rows: [unknown, string][] = [

@@ -18,7 +18,7 @@ const readAll = (bytes: Uint8Array, step = bytes.length): { meta: unknown; state
   return { meta: reader.finish(), state: concat(pieces) };
 };
 
-test("a packed archive reads back in chunks of any size", () => {
+test("a packed snapshot archive reads back in chunks of any size", () => {
   for (const step of [archive.length, 1, 513]) {
     const found = readAll(archive, step);
     assert.deepEqual(found.meta, { ...meta, Size: 3010 });
@@ -26,7 +26,7 @@ test("a packed archive reads back in chunks of any size", () => {
   }
 });
 
-test("an archive holds Consul's three files and sums that sha256sum can check", () => {
+test("a snapshot archive holds Consul's three files and sums that sha256sum can check", () => {
   const files = unpackTar(archive);
   assert.deepEqual([...files.keys()], ["meta.json", "state.bin", "SHA256SUMS"]);
   const line = (name: string): string => `${hex(sha256(files.get(name) ?? new Uint8Array(0)))}  ${name}\n`;
@@ -34,7 +34,7 @@ test("an archive holds Consul's three files and sums that sha256sum can check", 
   assert.equal(sums, line("meta.json") + line("state.bin"));
 });
 
-test("a damaged, incomplete or foreign archive is refused", () => {
+test("a damaged, incomplete or foreign snapshot archive is refused", () => {
   const files = (changes: Record<string, string | null>): Uint8Array => {
     const all = new Map([...unpackTar(archive)].map(([name, bytes]) => [name, bytes]));
     for (const [name, content] of Object.entries(changes)) {

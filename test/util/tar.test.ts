@@ -34,19 +34,19 @@ const files = [
   { name: "block", bytes: new Uint8Array(512).fill(1) },
 ];
 
-test("an archive gives back the files it was packed from", () => {
+test("a tar archive gives back the files it was packed from", () => {
   const found = unpackTar(join(packTar(files)));
   assert.deepEqual([...found.keys()], ["meta.json", "empty", "state.bin", "block"]);
   for (const { name, bytes } of files) assert.deepEqual(found.get(name), bytes);
 });
 
-test("an archive consists of whole blocks and ends with two empty ones", () => {
+test("a tar archive consists of whole blocks and ends with two empty ones", () => {
   const archive = join(packTar(files));
   assert.equal(archive.length % 512, 0);
   assert.ok(archive.subarray(-1024).every((byte) => byte === 0));
 });
 
-test("a header follows the ustar format", () => {
+test("a tar header follows the ustar format", () => {
   const block = tarHeader("state.bin", 1500, { mode: 0o640, mtime: 1_700_000_000 });
   const field = (at: number, length: number): string => new TextDecoder().decode(block.subarray(at, at + length));
   assert.equal(block.length, 512);
@@ -58,7 +58,7 @@ test("a header follows the ustar format", () => {
   assert.match(field(148, 8), /^[0-7]{6}\0 $/);
 });
 
-test("an archive that arrives in pieces of any size is read the same", () => {
+test("a tar archive that arrives in pieces of any size is read the same", () => {
   const archive = join(packTar(files));
   for (const step of [1, 7, 511, 512, 513, 4096]) {
     const reader = new TarReader();
@@ -75,7 +75,7 @@ test("an archive that arrives in pieces of any size is read the same", () => {
   }
 });
 
-test("names and sizes of extended headers replace those of the entry", () => {
+test("the names and sizes in extended tar headers replace those of the entry", () => {
   const long = `${"d/".repeat(120)}file`;
   const flag = (letter: string) => (block: Uint8Array) => {
     block[156] = letter.charCodeAt(0);
@@ -104,7 +104,7 @@ test("names and sizes of extended headers replace those of the entry", () => {
   ]);
 });
 
-test("prefix, base-256 numbers, directories and links are understood", () => {
+test("the tar reader understands name prefixes, base-256 numbers, directories and links", () => {
   const archive = join([
     header("sub", 0, (block) => {
       block[156] = 0x35;
@@ -161,13 +161,13 @@ test("input that is not a tar archive is refused", () => {
   for (const [what, bytes] of bad) assert.throws(() => unpackTar(bytes), refused, what);
 });
 
-test("a missing end mark and bytes after it are accepted", () => {
+test("the tar reader accepts a missing end mark, and bytes after the end mark", () => {
   const whole = join(packTar(files));
   assert.equal(unpackTar(whole.subarray(0, -1024)).size, 4);
   assert.equal(unpackTar(join([whole, text("rest of a tape block")])).size, 4);
 });
 
-test("a name or size that no header can hold is refused", () => {
+test("a name or size that no tar header can hold is refused", () => {
   assert.throws(() => tarHeader("", 1), refused);
   assert.throws(() => tarHeader("n".repeat(101), 1), refused);
   assert.throws(() => tarHeader("n", 8 ** 11), refused);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TwoGenerationCache } from "../../src/util/two-generation-cache.ts";
 
-test("used entries stay, and unused ones are evicted and reported", () => {
+test("the two-generation cache keeps used entries, and evicts and reports unused ones", () => {
   const dropped: string[] = [];
   const map = new TwoGenerationCache<number, string>(8, (value) => dropped.push(value));
   map.set(0, "used");
@@ -18,7 +18,7 @@ test("used entries stay, and unused ones are evicted and reported", () => {
   assert.ok(!dropped.includes("used"));
 });
 
-test("replace, delete and clear report each dropped value once", () => {
+test("the two-generation cache reports each value once when it is replaced, deleted or cleared", () => {
   const dropped: string[] = [];
   const map = new TwoGenerationCache<string, string>(4, (value) => dropped.push(value));
   map.set("a", "1");
@@ -32,7 +32,7 @@ test("replace, delete and clear report each dropped value once", () => {
   assert.equal(map.get("a"), undefined);
 });
 
-test("heavier values leave room for fewer entries", () => {
+test("the two-generation cache holds fewer entries when their values are heavier", () => {
   const map = new TwoGenerationCache<number, number>(8, undefined, (weight) => weight);
   for (let key = 0; key < 100; key++) {
     map.set(key, 2);

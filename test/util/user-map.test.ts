@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toUserMap, userMap, userMapPrototype } from "../../src/util/user-map.ts";
 
-test("userMap: nothing is inherited, and __proto__ is a key", () => {
+test("a map of user-chosen keys inherits nothing, and treats __proto__ as a key", () => {
   const map = userMap<unknown>();
   for (const key of ["constructor", "toString", "hasOwnProperty", "__proto__"]) {
     assert.equal(map[key], undefined);
@@ -15,7 +15,7 @@ test("userMap: nothing is inherited, and __proto__ is a key", () => {
   assert.throws(() => Object.assign(userMapPrototype, { leak: 1 }));
 });
 
-test("toUserMap keeps the order of the entries", () => {
+test("converting to a map of user-chosen keys keeps the order of the entries", () => {
   assert.deepEqual(
     Object.entries(
       toUserMap([

@@ -15,7 +15,7 @@ const audited = (write: (line: string) => void, more: object = {}): TestAgentOpt
   platform: { rotatedFile: () => ({ write, close: () => {} }) },
 });
 
-test("audit: every request is logged with its accessor ID, even a cached or refused one", () => {
+test("audit log: every request is logged with its accessor ID, even a cached or refused one", () => {
   const lines: string[] = [];
   return withServer(
     async (agent) => {
@@ -47,7 +47,7 @@ test("audit: every request is logged with its accessor ID, even a cached or refu
   );
 });
 
-test("audit: a full disk is reported once, and requests go on", () =>
+test("audit log: a full disk is reported once, and requests go on", () =>
   withServer(
     async (agent) => {
       await manage(agent, "PUT", "kv/a", "1");
@@ -56,7 +56,7 @@ test("audit: a full disk is reported once, and requests go on", () =>
     audited(() => assert.fail("no space left")),
   ));
 
-test("audit: sinks are read from HCL, and mistakes are refused", () => {
+test("audit log: sinks are read from HCL, and mistakes are refused", () => {
   const sinks = (hcl: string) => testConfig({ flags: ["-dev", `-hcl=audit { enabled = true ${hcl} }`] }).auditSinks;
   assert.deepEqual(
     sinks(
@@ -72,7 +72,7 @@ test("audit: sinks are read from HCL, and mistakes are refused", () => {
   assert.throws(() => sinks('sink "a" { pth = "a" }'), /audit.sink: .*pth/);
 });
 
-test("audit: fast rotation loses no line", () => {
+test("audit log: fast rotation loses no line", () => {
   const dir = mkdtempSync(join(tmpdir(), "audit-"));
   try {
     const file = new LogFile({
@@ -157,7 +157,7 @@ test("an agent that listens beyond loopback without ACLs logs a warning, except 
   assert.equal(warning("-client=0.0.0.0", "-hcl=acl { enabled = true }"), null);
 });
 
-test("audit: an anonymous request's long texts and parameter lists are truncated", () => {
+test("audit log: an anonymous request's long texts and parameter lists are truncated", () => {
   const lines: string[] = [];
   return withServer(
     async (agent) => {

@@ -96,7 +96,7 @@ for (const [path, resource] of [
       }
     }));
 
-test("explain names the rule, and needs acl:read for another token", () =>
+test("ACL explain names the deciding rule, and needs acl:read to explain another token", () =>
   withServer(async (agent) => {
     const token = await newToken(agent, readKeys("app/"));
     const asked = [
@@ -125,7 +125,7 @@ test("a replaced agent_recovery token stops working at once", () =>
     assert.equal(await statusOf(agent, "agent/self", ""), 403);
   }));
 
-test("the cache of secrets is bounded, and keeps what is pinned or in use", () => {
+test("the cache of token secrets is bounded, and keeps entries that are pinned or in use", () => {
   const cache = new SecretCache(8, 1);
   let ended = 0;
   const add = (secret: string, isPinned = false): void => cache.set(secret, { isPinned, end: () => void ended++ });

@@ -167,7 +167,7 @@ test("force-leave: a dead server is removed from Raft at once, and from the memb
 
 // ------------------------------------------------------------------------------------------------------------------ reads
 
-test("stale: a partitioned follower and its client agent report a growing last contact and no leader", async () => {
+test("a partitioned follower and its client agent report a growing last contact and no leader", async () => {
   await withDatacenter(57, async (cluster, leader, client) => {
     await put(cluster, client, "a", "1");
     await cluster.untilEqual();
@@ -203,7 +203,7 @@ test("stale: a partitioned follower and its client agent report a growing last c
 // --------------------------------------------------------------------------------------------------------------- snapshots
 
 for (const through of ["follower", "client", "leader"]) {
-  test(`restore through a ${through}: blocking queries wake, and sessions are restored`, async () => {
+  test(`a snapshot restore through a ${through} wakes blocking queries and restores sessions`, async () => {
     await withDatacenter(58, async (cluster, leader, client) => {
       const follower = cluster.servers.find((node) => node !== leader) as Node;
       const node = { follower, client, leader }[through] as Node;

@@ -17,7 +17,7 @@ const data = ({ answers }: Reply): string[] =>
     .map((each) => (typeof each === "string" ? each : (each as { target: string }).target))
     .sort();
 
-test("federation: servers and client agents resolve DNS names of another datacenter", async () => {
+test("servers and client agents resolve DNS names of another datacenter", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { seed: 21 });
   try {
     const [first] = cluster.serversOf("dc1") as [Node];

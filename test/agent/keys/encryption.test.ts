@@ -27,14 +27,14 @@ async function withAgent(
 const keys = async (agent: TestAgent): Promise<unknown> =>
   (await agent.fetch("GET", "/v1/operator/keyring?local-only=true")).json();
 
-test("encrypt: a platform that cannot encrypt refuses to start", async () => {
+test("an agent with a gossip key refuses to start on a platform that cannot encrypt", async () => {
   await assert.rejects(startTestAgent({ flags: ["-dev", `-encrypt=${KEY}`] }), {
     code: "unsupported",
     message: /^encrypt: .*`cipher`/,
   });
 });
 
-test("encrypt: the first key is stored and wins at later starts, with a warning if another is given", async () => {
+test("the first gossip key is stored and wins at later starts, with a warning if another is given", async () => {
   const blobs = new MemoryBlobs();
   await withAgent({ flags: [...DURABLE, `-encrypt=${KEY}`], blobs }, async (agent) => {
     assert.deepEqual(JSON.parse(text((await blobs.read(FILE)) as Uint8Array)), [KEY]);
@@ -50,7 +50,7 @@ test("encrypt: the first key is stored and wins at later starts, with a warning 
   });
 });
 
-test("encrypt: with disable_keyring_file the keyring file is neither written nor read", async () => {
+test("with disable_keyring_file the keyring file is neither written nor read", async () => {
   const blobs = new MemoryBlobs();
   await blobs.write(FILE, utf8(JSON.stringify([OTHER_KEY])));
   const settings = { disable_keyring_file: true };
@@ -71,7 +71,7 @@ for (const [name, bytes] of [
   ["invalid base64", '["?"]'],
   ["a short key", '["AAAA"]'],
 ] as const)
-  test(`encrypt: a keyring with ${name} fails the start and says what to do`, async () => {
+  test(`a keyring with ${name} fails the start and says what to do`, async () => {
     const blobs = new MemoryBlobs();
     await blobs.write(FILE, utf8(bytes));
     await assert.rejects(startTestAgent({ flags: DURABLE, blobs, platform: { cipher } }), {
@@ -80,7 +80,7 @@ for (const [name, bytes] of [
     });
   });
 
-test("encrypt: the keyring is listed in Consul's format, and a rotation updates the file", async () => {
+test("the keyring is listed in Consul's format, and a rotation updates the file", async () => {
   await withAgent({ flags: ["-dev", `-encrypt=${KEY}`] }, async (agent) => {
     const pool = (WAN: boolean): unknown => ({
       WAN,
@@ -109,7 +109,7 @@ test("encrypt: the keyring is listed in Consul's format, and a rotation updates 
   });
 });
 
-test("encrypt: the key appears in no log line, and in no API reply except the keyring's", async () => {
+test("the gossip key appears in no log line, and in no API reply except the keyring's", async () => {
   await withAgent({ flags: ["-dev", `-encrypt=${KEY}`] }, async (agent) => {
     for (const path of ["/v1/agent/self", "/v1/agent/metrics", "/v1/agent/host"])
       assert.ok(!(await agent.fetch("GET", path)).text.includes(KEY), path);
@@ -117,7 +117,7 @@ test("encrypt: the key appears in no log line, and in no API reply except the ke
   });
 });
 
-test("encrypt: an agent without a key answers an encrypted call by saying that it has no key", async () => {
+test("an agent without a key answers an encrypted call by saying that it has no key", async () => {
   await withAgent({ flags: ["-dev"] }, async (agent) => {
     const sealed = Uint8Array.of(0xf5, 0x50, 0x43, 0x53, 1, 1, 2, 3);
     const reply = await agent.running.peer("/rpc/1/call", sealed, "192.0.2.1");
@@ -126,7 +126,7 @@ test("encrypt: an agent without a key answers an encrypted call by saying that i
   });
 });
 
-test("encrypt: encrypt_verify_incoming and _outgoing control which calls are accepted and sealed", async () => {
+test("encrypt_verify_incoming and _outgoing control which calls are accepted and sealed", async () => {
   for (const [incoming, outgoing] of [
     [true, true],
     [false, false],

@@ -72,7 +72,7 @@ async function withEncrypted(
 
 const stored = async (node: Node): Promise<unknown> => JSON.parse(text((await node.blobs.read(FILE)) as Uint8Array));
 
-test("keyring: a key is rotated in three datacenters while requests continue", async () => {
+test("a gossip key is rotated in three datacenters while requests continue", async () => {
   await withEncrypted(["dc1", "dc2", "dc3"], { seed: 71 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc2");
     await cluster.until(() => client.running?.agent.members(false).length === 3, "the client is there");
@@ -127,7 +127,7 @@ test("keyring: a key is rotated in three datacenters while requests continue", a
   });
 });
 
-test("keyring: using an unknown key, removing the primary key and installing a bad key are refused", async () => {
+test("using an unknown key, removing the primary key and installing a bad key are refused", async () => {
   await withEncrypted(["dc1", "dc2"], { seed: 72 }, async (cluster, first) => {
     const use = await ask(cluster, first, "PUT", PATH, { Key: NEW });
     assert.equal(use.status, 500);
@@ -154,7 +154,7 @@ test("keyring: using an unknown key, removing the primary key and installing a b
   });
 });
 
-test("keyring: an unreachable datacenter is reported and keeps its key, and the others are updated", async () => {
+test("a keyring change reports an unreachable datacenter, which keeps its key, and updates the others", async () => {
   await withEncrypted(["dc1", "dc2", "dc3"], { seed: 73 }, async (cluster, first) => {
     cluster.cutLink("dc1", "dc2");
     cluster.cutLink("dc3", "dc2");
@@ -194,7 +194,7 @@ test("keyring: an unreachable datacenter is reported and keeps its key, and the 
   });
 });
 
-test("keyring: an unreachable member is reported, unless relay-factor reaches it through others", async () => {
+test("a keyring operation reports an unreachable member, unless relay-factor reaches it through others", async () => {
   const cluster = await Cluster.start(4, { seed: 74, config: ENCRYPTED, cipherOf: () => cipher });
   try {
     await cluster.untilLeader();
@@ -210,7 +210,7 @@ test("keyring: an unreachable member is reported, unless relay-factor reaches it
   }
 });
 
-test("keyring: a leaf is included in listings and rotations", async () => {
+test("keyring listings and key rotations include leaf agents", async () => {
   const cluster = await Cluster.start(2, { seed: 75, config: ENCRYPTED, cipherOf: () => cipher });
   try {
     const first = await cluster.untilLeader();
@@ -237,7 +237,7 @@ test("keyring: a leaf is included in listings and rotations", async () => {
   }
 });
 
-test("keyring: keys are never sent unencrypted", async () => {
+test("gossip keys are never sent unencrypted", async () => {
   const config = { ...ENCRYPTED, encryptVerifyIncoming: false, encryptVerifyOutgoing: false };
   await withEncrypted(["dc1", "dc2"], { seed: 76, config }, async (cluster, first) => {
     const seen: string[] = [];
@@ -261,7 +261,7 @@ test("keyring: keys are never sent unencrypted", async () => {
   });
 });
 
-test("keyring: a leaf changes no key while unencrypted calls are accepted", async () => {
+test("a leaf agent changes no gossip key while unencrypted calls are accepted", async () => {
   const config = { ...ENCRYPTED, encryptVerifyIncoming: false, encryptVerifyOutgoing: false };
   const cluster = await Cluster.start(1, { seed: 77, config, cipherOf: () => cipher });
   try {

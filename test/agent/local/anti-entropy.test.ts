@@ -76,7 +76,7 @@ class World {
   }
 }
 
-test("start: the node, services and checks are synced once", async () => {
+test("at its start, an agent syncs its node, services and checks to the catalog once", async () => {
   const world = new World({ agent: "a", default: "u", configFile: "" });
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   world.local.addCheck(check({ Name: "mem", TTL: "1s" }), "own", "remote");
@@ -100,7 +100,7 @@ test("start: the node, services and checks are synced once", async () => {
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?"]);
 });
 
-test("changes: registrations and statuses sync at once, and deferred outputs later", async () => {
+test("registrations and statuses sync to the catalog at once, and deferred check outputs later", async () => {
   const world = await new World().started();
   world.catalog.taken();
   world.local.addService(service({ Name: "web", Checks: [{ TTL: "1s" }, { TTL: "2s" }] }));
@@ -121,7 +121,7 @@ test("changes: registrations and statuses sync at once, and deferred outputs lat
   world.agrees();
 });
 
-test("removals: local ones sync at once, and extra catalog entries go at the next full sync", async () => {
+test("local removals sync to the catalog at once, and extra catalog entries go at the next full sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   await world.started();
@@ -146,7 +146,7 @@ test("removals: local ones sync at once, and extra catalog entries go at the nex
   assert.deepEqual([world.local.removedServices.size, world.local.removedChecks.size], [0, 0]);
 });
 
-test("repair: changes that others make in the catalog are reverted", async () => {
+test("an agent reverts changes that others make to its catalog entries", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Port: 80, Check: { TTL: "1s" } }));
   await world.started();
@@ -164,7 +164,7 @@ test("repair: changes that others make in the catalog are reverted", async () =>
   assert.equal(world.catalog.node?.["Address"], "127.0.0.1");
 });
 
-test("node: a change of the node's information syncs at once", async () => {
+test("a change of the node's information syncs to the catalog at once", async () => {
   const world = await new World().started();
   world.catalog.taken();
   world.identity = { ...world.identity, Meta: { rack: "r2" } };
@@ -174,7 +174,7 @@ test("node: a change of the node's information syncs at once", async () => {
   assert.deepEqual(world.catalog.node?.Meta, { rack: "r2" });
 });
 
-test("node: a change during a sync is sent again", async () => {
+test("node information that changes during a catalog sync is sent again", async () => {
   const world = new World();
   const held = gate();
   world.catalog.fault = (call) => (call === "+ node" ? held.opened : undefined);
@@ -186,7 +186,7 @@ test("node: a change during a sync is sent again", async () => {
   assert.deepEqual(world.catalog.node?.Meta, { rack: "r3" });
 });
 
-test("node: an update that ACLs deny is tried once per full sync", async () => {
+test("a node update that ACLs deny is tried once per full catalog sync", async () => {
   const world = new World();
   world.catalog.fault = (call) => (call === "+ node" ? denied() : undefined);
   await world.started();
@@ -196,7 +196,7 @@ test("node: an update that ACLs deny is tried once per full sync", async () => {
   assert.ok(world.log.lines.some((line) => line.startsWith("warn Node info update blocked by ACLs error=")));
 });
 
-test("tags: with EnableTagOverride the agent adopts and keeps the catalog's tags", async () => {
+test("with EnableTagOverride the agent adopts and keeps the catalog's tags", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Tags: ["a"], EnableTagOverride: true, Check: { TTL: "1s" } }));
   await world.started();
@@ -212,7 +212,7 @@ test("tags: with EnableTagOverride the agent adopts and keeps the catalog's tags
   assert.deepEqual(world.catalog.services.get("web")?.Tags, ["z"]);
 });
 
-test("failure: a failed item is retried after 15 to 30 seconds, and the rest is sent meanwhile", async () => {
+test("a failed catalog update is retried after 15 to 30 seconds, and the others are sent meanwhile", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.local.addService(service({ Name: "b" }));
@@ -228,7 +228,7 @@ test("failure: a failed item is retried after 15 to 30 seconds, and the rest is 
   world.agrees();
 });
 
-test("failure: nothing is sent without a leader, and a new server triggers a sync", async () => {
+test("an agent syncs nothing to the catalog without a leader, and a new server triggers a sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.catalog.fault = noLeader;
@@ -241,7 +241,7 @@ test("failure: nothing is sent without a leader, and a new server triggers a syn
   world.agrees();
 });
 
-test("failure: if the node cannot be registered, neither are its services and checks", async () => {
+test("if the node cannot be registered, neither are its services and checks", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.catalog.fault = (call) => (call === "+ node" ? noLeader() : undefined);
@@ -249,7 +249,7 @@ test("failure: if the node cannot be registered, neither are its services and ch
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ node"]);
 });
 
-test("failure: an item that the servers refuse does not block the others", async () => {
+test("a service or check that the servers refuse does not block the catalog sync of the others", async () => {
   const world = await new World().started();
   world.catalog.fault = (call) => {
     if (call === "+ bad") throw new OperationalError("refused", "Invalid service address");
@@ -264,7 +264,7 @@ test("failure: an item that the servers refuse does not block the others", async
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ bad"]);
 });
 
-test("ACL: a denied item is tried once per full sync", async () => {
+test("a service or check that ACLs deny is tried once per full catalog sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.local.addService(service({ Name: "b" }));
@@ -294,7 +294,7 @@ test("ACL: a denied item is tried once per full sync", async () => {
   assert.equal(world.local.removedServices.size, 0);
 });
 
-test("races: an item that changes while it is being sent is sent again", async () => {
+test("a service or check that changes while it is being sent to the catalog is sent again", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   const held = gate();
@@ -308,7 +308,7 @@ test("races: an item that changes while it is being sent is sent again", async (
   assert.equal(world.catalog.services.get("web")?.Port, 99);
 });
 
-test("races: an item that changes during a catalog read is not marked as in sync", async () => {
+test("a service or check that changes during a catalog read is not marked as in sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Port: 1 }));
   await world.started();
@@ -322,7 +322,7 @@ test("races: an item that changes during a catalog read is not marked as in sync
   world.agrees();
 });
 
-test("races: a service that is registered again during its removal stays", async () => {
+test("a service that is registered again during its removal stays in the catalog", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web" }));
   await world.started();
@@ -336,7 +336,7 @@ test("races: a service that is registered again during its removal stays", async
   world.agrees();
 });
 
-test("races: a service that is registered again before its removal syncs loses its old checks", async () => {
+test("a service that is registered again before its removal syncs loses its old checks", async () => {
   const world = new World();
   world.local.addService(
     service({
@@ -360,7 +360,7 @@ test("races: a service that is registered again before its removal syncs loses i
   world.agrees();
 });
 
-test("pause: changes made during a pause are sent together", async () => {
+test("changes made while the catalog sync is paused are sent together", async () => {
   const world = await new World().started();
   world.catalog.taken();
   const held = gate();
@@ -391,7 +391,7 @@ test("in a large cluster, agents spread their syncs to a new server over more th
   assert.ok(late > 10, `${late} of 20 waited longer`);
 });
 
-test("stop: nothing is sent afterwards", async () => {
+test("a stopped catalog sync sends nothing more", async () => {
   const world = new World();
   for (const name of ["a", "b", "c"]) world.local.addService(service({ Name: name }));
   const held = gate();
@@ -406,7 +406,7 @@ test("stop: nothing is sent afterwards", async () => {
   assert.equal(world.time.timers.pending, 0);
 });
 
-test("an unexpected exception in a call is reported, and syncing continues", async () => {
+test("the catalog sync reports an unexpected exception in a call, and continues", async () => {
   const world = new World();
   world.catalog.fault = () => {
     throw new TypeError("x is not a function");
@@ -419,7 +419,7 @@ test("an unexpected exception in a call is reported, and syncing continues", asy
   world.agrees();
 });
 
-test("the catalog converges after random faults end", async () => {
+test("the catalog converges on the agent's state after random faults end", async () => {
   for (let seed = 1; seed <= 30; seed += 1) {
     const random = new Random(seed);
     const world = new World(undefined, seed);

@@ -180,7 +180,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
 ];
 
 for (const [situation, change, wanted] of rows) {
-  test(`compare: ${situation}`, () => {
+  test(`comparing local state with the catalog: ${situation}`, () => {
     const local = newState();
     const catalog = catalogOf(local);
     change(catalog, local);
@@ -188,11 +188,11 @@ for (const [situation, change, wanted] of rows) {
   });
 }
 
-test("compare: the node is missing from the catalog", () => {
+test("comparing local state with the catalog finds that the node is missing there", () => {
   assert.deepEqual(found(newState(), null), ["node", "web", "/w", "/mem"]);
 });
 
-test("compare: neither the local state nor the catalog is modified", () => {
+test("comparing local state with the catalog modifies neither", () => {
   const local = newState();
   const catalog = catalogOf(local);
   webOf(catalog).Port = 81;
@@ -272,14 +272,14 @@ const pending: [
   ],
 ];
 for (const [situation, change, nodeInSync, own, wanted] of pending) {
-  test(`requests: ${situation}`, () => {
+  test(`catalog sync requests: ${situation}`, () => {
     const local = newState();
     change(local);
     assert.deepEqual(pendingRequests(local, identity, nodeInSync, { ...tokens, ...own }).map(shown), wanted);
   });
 }
 
-test("requests: a later local change does not alter a request that was already built", () => {
+test("a later local change does not alter a catalog request that was already built", () => {
   const local = newState();
   const [sent] = pendingRequests(local, identity, true, tokens);
   local.updateCheck("w", "passing", "later", "now");

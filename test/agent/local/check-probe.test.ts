@@ -55,7 +55,7 @@ async function run(given: CheckSpec, platform: Partial<ProbeMeans["platform"]>):
 
 const never = <T>(): Promise<T> => new Promise<T>(() => {});
 
-test("http: a probe sends Consul's headers and the check's own headers, method and body", async () => {
+test("HTTP check: a probe sends Consul's headers and the check's own headers, method and body", async () => {
   const seen: Request[] = [];
   const fetch: Fetch = async (request) => {
     seen.push(request);
@@ -83,13 +83,13 @@ test("http: a probe sends Consul's headers and the check's own headers, method a
   );
 });
 
-test("http: 429 is a warning, and other error statuses are critical", async () => {
+test("HTTP check: 429 is a warning, and other error statuses are critical", async () => {
   assert.equal((await run(http(), { fetch: async () => new Response("", { status: 429 }) })).status, "warning");
   assert.equal((await run(http(), { fetch: async () => new Response("", { status: 500 }) })).status, "critical");
   assert.equal((await run(http(), { fetch: async () => new Response(null, { status: 204 }) })).status, "passing");
 });
 
-test("http: a body is read up to the limit, then cancelled", async () => {
+test("HTTP check: a body is read up to the limit, then cancelled", async () => {
   let pulled = 0;
   let cancelled = false;
   const body = new ReadableStream<Uint8Array>({
@@ -107,7 +107,7 @@ test("http: a body is read up to the limit, then cancelled", async () => {
   assert.ok(cancelled && pulled < 6, `${pulled} chunks of an endless body`);
 });
 
-test("http: a truncated body does not change the status", async () => {
+test("HTTP check: a truncated body does not change the status", async () => {
   let first = true;
   const body = new ReadableStream<Uint8Array>({
     pull(controller) {
@@ -121,7 +121,7 @@ test("http: a truncated body does not change the status", async () => {
   assert.equal(outcome.status, "passing");
 });
 
-test("http: a timeout is critical, even if the platform ignores the abort", async () => {
+test("HTTP check: a timeout is critical, even if the platform ignores the abort", async () => {
   let signal: AbortSignal | undefined;
   const bench = new Bench().start(http({ timeoutMs: 1500 }), {
     fetch: (request) => {
@@ -140,7 +140,7 @@ test("http: a timeout is critical, even if the platform ignores the abort", asyn
   assert.equal(signal?.aborted, true);
 });
 
-test("http: an endless body is read until the timeout", async () => {
+test("HTTP check: an endless body is read until the timeout", async () => {
   const body = new ReadableStream<Uint8Array>({
     start(controller) {
       controller.enqueue(utf8("slow"));
@@ -154,7 +154,7 @@ test("http: an endless body is read until the timeout", async () => {
   assert.deepEqual(bench.outcome, { status: "passing", output, bypass: false });
 });
 
-test('http: the output shows the network error instead of "fetch failed"', async () => {
+test('HTTP check: the output shows the network error instead of "fetch failed"', async () => {
   const refused = new TypeError("fetch failed", { cause: new Error("connect ECONNREFUSED 127.0.0.1:1") });
   const outcome = await run(http({ method: "POST" }), { fetch: () => Promise.reject(refused) });
   assert.deepEqual(
@@ -164,7 +164,7 @@ test('http: the output shows the network error instead of "fetch failed"', async
   assert.equal((await run(http({ url: "nonsense" }), {})).status, "critical");
 });
 
-test("http: an abort ends the probe", async () => {
+test("HTTP check: an abort ends the probe", async () => {
   const bench = new Bench().start(http(), { fetch: () => never() });
   await settle();
   bench.stop.abort();
@@ -188,7 +188,7 @@ const lacking: [string, Record<string, unknown>, string][] = [
   ],
 ];
 for (const [what, more, why] of lacking) {
-  test(`http: ${what} needs the platform's HTTP probe, and is refused without one`, async () => {
+  test(`HTTP check: ${what} needs the platform's HTTP probe, and is refused without one`, async () => {
     const refused = await run(http(more), {});
     assert.equal(refused.status, "critical");
     assert.ok(refused.output.endsWith(why), refused.output);
@@ -208,12 +208,12 @@ for (const [what, more, why] of lacking) {
   });
 }
 
-test("http: TLS settings are ignored for a plain HTTP URL", async () => {
+test("HTTP check: TLS settings are ignored for a plain HTTP URL", async () => {
   const outcome = await run(http({ tlsSkipVerify: true, tlsServerName: "a" }), { fetch: async () => new Response("") });
   assert.equal(outcome.status, "passing");
 });
 
-test("tcp: a successful connection is passing, over IPv6 too", async () => {
+test("TCP check: a successful connection is passing, over IPv6 too", async () => {
   const asked: unknown[] = [];
   const connect = async (host: string, port: number, timeoutMs: number): Promise<void> => {
     asked.push([host, port, timeoutMs]);
@@ -230,7 +230,7 @@ test("tcp: a successful connection is passing, over IPv6 too", async () => {
   ]);
 });
 
-test("tcp: a failed connection is critical, with the reason", async () => {
+test("TCP check: a failed connection is critical, with the reason", async () => {
   const refuse = { connect: () => Promise.reject(new Error("dial tcp a:1: connection refused")) };
   assert.deepEqual(await run(tcp("a:1"), { tcp: refuse }), {
     status: "critical",
@@ -245,7 +245,7 @@ test("tcp: a failed connection is critical, with the reason", async () => {
   );
 });
 
-test("tcp: the timeout applies even if the platform ignores it", async () => {
+test("TCP check: the timeout applies even if the platform ignores it", async () => {
   const bench = new Bench().start(tcp("a:1"), { tcp: { connect: () => never() } });
   await bench.time.advance(10_000);
   assert.equal(bench.outcome?.output, "dial tcp a:1: i/o timeout");
@@ -274,7 +274,7 @@ const scripts: [string, ExecResult, Partial<ProbeOutcome>][] = [
   ],
 ];
 for (const [what, result, wanted] of scripts) {
-  test(`script: ${what}`, async () => {
+  test(`script check: ${what}`, async () => {
     let asked: [readonly string[], ExecOptions] | null = null;
     const exec = {
       run: async (args: readonly string[], options: ExecOptions): Promise<ExecResult> => {
@@ -289,7 +289,7 @@ for (const [what, result, wanted] of scripts) {
   });
 }
 
-test("script: a script that cannot be started is critical at once, bypassing the thresholds", async () => {
+test("script check: a script that cannot be started is critical at once, bypassing the thresholds", async () => {
   const exec = { run: () => Promise.reject(new Error("executable file not found in $PATH")) };
   assert.deepEqual(await run(script(), { exec }), {
     status: "critical",
@@ -301,7 +301,7 @@ test("script: a script that cannot be started is critical at once, bypassing the
   assert.equal(none.bypass, true);
 });
 
-test("grpc: the status follows the server's answer for the requested service", async () => {
+test("gRPC check: the status follows the server's answer for the requested service", async () => {
   const asked: unknown[] = [];
   const http2 = {
     ping: () => never<void>(),
@@ -323,7 +323,7 @@ test("grpc: the status follows the server's answer for the requested service", a
   ]);
 });
 
-test("grpc, h2ping: a timeout is critical, and so is a runtime without HTTP/2", async () => {
+test("gRPC and h2ping checks are critical on a timeout, and on a runtime without HTTP/2", async () => {
   const http2 = { ping: () => never<void>(), post: () => never<never>() };
   for (const [given, name] of [
     [grpc(), "grpc"],
@@ -338,7 +338,7 @@ test("grpc, h2ping: a timeout is critical, and so is a runtime without HTTP/2", 
   assert.equal((await run(grpc({ address: "a" }), { http2 })).output, "grpc check a: missing port in address");
 });
 
-test("http: a probe works against a real server", async () => {
+test("HTTP check: a probe works against a real server", async () => {
   const seen: IncomingMessage[] = [];
   const server = createServer((request: IncomingMessage, response: ServerResponse) => {
     seen.push(request);

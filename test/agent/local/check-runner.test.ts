@@ -49,7 +49,7 @@ class World {
 
 const http = { ID: "h", Name: "h", HTTP: "http://svc/", Interval: "10s", Timeout: "2s" };
 
-test("http: a check first runs within its interval, then once per interval", async () => {
+test("an HTTP check first runs within its interval, then once per interval", async () => {
   const world = new World();
   world.local.addCheck(check(http), "", "remote");
   await world.time.advance(10_000);
@@ -67,7 +67,7 @@ test("http: a check first runs within its interval, then once per interval", asy
   assert.deepEqual(world.bugs, []);
 });
 
-test("http: a hanging run times out, and the next starts an interval later", async () => {
+test("a hanging HTTP check times out, and its next run starts an interval later", async () => {
   const world = new World();
   world.answer = () => new Promise(() => {});
   world.local.addCheck(check(http), "", "remote");
@@ -83,7 +83,7 @@ test("checks that were registered before the runner started run too", async () =
   assert.equal(world.fetched.length, 1);
 });
 
-test("removal: a running probe is aborted, and its result is ignored", async () => {
+test("removing a check aborts its running probe and ignores the result", async () => {
   const world = new World();
   world.answer = () => new Promise(() => {});
   world.local.addCheck(check({ ...http, Timeout: "1m" }), "", "remote");
@@ -98,7 +98,7 @@ test("removal: a running probe is aborted, and its result is ignored", async () 
   assert.equal(world.fetched[1]?.url, "http://other/");
 });
 
-test("ttl: an update sets the status until the TTL expires", async () => {
+test("an update sets a TTL check's status until the TTL expires", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
   world.runner.updateTtl("service:web", "passing", "fine");
@@ -119,7 +119,7 @@ test("ttl: an update sets the status until the TTL expires", async () => {
   assert.throws(() => world.runner.updateTtl("_node_maintenance", "passing", ""), { code: "refused" });
 });
 
-test("output: a new output is shown at once, but its sync is deferred", async () => {
+test("a check's new output is shown at once, but synced to the catalog later", async () => {
   const world = new World();
   world.local.addCheck(check({ Name: "t", TTL: "1h", Status: "passing" }), "", "remote");
   const changes = changesOf(world.local);
@@ -128,7 +128,7 @@ test("output: a new output is shown at once, but its sync is deferred", async ()
   assert.deepEqual(changes, ['check-status t passing "1" deferred', 'check-status t passing "1" now']);
 });
 
-test("deregister: a service that stays critical is removed with its checks", async () => {
+test("a service that stays critical is removed with its checks", async () => {
   const world = new World();
   const body = { Name: "web", Checks: [{ TTL: "1s", DeregisterCriticalServiceAfter: "1m" }, { TTL: "1h" }] };
   world.local.addService(service(body));
@@ -143,7 +143,7 @@ test("deregister: a service that stays critical is removed with its checks", asy
   assert.deepEqual(world.bugs, []);
 });
 
-test("maintenance: a maintenance check is never run", async () => {
+test("a maintenance check is never run", async () => {
   const world = new World();
   world.local.enableNodeMaintenance("", "");
   await world.time.advance(100_000);
@@ -151,7 +151,7 @@ test("maintenance: a maintenance check is never run", async () => {
   assert.equal(world.time.timers.pending, 0);
 });
 
-test("alias: a check follows a local service and its node", async () => {
+test("an alias check follows a local service and its node", async () => {
   const world = new World();
   world.local.addCheck(check({ Name: "a", AliasService: "web" }), "", "remote");
   assert.deepEqual(world.shows("a"), ["critical", "Service web could not be found on node "]);
@@ -176,7 +176,7 @@ test("alias: a check follows a local service and its node", async () => {
   assert.deepEqual(world.bugs, []);
 });
 
-test("alias: mutual aliases settle, and their outputs stop growing", async () => {
+test("two checks that alias each other settle, and their outputs stop growing", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a", Check: { CheckID: "a", Name: "a", AliasService: "b" } }));
   world.local.addService(service({ Name: "b", Check: { CheckID: "b", Name: "b", AliasService: "a" } }));
@@ -210,7 +210,7 @@ const remote = (Status: CheckStatus): AliasedCheck => ({
   Status,
 });
 
-test("alias: another node's checks are watched with blocking queries", async () => {
+test("an alias check watches another node's checks with blocking queries", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web" }), "", "remote");
@@ -232,7 +232,7 @@ test("alias: another node's checks are watched with blocking queries", async () 
   assert.equal(aliases.asked.length, 4);
 });
 
-test("alias: the second failed query is reported, and the backoff doubles up to a minute", async () => {
+test("an alias check reports its second failed query, and doubles its backoff up to a minute", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web", Status: "passing" }), "", "remote");
@@ -254,7 +254,7 @@ test("alias: the second failed query is reported, and the backoff doubles up to 
   assert.equal(world.shows("a")[0], "passing");
 });
 
-test("alias: the output says so if there is no catalog to query", () => {
+test("an alias check says in its output when there is no catalog to query", () => {
   const world = new World();
   world.local.addCheck(check({ Name: "a", AliasNode: "n2" }), "", "remote");
   assert.deepEqual(world.shows("a"), [
@@ -263,7 +263,7 @@ test("alias: the output says so if there is no catalog to query", () => {
   ]);
 });
 
-test("stop: running probes end, and no timer remains", async () => {
+test("stopping the check runner ends running probes and leaves no timer", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.answer = () => new Promise(() => {});

@@ -28,7 +28,7 @@ const refusal =
     return true;
   };
 
-test("services: they are shown in Consul's format, sorted by ID", () => {
+test("an agent's services are shown in Consul's format, sorted by ID", () => {
   const local = newState();
   local.addService(
     service({
@@ -75,7 +75,7 @@ test("services: they are shown in Consul's format, sorted by ID", () => {
   });
 });
 
-test("services: optional fields are shown, and explicit tagged addresses are kept", () => {
+test("a local service shows its optional fields, and keeps explicit tagged addresses", () => {
   const local = newState();
   local.addService(
     service({
@@ -106,7 +106,7 @@ test("services: optional fields are shown, and explicit tagged addresses are kep
   assert.equal("Proxy" in shown, false);
 });
 
-test("services: the content hash changes with the content, and only then", () => {
+test("a service's content hash changes with its content, and only then", () => {
   const local = newState();
   const hash = (): string => hashedAgentService(local.requireService("web").service, "dc1").ContentHash;
   local.addService(service({ Name: "web", Port: 1 }));
@@ -118,7 +118,7 @@ test("services: the content hash changes with the content, and only then", () =>
   assert.notEqual(hash(), first);
 });
 
-test("services: a watcher is notified only of changes to its own service", () => {
+test("the watcher of a local service is notified only of changes to that service", () => {
   const local = newState();
   let heard = 0;
   const stop = local.watchService("web", () => (heard += 1));
@@ -135,7 +135,7 @@ test("services: a watcher is notified only of changes to its own service", () =>
   assert.equal(heard, 3);
 });
 
-test("checks: a service's checks get Consul's IDs, names and format", () => {
+test("a service's checks get Consul's IDs, names and format", () => {
   const local = newState();
   local.addService(service({ Name: "checked", Port: 1, Check: { TTL: "15s" } }));
   local.addService(
@@ -177,7 +177,7 @@ test("checks: a service's checks get Consul's IDs, names and format", () => {
   assert.deepEqual([third?.["Interval"], third?.["Timeout"], third?.["ServiceTags"]], ["10s", "1s", ["t"]]);
 });
 
-test("checks: a node's check shows its durations, even if they are zero", () => {
+test("a node's check shows its durations, even if they are zero", () => {
   const local = newState();
   local.addCheck(check({ Name: "mem", TTL: "15s", Notes: "memory" }), "", "remote");
   local.addCheck(check({ ID: "g", Name: "grpc", GRPC: "127.0.0.1:1", Interval: "10s" }), "", "remote");
@@ -186,7 +186,7 @@ test("checks: a node's check shows its durations, even if they are zero", () => 
   assert.deepEqual([shown["g"]?.Interval, shown["g"]?.Timeout, shown["g"]?.Type], ["10s", "0s", "grpc"]);
 });
 
-test("checks: registering again keeps the status, and keeps a service's checks unless they are replaced", () => {
+test("registering again keeps a check's status, and keeps a service's checks unless they are replaced", () => {
   const local = newState();
   local.addService(
     service({
@@ -211,7 +211,7 @@ test("checks: registering again keeps the status, and keeps a service's checks u
   assert.equal(local.requireCheck("a").check.Status, "passing");
 });
 
-test("checks: a check that moves to another service belongs only to that service", () => {
+test("a check that moves to another service belongs only to that service", () => {
   const local = newState();
   local.addService(service({ Name: "a", Check: { CheckID: "c", TTL: "1s" } }));
   local.addService(service({ Name: "b" }));
@@ -221,7 +221,7 @@ test("checks: a check that moves to another service belongs only to that service
   assert.equal(local.checks.has("c"), true);
 });
 
-test("removal: a service's checks are removed with it, without separate deregistrations", () => {
+test("removing a local service removes its checks, without separate deregistrations", () => {
   const local = newState();
   local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   local.addCheck(check({ Name: "node", TTL: "1s" }), "", "remote");
@@ -291,7 +291,7 @@ const unknown: [string, (local: LocalState) => void, string, string][] = [
   ],
 ];
 for (const [what, act, code, message] of unknown) {
-  test(`refused without any change: ${what}`, () => {
+  test(`a refused local change (${what}) leaves the agent's state as it was`, () => {
     const local = newState();
     const changes = changesOf(local);
     assert.throws(() => act(local), refusal(code, message));
@@ -299,7 +299,7 @@ for (const [what, act, code, message] of unknown) {
   });
 }
 
-test("scripts: script checks can be allowed from files only, or from everywhere", () => {
+test("script checks can be allowed from files only, or from everywhere", () => {
   const script = check({ Name: "s", Args: ["true"], Interval: "1s" });
   newState({ scriptChecks: { local: true, remote: false } }).addCheck(script, "", "local");
   newState({ scriptChecks: { local: false, remote: true } }).addCheck(script, "", "local");
@@ -307,7 +307,7 @@ test("scripts: script checks can be allowed from files only, or from everywhere"
   assert.throws(() => newState({ scriptChecks: { local: true, remote: false } }).addCheck(script, "", "remote"));
 });
 
-test("limits: an interval below the minimum is raised, with a warning", () => {
+test("a check interval below the minimum is raised, with a warning", () => {
   const told: string[] = [];
   const local = newState({ warn: (message, id) => told.push(`${id}: ${message}`) });
   local.addCheck(check({ Name: "fast", TCP: "a:1", Interval: "1ms" }), "", "remote");
@@ -315,7 +315,7 @@ test("limits: an interval below the minimum is raised, with a warning", () => {
   assert.deepEqual(told, ["fast: check has interval below minimum: minimum_interval=1s"]);
 });
 
-test("updates: a new status is announced, and a repeated one is not", () => {
+test("a check's new status is announced, and a repeated one is not", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s" }), "", "remote");
   const record = local.requireCheck("c");
@@ -330,7 +330,7 @@ test("updates: a new status is announced, and a repeated one is not", () => {
   assert.equal(record.inSync, true);
 });
 
-test("updates: a deferred output is shown at once, and marked out of sync later", () => {
+test("a check's deferred output is shown at once, and marked out of sync later", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s", Status: "passing" }), "", "remote");
   const record = local.requireCheck("c");
@@ -341,7 +341,7 @@ test("updates: a deferred output is shown at once, and marked out of sync later"
   assert.deepEqual([record.check.Output, record.inSync, record.deferred], ["new", false, false]);
 });
 
-test("updates: a discarded output does not count as a change", () => {
+test("a check output that is discarded does not count as a change", () => {
   const local = newState({ discardCheckOutput: true });
   local.addCheck(check({ Name: "c", TTL: "1s", Status: "passing" }), "", "remote");
   const changes = changesOf(local);
@@ -353,7 +353,7 @@ test("updates: a discarded output does not count as a change", () => {
   assert.equal(local.requireCheck("c").check.Output, "noise");
 });
 
-test("maintenance: node and service maintenance are shown in Consul's format", () => {
+test("node and service maintenance are shown in Consul's format", () => {
   const local = newState();
   local.addService(service({ Name: "m", Port: 9 }));
   local.enableServiceMaintenance("m", "upgrade", "");
@@ -394,7 +394,7 @@ test("maintenance: node and service maintenance are shown in Consul's format", (
   assert.deepEqual([...local.removedChecks.keys()], ["_service_maintenance:m", "_node_maintenance"]);
 });
 
-test("maintenance: a service's default reason names the service", () => {
+test("the default reason for a service's maintenance names the service", () => {
   const local = newState();
   local.addService(service({ Name: "m" }));
   local.enableServiceMaintenance("m", "", "");
@@ -404,7 +404,7 @@ test("maintenance: a service's default reason names the service", () => {
   );
 });
 
-test("health: lookups by ID and by name include the node's checks, in Consul's format", () => {
+test("local health lookups by ID and by name include the node's checks, in Consul's format", () => {
   const local = newState();
   local.addService(service({ Name: "checked", Port: 1, Check: { TTL: "15s" } }));
   local.updateCheck("service:checked", "passing", "all good", "now");
@@ -479,7 +479,7 @@ test("health: lookups by ID and by name include the node's checks, in Consul's f
   );
 });
 
-test("configured: a reload drops removed definitions, and keeps those registered through the API", () => {
+test("a reload drops definitions removed from the files, and keeps those registered through the API", () => {
   const local = newState();
   const web = service({ Name: "web", Checks: [{ CheckID: "a", TTL: "1s" }, { TTL: "1s" }] }, "local");
   const mem = { ...check({ Name: "mem", TTL: "1s" }), token: "secret" };
@@ -501,7 +501,7 @@ test("configured: a reload drops removed definitions, and keeps those registered
   );
 });
 
-test("configured: a file with an invalid check changes nothing", () => {
+test("a config file with an invalid check changes no local service or check", () => {
   const local = newState();
   local.setConfigured([service({ Name: "web" }, "local"), service({ Name: "old" }, "local")], []);
   const changes = changesOf(local);
@@ -515,7 +515,7 @@ test("configured: a file with an invalid check changes nothing", () => {
   assert.deepEqual(changes, []);
 });
 
-test("restored: a saved status is applied once, and only to a check of the same kind", () => {
+test("a check's saved status is restored once, and only to a check of the same kind", () => {
   const local = newState();
   const before = { kind: "ttl", status: "passing", output: "fine" } as const;
   local.setRestored(
@@ -532,7 +532,7 @@ test("restored: a saved status is applied once, and only to a check of the same 
   assert.equal(local.requireCheck("a").check.Status, "critical");
 });
 
-test("user keys: names such as __proto__ are ordinary keys", () => {
+test("the agent's local state treats names such as __proto__ as ordinary keys", () => {
   const local = newState();
   local.addService(
     service(

@@ -33,7 +33,7 @@ const shown = ({ services, checks }: LocalState): unknown => ({
     .sort(),
 });
 
-test("undo removes a new service and its checks, from the catalog too", () => {
+test("rolling back a registration removes the new service and its checks, from the catalog too", () => {
   const state = local();
   const before = shown(state);
   const undo = undoable(state, { serviceIds: ["db"], checkIds: ["service:db"] }, () =>
@@ -45,7 +45,7 @@ test("undo removes a new service and its checks, from the catalog too", () => {
   assert.deepEqual([...state.removedServices.keys()], ["db"]);
 });
 
-test("undo restores a replaced service with its checks and their statuses", () => {
+test("rolling back a registration restores the replaced service with its checks and their statuses", () => {
   const state = local();
   const before = shown(state);
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a", "c"] }, () =>
@@ -70,7 +70,7 @@ test("undo restores a replaced service with its checks and their statuses", () =
   assert.deepEqual([...state.removedChecks], ["c"]);
 });
 
-test("undo removes a new check, or returns a moved check to its service", () => {
+test("rolling back a registration removes a new check, or returns a moved check to its service", () => {
   const state = local();
   state.addService(service({ Name: "db" }));
   const before = shown(state);
@@ -94,7 +94,7 @@ test("undo removes a new check, or returns a moved check to its service", () => 
   );
 });
 
-test("undo ends maintenance mode, unless it was already on", () => {
+test("rolling back a maintenance request ends maintenance mode, unless it was already on", () => {
   const state = local();
   const enable = () =>
     undoable(state, { serviceIds: [], checkIds: ["_node_maintenance"] }, () => state.enableNodeMaintenance("", ""));
@@ -105,7 +105,7 @@ test("undo ends maintenance mode, unless it was already on", () => {
   assert.ok(state.checks.has("_node_maintenance"));
 });
 
-test("undo leaves later changes by others alone", () => {
+test("rolling back a local change keeps later changes by others", () => {
   const state = local();
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a"] }, () =>
     state.addService(service({ Name: "web", Port: 2 })),
@@ -117,7 +117,7 @@ test("undo leaves later changes by others alone", () => {
   assert.ok(!state.checks.has("b"));
 });
 
-test("a check result that arrives meanwhile is kept, and does not block the undo", () => {
+test("a check result that arrives before a rollback is kept, and does not block the rollback", () => {
   const state = local();
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a"] }, () =>
     state.addService(service({ Name: "web", Port: 2, Check: { CheckID: "a", TTL: "5m" } })),
@@ -128,7 +128,7 @@ test("a check result that arrives meanwhile is kept, and does not block the undo
   assert.deepEqual([state.checks.get("a")?.check.Status, state.checks.get("a")?.check.Output], ["warning", "late"]);
 });
 
-test("a change that throws has no effect and leaves nothing to undo", () => {
+test("a local change that throws has no effect and leaves nothing to roll back", () => {
   const state = local();
   const before = shown(state);
   assert.throws(

@@ -70,7 +70,7 @@ class Agent {
 const names = (disk: Disk): Promise<string[]> => disk.list("");
 const shown = (agent: Agent): string => JSON.stringify([agentServices(agent.local, "dc1"), agentChecks(agent.local)]);
 
-test("round trip: services and checks of every kind are restored unchanged", async () => {
+test("saved services and checks of every kind are restored unchanged", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(
@@ -134,7 +134,7 @@ test("round trip: services and checks of every kind are restored unchanged", asy
   assert.equal(Object.getPrototypeOf(Object.getPrototypeOf(second.local.requireService("web/1").service.Meta)), null);
 });
 
-test("names: files are named as in Consul's data directory", async () => {
+test("the files of saved services and checks are named as in Consul's data directory", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
@@ -147,7 +147,7 @@ test("names: files are named as in Consul's data directory", async () => {
   ]);
 });
 
-test("files: services and checks from config files are not persisted, and replace persisted ones", async () => {
+test("services and checks from config files are not persisted, and replace persisted ones", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Port: 1, Check: { TTL: "15s" } }));
@@ -169,7 +169,7 @@ test("files: services and checks from config files are not persisted, and replac
   assert.deepEqual(await names(disk), []);
 });
 
-test("removal: a deregistration deletes the saved definition and state", async () => {
+test("a deregistration deletes the saved definition and state", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
@@ -180,7 +180,7 @@ test("removal: a deregistration deletes the saved definition and state", async (
   assert.deepEqual(await names(disk), []);
 });
 
-test("ttl: a saved status holds until it expires, for checks from config files too", async () => {
+test("a TTL check's saved status holds until it expires, for checks from config files too", async () => {
   for (const [laterMs, status, output] of [
     [14_000, "passing", "fine"],
     [15_000, "critical", ""],
@@ -203,7 +203,7 @@ test("ttl: a saved status holds until it expires, for checks from config files t
   }
 });
 
-test("last state: a check from the API shows its saved status until it runs", async () => {
+test("after a restart, a check registered through the API shows its saved status until it runs", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addCheck(check({ Name: "h", HTTP: "http://a/", Interval: "10s" }), "", "remote");
@@ -218,7 +218,7 @@ test("last state: a check from the API shows its saved status until it runs", as
   assert.equal(third.local.requireCheck("h").check.Status, "critical");
 });
 
-test("last state: a check that has been passing from the start is passing after a restart", async () => {
+test("a check that has been passing from the start is passing after a restart", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Check: { HTTP: "http://a/", Interval: "10s", Status: "passing" } }));
@@ -228,7 +228,7 @@ test("last state: a check that has been passing from the start is passing after 
   assert.equal(second.local.requireCheck("service:web").check.Status, "passing");
 });
 
-test("last state: it applies only to the same kind of check, and is deleted with the check", async () => {
+test("a saved status applies only to the same kind of check, and is deleted with the check", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addCheck(check({ Name: "c", HTTP: "http://a/", Interval: "10s" }), "", "remote");
@@ -241,7 +241,7 @@ test("last state: it applies only to the same kind of check, and is deleted with
   assert.deepEqual([third.local.checks.size, await names(disk)], [0, []]);
 });
 
-test("maintenance: it survives a restart, with its reason", async () => {
+test("maintenance mode survives a restart, with its reason", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web" }));
@@ -279,7 +279,7 @@ const damages: [string, (bytes: Uint8Array) => Uint8Array][] = [
   ["in a foreign format", () => utf8("{}\n")],
 ];
 for (const [what, damage] of damages) {
-  test(`damage: a blob that is ${what} is logged and skipped, and the rest is restored`, async () => {
+  test(`a saved registration that is ${what} is logged and skipped, and the rest is restored`, async () => {
     const disk = new Disk();
     const first = await Agent.start(disk);
     for (const name of ["good", "bad"]) first.local.addService(service({ Name: name, Port: 80, Check: { TTL: "1h" } }));
@@ -311,7 +311,7 @@ for (const [what, damage] of damages) {
   });
 }
 
-test("damage: a blob that is stored under the wrong name is skipped", async () => {
+test("a registration that is saved under the wrong name is skipped", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web" }));
@@ -322,7 +322,7 @@ test("damage: a blob that is stored under the wrong name is skipped", async () =
   assert.equal(second.log.lines.filter((line) => line.startsWith("error")).length, 1);
 });
 
-test("settled: it waits for earlier changes, and rejects if they could not be saved", async () => {
+test("waiting for registrations to be saved covers earlier changes, and fails if they were not saved", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let open = (): void => {};
@@ -353,7 +353,7 @@ test("settled: it waits for earlier changes, and rejects if they could not be sa
   assert.equal((await names(disk)).length, 2);
 });
 
-test("settled: a failed write rejects its waiters, even if another change follows", async () => {
+test("a failed save of a registration rejects its waiters, even if another change follows", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let fail = (): void => {};
@@ -371,7 +371,7 @@ test("settled: a failed write rejects its waiters, even if another change follow
   assert.deepEqual(await names(disk), [`services/${sha256("b")}`]);
 });
 
-test("a failed write is retried with the next change, and does not make that change fail", async () => {
+test("a failed save of a registration is retried with the next change, which still succeeds", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   disk.fault = (name) => (name.endsWith(sha256("a")) ? Promise.reject(new Error("I/O error")) : undefined);
@@ -386,7 +386,7 @@ test("a failed write is retried with the next change, and does not make that cha
   assert.deepEqual(await names(disk), [`services/${sha256("a")}`]);
 });
 
-test("many changes to one item are combined into one write", async () => {
+test("many changes to one service or check are saved in one write", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addCheck(check({ Name: "mem", TTL: "1h" }), "", "remote");
@@ -397,7 +397,7 @@ test("many changes to one item are combined into one write", async () => {
   assert.match(state, /"Output":"99"/);
 });
 
-test("stop: nothing is written afterwards", async () => {
+test("no registration is saved after persistence has stopped", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.persistence.stop();
@@ -406,7 +406,7 @@ test("stop: nothing is written afterwards", async () => {
   assert.deepEqual(await names(disk), []);
 });
 
-test("stopping waits for pending writes", async () => {
+test("stopping waits until pending registrations are saved", async () => {
   const disk = new Disk();
   const flags = ["-server", "-bootstrap-expect=1", "-data-dir=/unused"];
   await withAgent({ log: new MemoryLogStore(), blobs: disk, flags }, async (own) => {

@@ -40,10 +40,10 @@ const scales: [number, number][] = [
   [8192, 7],
 ];
 for (const [nodes, factor] of scales) {
-  test(`scale: ${nodes} nodes multiply the interval by ${factor}`, () => assert.equal(scaleFactor(nodes), factor));
+  test(`${nodes} nodes multiply the sync interval by ${factor}`, () => assert.equal(scaleFactor(nodes), factor));
 }
 
-test("nothing happens before the start, which triggers a full sync", () => {
+test("the catalog sync does nothing until it is started, and then runs a full sync", () => {
   const run = new Run();
   run.input({ type: "changed" });
   run.input({ type: "server-up" });
@@ -55,7 +55,7 @@ test("nothing happens before the start, which triggers a full sync", () => {
   assert.equal(run.machine.deadline, null);
 });
 
-test("full syncs run every minute plus a jitter that grows with the cluster", () => {
+test("full catalog syncs run every minute plus a jitter that grows with the cluster", () => {
   for (const [nodes, most] of [
     [1, 120_000],
     [1024, 60_000 + 4 * 60_000],
@@ -73,7 +73,7 @@ test("full syncs run every minute plus a jitter that grows with the cluster", ()
   }
 });
 
-test("a change starts a partial sync at once, and changes during it start one more", () => {
+test("a change starts a partial catalog sync at once, and changes during it start one more", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });
@@ -89,7 +89,7 @@ test("a change starts a partial sync at once, and changes during it start one mo
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("a failure is followed by a full sync 15 to 30 seconds later, and changes wait for it", () => {
+test("a failed catalog sync is followed by a full one 15 to 30 seconds later, and changes wait for it", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const run = new Run(seed);
     run.input({ type: "start" });
@@ -110,7 +110,7 @@ test("a failure is followed by a full sync 15 to 30 seconds later, and changes w
   }
 });
 
-test("a change after a failed partial sync is sent without waiting", () => {
+test("a change after a failed partial catalog sync is sent without waiting", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });
@@ -122,7 +122,7 @@ test("a change after a failed partial sync is sent without waiting", () => {
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("a new server triggers a full sync within 3 seconds, even after a failure", () => {
+test("a new server triggers a full catalog sync within 3 seconds, even after a failure", () => {
   for (const ok of [true, false]) {
     const run = new Run();
     run.input({ type: "start" });
@@ -136,7 +136,7 @@ test("a new server triggers a full sync within 3 seconds, even after a failure",
   }
 });
 
-test("a server that appears during a sync still brings the next sync forward", () => {
+test("a server that appears during a catalog sync still brings the next sync forward", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "server-up" });
@@ -145,7 +145,7 @@ test("a server that appears during a sync still brings the next sync forward", (
   assert.ok((run.machine.deadline as number) < 3000);
 });
 
-test("no sync starts during a pause, and pauses nest", () => {
+test("no catalog sync starts during a pause, and pauses nest", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });

@@ -125,7 +125,7 @@ function hello(name: string, n: number, more: Record<string, string> = {}): stri
 const statuses = (pool: AnchorPool): string[] =>
   pool.members.filter(({ name }) => name !== "object").map(({ name, status }) => `${name} ${status}`);
 
-test("members learn of a new leaf and it learns of them, and events reach everyone", async () => {
+test("a new leaf agent and the other members learn of each other, and events reach everyone", async () => {
   const world = new World();
   const pool = await world.instance();
   const [a, b] = [world.open("a"), world.open("b")];
@@ -143,7 +143,7 @@ test("members learn of a new leaf and it learns of them, and events reach everyo
   await assert.rejects(pool.fire("x", new Uint8Array(5000), false), /exceeds the limit/);
 });
 
-test("a leaf whose socket closes may reconnect within the grace period, or is stored as failed", async () => {
+test("a leaf agent whose socket closes may reconnect within the grace period, or is stored as failed", async () => {
   const world = new World();
   let pool = await world.instance();
   const first = world.open("a");
@@ -169,7 +169,7 @@ test("a leaf whose socket closes may reconnect within the grace period, or is st
   assert.deepEqual(statuses(pool), []);
 });
 
-test("a leaf that pings stays alive while the anchor sleeps, and a silent one fails", async () => {
+test("a leaf agent that pings stays alive while the anchor sleeps, and a silent one fails", async () => {
   const world = new World();
   let pool = await world.instance();
   const [a, b] = [world.open("a"), world.open("b")];
@@ -210,7 +210,7 @@ test("members have 30 seconds to reconnect after the runtime drops all sockets",
   assert.deepEqual(world.said, ["update m1", "failed m2"]);
 });
 
-test("a refused leaf gets the reason, and a leaf with the same name and ID replaces its old socket", async () => {
+test("a refused leaf agent gets the reason, and a leaf with the same name and ID replaces its old socket", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");
@@ -239,7 +239,7 @@ test("a refused leaf gets the reason, and a leaf with the same name and ID repla
   assert.deepEqual(statuses(pool), ["m1 alive"]);
 });
 
-test("a leaf can leave, and force-leave with prune removes a failed one", async () => {
+test("a leaf agent can leave, and force-leave with prune removes a failed one", async () => {
   const world = new World();
   const pool = await world.instance();
   const [a, b, c] = [world.open("a"), world.open("b"), world.open("c")];

@@ -15,14 +15,14 @@ async function lookups(intervals: number, list: (now: number) => string[]): Prom
   return asked;
 }
 
-test("an agent backs off while the list stays the same, and resets the backoff after a change", async () => {
+test("cloud auto-join backs off while the address list stays the same, and resets after a change", async () => {
   assert.deepEqual(await lookups(53, (now) => [now < 40 ? "a" : "b"]), [0, 1, 2, 3, 4, 6, 10, 18, 34, 50, 51, 52]);
 });
 
-test("an agent backs off while the cloud API refuses its requests", async () => {
+test("cloud auto-join backs off while the cloud API refuses its requests", async () => {
   assert.deepEqual(await lookups(20, () => assert.fail("429")), [0, 1, 2, 3, 5, 9, 17]);
 });
 
-test("an agent does not back off while no server has been started", async () => {
+test("cloud auto-join does not back off while no server has been started", async () => {
   assert.equal((await lookups(20, () => [])).length, 20);
 });

@@ -50,7 +50,7 @@ for (const [flag, port] of [
     assert.deepEqual([...seen.called], [`10.0.0.2:${port}`]);
   });
 
-test("an empty list fails the join, the last list is used in an outage, and no secret is shown", async (t) => {
+test("cloud auto-join fails on an empty list, uses its last list in an outage, and shows no secret", async (t) => {
   const lists = [[], ["10.0.0.2:9000"]];
   const { agent, seen } = await start(t, [`-retry-join=${ENTRY}`], async () => lists.shift() ?? assert.fail("outage"));
   await agent.advance(70_000);
@@ -63,13 +63,13 @@ test("an empty list fails the join, the last list is used in an outage, and no s
   assert.doesNotMatch(seen.log + self, /SECRET/);
 });
 
-test("a cloud that hangs does not block plain addresses", async (t) => {
+test("a cloud API that hangs does not block joining plain addresses", async (t) => {
   const { agent, seen } = await start(t, [`-retry-join=${ENTRY}`, "-retry-join=10.0.0.3"], () => new Promise(() => {}));
   await agent.advance(40_000);
   assert.deepEqual([seen.lookups, ...seen.called], [1, "10.0.0.3:8301"]);
 });
 
-test("the join route cannot start a lookup", async (t) => {
+test("the join route cannot start a cloud auto-join lookup", async (t) => {
   const { agent, seen } = await start(t, [], async () => []);
   const reply = await agent.running.fetch(
     new Request("http://localhost/v1/agent/join/provider=k8s", { method: "PUT" }),
@@ -78,7 +78,7 @@ test("the join route cannot start a lookup", async (t) => {
   assert.equal(seen.lookups, 0);
 });
 
-test("enrolment calls the discovered machines on the server port", async () => {
+test("certificate enrolment calls the machines that cloud auto-join found, on the server port", async () => {
   const config = testConfig({ flags: ["-data-dir=/none", `-retry-join=${ENTRY}`] });
   const platform = { now: () => 0, discover: async () => ["10.0.0.2:9000", "fd00::2"] };
   assert.deepEqual(await configuredServers(config, platform, { info() {}, warn() {} })(), [

@@ -44,7 +44,7 @@ test("a coordinate that the catalog has lost is written again within 30 seconds"
     assert.equal((await nodes(agent)).length, 1);
   }));
 
-test("with disable_coordinates none is sent", () =>
+test("with disable_coordinates, an agent sends no coordinate", () =>
   withAgent({ disable_coordinates: true }, async (agent) => {
     await agent.advance(600_000);
     assert.deepEqual(agent.agent.server.state.coordinates().value, []);

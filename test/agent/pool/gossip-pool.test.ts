@@ -13,7 +13,7 @@ import { PoolNetwork, type TestMember } from "./pool-network.ts";
 
 const others = (network: PoolNetwork, one: TestMember): TestMember[] => network.members.filter((each) => each !== one);
 
-test("pool: members can join through any member, and all learn of each other", async () => {
+test("gossip: members can join through any member, and all learn of each other", async () => {
   const network = await PoolNetwork.joined(5);
   for (const { pool } of network.members) {
     assert.deepEqual(
@@ -27,7 +27,7 @@ test("pool: members can join through any member, and all learn of each other", a
   assert.deepEqual(first!.memberEvents[0], ["join", "n1"]);
 });
 
-test("pool: a killed member fails within the computed time, and is alive again after a restart", async () => {
+test("gossip: a killed member fails within the computed time, and is alive again after a restart", async () => {
   const network = await PoolNetwork.joined(5);
   const victim = network.members[4]!;
   await network.advance(2000);
@@ -50,7 +50,7 @@ test("pool: a killed member fails within the computed time, and is alive again a
   assert.ok(victim.lines.some((line) => line.includes("serf: Re-joined to previously known node")));
 });
 
-test("pool: a member that left rejoins only with rejoin_after_leave", async () => {
+test("gossip: a member that left rejoins only with rejoin_after_leave", async () => {
   for (const rejoinAfterLeave of [false, true]) {
     const network = await PoolNetwork.joined(3);
     const leaver = network.member("leaver", { rejoinAfterLeave });
@@ -70,7 +70,7 @@ test("pool: a member that left rejoins only with rejoin_after_leave", async () =
   }
 });
 
-test("pool: force-leave marks a failed member as left, and prune removes it", async () => {
+test("gossip: force-leave marks a failed member as left, and prune removes it", async () => {
   const network = await PoolNetwork.joined(4);
   const [first, second, third, fourth] = network.members as [TestMember, TestMember, TestMember, TestMember];
   third.kill();
@@ -86,7 +86,7 @@ test("pool: force-leave marks a failed member as left, and prune removes it", as
   );
 });
 
-test("pool: an event reaches every member once, but not members that join later", async () => {
+test("gossip: an event reaches every member once, but not members that join later", async () => {
   const network = await PoolNetwork.joined(4);
   const [first] = network.members;
   await network.run(first!.pool.fire("deploy", utf8("v2"), false));
@@ -109,7 +109,7 @@ test("pool: an event reaches every member once, but not members that join later"
   );
 });
 
-test("pool: Lamport times survive a full restart, and old events are not delivered again", async () => {
+test("gossip: Lamport times survive a full restart, and old events are not delivered again", async () => {
   const network = await PoolNetwork.joined(2);
   const [first, second] = network.members as [TestMember, TestMember];
   for (let at = 0; at < 5; at += 1) await network.run(first.pool.fire("e", Uint8Array.of(at), false));
@@ -128,7 +128,7 @@ test("pool: Lamport times survive a full restart, and old events are not deliver
   assert.ok(first.events[5]!.time >= before);
 });
 
-test("pool: a member that was restarting receives an event once", async () => {
+test("gossip: a member that was restarting receives an event once", async () => {
   const network = await PoolNetwork.joined(3);
   const [first, , third] = network.members as [TestMember, TestMember, TestMember];
   await network.run(first.pool.fire("deploy", utf8("v1"), false));
@@ -145,7 +145,7 @@ test("pool: a member that was restarting receives an event once", async () => {
   );
 });
 
-test("pool: changed tags reach all members", async () => {
+test("gossip: changed tags reach all members", async () => {
   const network = await PoolNetwork.joined(3);
   const [first, , third] = network.members as [TestMember, TestMember, TestMember];
   await network.run(first.pool.setTags({ ...first.pool.self.tags, acls: "1" }));
@@ -153,7 +153,7 @@ test("pool: changed tags reach all members", async () => {
   assert.ok(third.memberEvents.some(([event, name]) => event === "update" && name === "n1"));
 });
 
-test("pool: retry_join retries until a member answers", async () => {
+test("gossip: retry_join retries until a member answers", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["10.0.0.2", "seeds.example"], intervalMs: 30_000, attemptsMax: 0 };
   const early = network.member("early", { retryJoin });
@@ -175,7 +175,7 @@ test("pool: retry_join retries until a member answers", async () => {
   assert.ok(!early.lines.slice(lines).some((line) => line.includes("joining")), "and no more");
 });
 
-test("pool: retry_join gives up after the maximum number of attempts, and reports it once", async () => {
+test("gossip: retry_join gives up after the maximum number of attempts, and reports it once", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["10.0.0.9"], intervalMs: 1000, attemptsMax: 2 };
   const lonely = network.member("lonely", { retryJoin });
@@ -186,7 +186,7 @@ test("pool: retry_join gives up after the maximum number of attempts, and report
   assert.equal(lonely.exhausted, 1);
 });
 
-test("pool: retry_join skips the agent's own address, and joins the other addresses of a name", async () => {
+test("gossip: retry_join skips the agent's own address, and joins the other addresses of a name", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["servers.example"], intervalMs: 5000, attemptsMax: 0 };
   network.names.set("servers.example", ["10.0.0.1", "10.0.0.2"]);
@@ -208,7 +208,7 @@ test("pool: retry_join skips the agent's own address, and joins the other addres
   );
 });
 
-test("pool: agents of another datacenter or pool, or with a duplicate node ID, cannot join", async () => {
+test("gossip: agents of another datacenter or pool, or with a duplicate node ID, cannot join", async () => {
   const network = await PoolNetwork.joined(1);
   const foreign = network.member("foreign", { datacenter: "dc2" });
   const wan = network.member("wan", {}, "wan");
@@ -236,7 +236,7 @@ test("pool: agents of another datacenter or pool, or with a duplicate node ID, c
   assert.equal(network.members[0]!.pool.members.length, 1);
 });
 
-test("pool: requests from outside the allowed networks are refused", async () => {
+test("gossip: requests from outside the allowed networks are refused", async () => {
   const network = new PoolNetwork();
   const base = network.member("first").config.gossipLan;
   const guarded = network.member("guarded", {
@@ -250,7 +250,7 @@ test("pool: requests from outside the allowed networks are refused", async () =>
   assert.match(failures[0]!.text, /requests from 10\.0\.0\.4 are not allowed/);
 });
 
-test("pool: malformed requests are refused, and have no effect", async () => {
+test("gossip: malformed requests are refused, and have no effect", async () => {
   const network = await PoolNetwork.joined(2);
   const { pool } = network.members[0]!;
   const random = new Random(7);
@@ -276,7 +276,7 @@ test("pool: malformed requests are refused, and have no effect", async () => {
   );
 });
 
-test("pool: an agent with a stalled event loop marks itself less healthy, then recovers", async () => {
+test("gossip: an agent with a stalled event loop marks itself less healthy, then recovers", async () => {
   const network = await PoolNetwork.joined(3);
   const { pool } = network.members[0]!;
   pool.loopDelay(50);
@@ -286,7 +286,7 @@ test("pool: an agent with a stalled event loop marks itself less healthy, then r
   await network.until(() => pool.status.healthScore === 0, "it recovers");
 });
 
-test("pool: members learn coordinates from the round trips of probes", async () => {
+test("gossip: members learn coordinates from the round trips of probes", async () => {
   const network = await PoolNetwork.joined(3);
   await network.advance(60_000);
   const { pool } = network.members[0]!;
@@ -294,7 +294,7 @@ test("pool: members learn coordinates from the round trips of probes", async () 
   assert.ok(pool.coordinateOf("n2") !== null);
 });
 
-test("pool: a stopped member refuses requests, and its own requests fail", async () => {
+test("gossip: a stopped member refuses requests, and its own requests fail", async () => {
   const network = await PoolNetwork.joined(2);
   const { pool } = network.members[1]!;
   const joining = pool.join(["10.9.9.9"], true);

@@ -55,7 +55,7 @@ class Setting {
   }
 }
 
-test("leaf: a leaf reconnects to a lost anchor, unless it was stopped", async () => {
+test("a leaf agent reconnects to a lost anchor, unless it was stopped", async () => {
   for (const when of ["while it is in", "before it tries again", "while it tries again"]) {
     const setting = new Setting();
     const { pool, time } = setting;

@@ -37,7 +37,7 @@ const view = (tags: Tags, change: Partial<MemberView> = {}): MemberView => ({
   ...change,
 });
 
-test("member tags: a server's tags describe it to other agents", () => {
+test("a server's gossip tags describe it to other agents", () => {
   const base = config();
   const tags = memberTags({ ...base, bootstrapExpect: 3, ports: { ...base.ports, grpc: 8502, grpcTls: 8503 } });
   const { build, ...rest } = tags;
@@ -72,7 +72,7 @@ test("member tags: a server's tags describe it to other agents", () => {
   });
 });
 
-test("member tags: a client agent's tags include its reconnect timeout", () => {
+test("a client agent's gossip tags include its reconnect timeout", () => {
   const tags = memberTags(config({ server: false, advertiseReconnectTimeoutMs: 90_000 }));
   assert.equal(tags.role, "node");
   assert.equal(tags.rc_tm, "1m30s");
@@ -82,7 +82,7 @@ test("member tags: a client agent's tags include its reconnect timeout", () => {
   assert.equal(catalogMember(view(tags)).server, null);
 });
 
-test("member tags: a member is converted for the catalog and the API", () => {
+test("a gossip member is converted to the formats of the catalog and the API", () => {
   const tags = memberTags(config());
   const member = catalogMember(view({ ...tags, read_replica: "1" }, { status: "failed" }));
   assert.equal(member.address, "10.0.0.1");
@@ -97,14 +97,14 @@ test("member tags: a member is converted for the catalog and the API", () => {
   }
 });
 
-test("member tags: invalid or missing tags are ignored", () => {
+test("a gossip member's invalid or missing tags are ignored", () => {
   for (const port of ["", "-1", "1e3", "70000", "8300x", "123456"])
     assert.equal(serverTags(view({ role: "consul", port })), null, port);
   const member = catalogMember(view({}));
   assert.deepEqual([member.id, member.datacenter, member.server], ["", "", null]);
 });
 
-test("pool addresses: hosts and ports are parsed", () => {
+test("gossip addresses are parsed into host and port", () => {
   const rows: [string, string, number][] = [
     ["10.0.0.1:8301", "10.0.0.1", 8301],
     ["10.0.0.1", "10.0.0.1", 0],
@@ -121,7 +121,7 @@ test("pool addresses: hosts and ports are parsed", () => {
   assert.equal(plainIp("fe80::1%eth0"), "fe80::1");
 });
 
-test("pool addresses: each name is resolved once, if the platform can resolve names", async () => {
+test("each host name in the gossip addresses is resolved once, if the platform can resolve names", async () => {
   const resolve = async (name: string): Promise<readonly string[]> => {
     if (name !== "a.example") throw new Error(`lookup ${name}: no such host`);
     return ["10.0.0.1", "fd00::1"];
@@ -139,7 +139,7 @@ test("pool addresses: each name is resolved once, if the platform can resolve na
   });
 });
 
-test("pool settings: the configured timings become valid gossip options", () => {
+test("the configured timings become valid gossip options", () => {
   const base = config();
   const lan = poolSettings(base, "lan");
   checkOptions({ ...lan.gossip, seed: 1 });
@@ -156,7 +156,7 @@ test("pool settings: the configured timings become valid gossip options", () => 
   assert.equal(wan.gossip.reconnectTimeoutTag, null);
 });
 
-test("pool snapshot: it survives a round trip, and malformed lines are skipped", () => {
+test("the saved list of gossip members survives a round trip, and malformed lines are skipped", () => {
   const memory = {
     members: [
       { name: "a b", address: "10.0.0.1:8301", isAlive: true },

@@ -39,7 +39,7 @@ async function join(cluster: Cluster, one: Node, other: Node, wan: boolean): Pro
 const members = (node: Node, wan: boolean): string[] =>
   (node.running?.agent.members(wan) ?? []).map(({ Name }) => Name);
 
-test("refused: an agent of another datacenter in the LAN pool", async () => {
+test("an agent of another datacenter cannot join the LAN pool", async () => {
   await withStrangers(
     () => ({}),
     async (cluster, one, other) => {
@@ -54,7 +54,7 @@ test("refused: an agent of another datacenter in the LAN pool", async () => {
   );
 });
 
-test("refused: another cluster of the same datacenter name, in the LAN pool and in the WAN pool", async () => {
+test("another cluster with the same datacenter name can join neither the LAN pool nor the WAN pool", async () => {
   for (const wan of [false, true])
     await withStrangers(
       () => ({ datacenter: "dc1" }),
@@ -71,7 +71,7 @@ test("refused: another cluster of the same datacenter name, in the LAN pool and 
     );
 });
 
-test("refused: a WAN join that brings in a second cluster with the same datacenter name", async () => {
+test("a WAN join is refused if it brings in a second cluster with the same datacenter name", async () => {
   await withStrangers(
     (name) => (name === "c" ? { datacenter: "a" } : {}),
     async (cluster, one, other) => {
@@ -86,7 +86,7 @@ test("refused: a WAN join that brings in a second cluster with the same datacent
   );
 });
 
-test("accepted: a replacement server with the same name, a restart, and a join of the same cluster", async () => {
+test("joins are accepted from a replacement server, a restarted server and the same cluster", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 42 });
   try {
     for (const node of [...cluster.serversOf("dc2"), cluster.serversOf("dc1")[1] as Node]) {
@@ -128,7 +128,7 @@ test("accepted: a replacement server with the same name, a restart, and a join o
   }
 });
 
-test("refused: calls with another protocol version, and the error names both versions", async () => {
+test("a call with another protocol version is refused, and the error names both versions", async () => {
   const cluster = await Cluster.start(1, { seed: 44 });
   try {
     const [server] = cluster.servers as [Node];

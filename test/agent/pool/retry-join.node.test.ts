@@ -54,7 +54,7 @@ async function withCluster(cluster: Cluster, body: () => Promise<void>): Promise
   }
 }
 
-test("islands: a datacenter that restarts in two halves merges again, even without retry_join", async () => {
+test("a datacenter that restarts in two halves merges again, even without retry_join", async () => {
   const cluster = await Cluster.start(5, options(61));
   await withCluster(cluster, async () => {
     await cluster.join("client");
@@ -68,7 +68,7 @@ test("islands: a datacenter that restarts in two halves merges again, even witho
   });
 });
 
-test("islands: two new servers that found only each other still join the datacenter", async () => {
+test("two new servers that found only each other still join the datacenter", async () => {
   const cluster = await Cluster.start(3, options(62));
   await withCluster(cluster, async () => {
     await cluster.untilLeader();
@@ -77,7 +77,7 @@ test("islands: two new servers that found only each other still join the datacen
   });
 });
 
-test("islands: client agents that found only each other still join the datacenter", async () => {
+test("client agents that found only each other still join the datacenter", async () => {
   const cluster = await Cluster.start(1, options(63));
   await withCluster(cluster, async () => {
     await cluster.untilLeader();
@@ -86,7 +86,7 @@ test("islands: client agents that found only each other still join the datacente
   });
 });
 
-test("islands: servers that first met in two halves bootstrap one Raft group", async () => {
+test("servers that first met in two halves bootstrap one Raft group", async () => {
   const cluster = new Cluster(options(64));
   await withCluster(cluster, async () => {
     cluster.expect = 4;
@@ -97,7 +97,7 @@ test("islands: servers that first met in two halves bootstrap one Raft group", a
   });
 });
 
-test("islands: a client agent without retry_join finds its only server after it leaves and returns", async () => {
+test("a client agent without retry_join finds its only server after it leaves and returns", async () => {
   const cluster = await Cluster.start(1, options(65));
   await withCluster(cluster, async () => {
     const [server] = cluster.nodes as [Node];

@@ -61,7 +61,7 @@ async function estrange(cluster: Cluster, change: (node: Node) => void): Promise
   for (const node of third) assert.notEqual(wanStatus(node, "s3.dc2"), 1);
 }
 
-test("wan: a server finds a datacenter by its saved addresses, though its join target forgot it", async () => {
+test("a server finds a datacenter by its saved addresses, though its join target forgot it", async () => {
   for (const seed of [51, 52])
     await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302"], seed, LONG_MS, async (cluster) => {
       await estrange(cluster, () => {});
@@ -77,7 +77,7 @@ test("wan: a server finds a datacenter by its saved addresses, though its join t
     });
 });
 
-test("wan: servers without saved members find each datacenter by their configured addresses", async () => {
+test("servers without saved members find each datacenter by their configured addresses", async () => {
   await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302", "10.0.1.3:8302"], 54, LONG_MS, async (cluster) => {
     await estrange(cluster, (node) => void node.blobs.delete("serf/remote.snapshot"));
     const third = cluster.serversOf("dc3");
@@ -96,7 +96,7 @@ test("wan: servers without saved members find each datacenter by their configure
   });
 });
 
-test("wan: datacenters reconnect after a partition so long that they forgot each other", async () => {
+test("datacenters reconnect after a partition so long that they forgot each other", async () => {
   await withDatacenters(["dc1", "dc2"], ["10.0.0.1:8302"], 55, SHORT_MS, async (cluster) => {
     cluster.cutLink("dc1", "dc2");
     const [first, second] = [cluster.serversOf("dc1"), cluster.serversOf("dc2")];

@@ -27,7 +27,7 @@ const says = (max: number, life: string): unknown => ({ min: 1, max, life, group
 const round = (answers: Record<string, unknown>): ReadonlyMap<string, ReturnType<typeof spokenLevels>> =>
   new Map(Object.entries(answers).map(([id, said]) => [id, spokenLevels(said)]));
 
-test("the group's level rises once every server has reported the higher level twice without a restart", async () => {
+test("the cluster's level rises once every server has reported the higher one twice without a restart", async () => {
   const { level, server } = leaderOf("a", "b", "c");
   await level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
   assert.equal(server.state.level, 1, "asked once");
@@ -38,7 +38,7 @@ test("the group's level rises once every server has reported the higher level tw
   assert.equal(server.state.level, 2);
 });
 
-test("the level does not rise on a follower, or while a server is down or runs an older version", async () => {
+test("the cluster's level does not rise on a follower, or while a server is down or on an older version", async () => {
   const silent = leaderOf("a", "b", "c");
   const old = leaderOf("a", "b", "c");
   const follower = leaderOf("a", "b", "c");
@@ -52,27 +52,27 @@ test("the level does not rise on a follower, or while a server is down or runs a
   for (const { server } of [silent, old, follower]) assert.equal(server.state.level, 1);
 });
 
-test("a single server raises the level at once, even with a witness", async () => {
+test("a single server raises the cluster's level at once, even with a witness", async () => {
   const { level, server } = leaderOf("a");
   server.raft.configuration.servers.push({ id: "w", witness: true });
   await level.heard(round({}));
   assert.equal(server.state.level, 2);
 });
 
-test("the level does not rise unless the configuration needs it", async () => {
+test("the cluster's level does not rise unless the configuration needs it", async () => {
   const { server } = leaderOf("a");
   await new GroupLevel(server as unknown as Server, 1, "life", () => {}).heard(round({}));
   assert.equal(server.state.level, 1);
 });
 
-test("a server that recovered a lost quorum waits for other survivors before raising the level", async () => {
+test("a server that recovered a lost quorum waits for other survivors before raising the cluster's level", async () => {
   const { level, server } = leaderOf("a");
   server.group.recovery.isReadmitting = true;
   await level.heard(round({}));
   assert.equal(server.state.level, 1);
 });
 
-test("a joining server must support a proposed level, even before it is applied", async () => {
+test("a joining server must support a proposed cluster level, even before it is applied", async () => {
   const { level, server } = leaderOf("a");
   server.write = () => Promise.reject(new Error("leadership lost"));
   assert.equal(level.needed, 1);
@@ -80,12 +80,12 @@ test("a joining server must support a proposed level, even before it is applied"
   assert.equal(level.needed, 2);
 });
 
-test("a missing or malformed report of levels is treated as version 0.1.0", () => {
+test("a server whose report of supported levels is missing or malformed counts as version 0.1.0", () => {
   for (const said of [undefined, null, 1, {}, { min: 1, max: "2", life: "", group: 1 }])
     assert.deepEqual(spokenLevels(said), { min: 1, max: 1, life: "", group: 1 });
 });
 
-test("overlapping rounds log the new level once", async () => {
+test("a new cluster level is logged once, even if two attempts to raise it overlap", async () => {
   const { server } = leaderOf("a");
   server.write = ({ level }) => Promise.resolve().then(() => (server.state.level = level));
   const lines: string[] = [];

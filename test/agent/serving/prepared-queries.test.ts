@@ -75,7 +75,7 @@ class Datacenters {
   }
 }
 
-test("failover: the nearest datacenter with instances answers, and no other is asked", async () => {
+test("query failover: the nearest datacenter with instances answers, and no other is asked", async () => {
   const world = new Datacenters({
     dc2: { afterMs: 40, instances: 0 },
     dc3: { afterMs: 40, instances: 2 },
@@ -90,7 +90,7 @@ test("failover: the nearest datacenter with instances answers, and no other is a
   assert.ok(atMs < 200, `${atMs} ms`);
 });
 
-test("failover: a failing datacenter is skipped at once, and the log says why", async () => {
+test("query failover: a failing datacenter is skipped at once, and the log says why", async () => {
   const world = new Datacenters({
     dc2: { afterMs: 5, error: "link dc1-dc2 is cut" },
     dc3: { afterMs: 5, instances: 1 },
@@ -101,14 +101,14 @@ test("failover: a failing datacenter is skipped at once, and the log says why", 
   assert.match(world.log.lines.join("\n"), /^warn a prepared query .* datacenter=dc2 error=link dc1-dc2 is cut$/);
 });
 
-test("failover: a hanging datacenter delays the next one by half a second", async () => {
+test("query failover: a hanging datacenter delays the next one by half a second", async () => {
   const world = new Datacenters({ dc2: { afterMs: 60_000, instances: 5 }, dc3: { afterMs: 20, instances: 1 } });
   const { datacenter, failovers, atMs } = await world.walk({ NearestN: 2 });
   assert.deepEqual({ datacenter, failovers }, { datacenter: "dc3", failovers: 2 });
   assert.ok(atMs >= 500 && atMs < 600, `${atMs} ms`);
 });
 
-test("failover: a datacenter that was silent gets no head start, but its answer is still used", async () => {
+test("query failover: a datacenter that was silent gets no head start, but its answer is still used", async () => {
   const world = new Datacenters({ dc2: { afterMs: 60_000, instances: 5 }, dc3: { afterMs: 20, instances: 1 } });
   world.silent.add("dc2");
   const { datacenter, atMs } = await world.walk({ NearestN: 2 });
@@ -119,12 +119,12 @@ test("failover: a datacenter that was silent gets no head start, but its answer 
   assert.equal((await back.walk({ NearestN: 2 })).datacenter, "dc2");
 });
 
-test("failover: a slow datacenter's answer is used if no other has instances", async () => {
+test("query failover: a slow datacenter's answer is used if no other has instances", async () => {
   const world = new Datacenters({ dc2: { afterMs: 900, instances: 5 }, dc3: { afterMs: 20, instances: 0 } });
   assert.equal((await world.walk({ NearestN: 2 })).datacenter, "dc2");
 });
 
-test("failover: if no datacenter answers with instances, the result is empty after four seconds at most", async () => {
+test("query failover: if no datacenter returns instances, the result is empty within four seconds", async () => {
   const none = new Datacenters({ dc2: { afterMs: 5, instances: 0 }, dc3: { afterMs: 5, error: "gone" } });
   const { datacenter, failovers, nodes } = await none.walk({ NearestN: 2 });
   assert.deepEqual({ datacenter, failovers, nodes }, { datacenter: "dc1", failovers: 2, nodes: [] });
@@ -143,7 +143,7 @@ function routeWith(execution: Partial<QueryExecution>, failover: () => FailoverR
   return { query: () => answerOf(whole), act: failover } as unknown as Route;
 }
 
-test("a query with local instances or without failover is answered at once, without remote calls", () => {
+test("a prepared query with local instances or without failover is answered at once, without remote calls", () => {
   const nobody = (): never => assert.fail("nobody is asked");
   const here = executeQuery(routeWith({ nodes: instances("dc1", 1) }, nobody), request, "");
   assert.ok(!(here instanceof Promise));
@@ -151,7 +151,7 @@ test("a query with local instances or without failover is answered at once, with
   assert.ok(!(executeQuery(routeWith({ query: query({}) }, nobody), request, "") instanceof Promise));
 });
 
-test("a query without local instances returns remote ones, and the answer is not marked fresh", async () => {
+test("a prepared query without local instances returns remote ones, and the answer is not marked fresh", async () => {
   const elsewhere: FailoverResult = { datacenter: "dc2", failovers: 1, nodes: instances("dc2", 2) };
   const { shared, index } = await executeQuery(
     routeWith({}, () => elsewhere),

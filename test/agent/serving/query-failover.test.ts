@@ -64,7 +64,7 @@ async function setStatus(cluster: Cluster, at: Node, datacenter: string, port: n
   assert.equal(reply.status, 200, reply.text);
 }
 
-test("failover: a local instance is returned until it is critical, then the next datacenter's", async () => {
+test("query failover: a local instance is returned until it is critical, then the next datacenter's", async () => {
   await withWeb(async (cluster, server, client) => {
     for (const node of [server, client]) {
       const local = await run(cluster, node, "/v1/query/nearest/execute");
@@ -91,7 +91,7 @@ test("failover: a local instance is returned until it is critical, then the next
   });
 });
 
-test("failover: a partitioned datacenter is skipped, with a half-second delay only at first", async () => {
+test("query failover: a partitioned datacenter is skipped, with a half-second delay only at first", async () => {
   await withWeb(async (cluster, server, client) => {
     await setStatus(cluster, server, "dc1", 8001, "critical");
     cluster.cutLink("dc1", "dc3");
@@ -112,7 +112,7 @@ test("failover: a partitioned datacenter is skipped, with a half-second delay on
   });
 });
 
-test("failover: DNS returns remote addresses, and node names that include their datacenter", async () => {
+test("query failover: DNS returns remote addresses, and node names that include their datacenter", async () => {
   await withWeb(async (cluster, server, client) => {
     const dig = async (node: Node, name: string, type: "A" | "SRV"): Promise<dnsPacket.Record[]> => {
       const packet = dnsPacket.encode({ type: "query", id: 7, questions: [{ name, type, class: "IN" }] });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formatText } from "../../../src/agent/telemetry/logs.ts";
 
-test("log: untrusted names cannot inject new lines or terminal escapes", () => {
+test("untrusted names cannot inject new lines or terminal escapes into the log", () => {
   const fields = { service: "a\u001b[2Jb", check: "c d\u009b2J" };
   const line = formatText({ type: "log", level: "info", module: "agent", message: "x\r\ny\u0007", fields }, 0);
   assert.equal(

@@ -95,7 +95,7 @@ test("metrics show the last interval that has ended, aligned to ten seconds of t
   assert.deepEqual(summary().Samples, [], "an interval without a value leaves the series out");
 });
 
-test("an instrument is made once for its name and labels", () => {
+test("a metric is created only once for each name and set of labels", () => {
   const { metrics } = metricsAt();
   assert.equal(metrics.counter("a", "A", [["l", "1"]]), metrics.counter("a", "A", [["l", "1"]]));
   assert.notEqual(metrics.counter("a", "A", [["l", "1"]]), metrics.counter("a", "A", [["l", "2"]]));
@@ -119,7 +119,7 @@ test("gauge names in JSON include the hostname, unless that is disabled", () => 
   }
 });
 
-test("names start with the configured metrics prefix, which may be empty", () => {
+test("metric names start with the configured metrics prefix, which may be empty", () => {
   for (const [metricsPrefix, name, text] of [
     ["my.prefix", "my.prefix.a.b", "my_prefix_a_b 1"],
     ["", "a.b", "a_b 1"],
@@ -131,7 +131,7 @@ test("names start with the configured metrics prefix, which may be empty", () =>
   }
 });
 
-test("the longest matching prefix of the filter wins", () => {
+test("the longest matching prefix in the metrics filter wins", () => {
   const names = (telemetry: Partial<TelemetryConfig>): string[] => {
     const { metrics, summary } = metricsAt(telemetry);
     for (const name of ["raft.apply", "raft.apply.more", "rpc.query"]) metrics.counter(name, "A").add(1);
@@ -147,7 +147,7 @@ test("the longest matching prefix of the filter wins", () => {
   for (const [telemetry, expected] of cases) assert.deepEqual(names(telemetry), expected, JSON.stringify(telemetry));
 });
 
-test("a reload changes the filter and nothing else", () => {
+test("a reload changes the metrics filter, but no other metrics setting", () => {
   const { metrics, summary } = metricsAt();
   metrics.counter("raft.apply", "A").add(1);
   metrics.reload({ ...metrics.telemetry, metricsPrefix: "other", blockedPrefixes: ["consul.raft"] });
@@ -203,7 +203,7 @@ test("an idle labelled series leaves the Prometheus text after the retention tim
   assert.match(prometheusText(metrics), /consul_api_http_count\{path="v1.kv._"\} 2/);
 });
 
-test("a subscriber gets each interval as it ends, until it unsubscribes", () => {
+test("a metrics subscriber gets each interval as it ends, until it unsubscribes", () => {
   const { metrics, advance } = metricsAt();
   const seen: Interval[] = [];
   const off = metrics.follow((interval) => seen.push(interval));
@@ -220,7 +220,7 @@ test("a subscriber gets each interval as it ends, until it unsubscribes", () => 
   );
 });
 
-test("a late timer makes one long interval, and the next starts at the current time", () => {
+test("a late timer makes one long metrics interval, and the next starts at the current time", () => {
   const { metrics, advance, summary } = metricsAt();
   const counter = metrics.counter("a", "A");
   advance(7000);

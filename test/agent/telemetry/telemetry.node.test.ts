@@ -54,7 +54,7 @@ test("DogStatsD gets tags, and a busy timer is reduced to 100 lines with the sam
   assert.ok(Math.abs(total((value) => value) / sample.totalSum - 1) < 0.01);
 });
 
-test("a hanging sink times out, is logged once, recovers, and delays a stop by half a second", async (t) => {
+test("a hanging telemetry sink times out, is logged once, recovers, and delays a stop by half a second", async (t) => {
   const signals: AbortSignal[] = [];
   const { server, metrics } = await start(
     t,
@@ -146,7 +146,7 @@ test("OTLP names units only if otlp_units is set", async (t) => {
   }
 });
 
-test("invalid sink settings are refused or ignored", async (t) => {
+test("invalid telemetry sink settings are refused or ignored", async (t) => {
   const config = (telemetry: object) => testConfig({ settings: { telemetry } }).telemetry;
   for (const address of ["host", "host:0", "unix:///a"])
     assert.deepEqual(config({ statsd_address: address }).statsdSinks, []);
@@ -196,7 +196,7 @@ function total(node: Node, name: string): number {
   return series.reduce((sum, { instrument }) => sum + instrument.totalCount, 0);
 }
 
-test("a forwarded query is counted once on each side, and a returning member counts as a flap", async (t) => {
+test("metrics count a forwarded query once on each side, and a returning member as a flap", async (t) => {
   const cluster = await Cluster.start(1, { config: { disableCoordinates: true } });
   t.after(() => cluster.stop());
   const server = await cluster.untilLeader();

@@ -56,7 +56,7 @@ const warnings = (node: Node): string =>
     .map(({ message, fields }) => `${message} ${String(fields?.["reason"])} ${String(fields?.["error"])}`)
     .join("\n");
 
-test("gateway: servers and client agents can read, write and block through a gateway", async () => {
+test("servers and client agents can read, write and run blocking queries through a gateway", async () => {
   await withEdge({}, async (cluster, first, edge) => {
     const client = await cluster.join("client", "dc1");
     for (const node of [first, client]) {
@@ -90,7 +90,7 @@ test("gateway: servers and client agents can read, write and block through a gat
   });
 });
 
-test("gateway: calls with a missing or wrong token are refused on both sides, and change nothing", async () => {
+test("gateway calls with a missing or wrong token are refused on both sides, and change nothing", async () => {
   for (const token of ["", "another-token-altogether"])
     await withEdge({ token }, async (cluster, first, edge) => {
       await cluster.advance(3000);
@@ -104,7 +104,7 @@ test("gateway: calls with a missing or wrong token are refused on both sides, an
     });
 });
 
-test("gateway: a datacenter with an unexpected name is not used, and the error gives both names", async () => {
+test("a datacenter with an unexpected name behind a gateway is not used, and the error gives both names", async () => {
   await withEdge({ name: "egde" }, async (cluster, first, edge) => {
     await cluster.advance(3000);
     const read = await ask(cluster, first, "PUT", "/v1/kv/a?dc=egde", "x");
@@ -115,7 +115,7 @@ test("gateway: a datacenter with an unexpected name is not used, and the error g
   });
 });
 
-test("gateway: requests to an unreachable gateway fail fast, and succeed once it is back", async () => {
+test("requests to an unreachable gateway fail fast, and succeed once it is back", async () => {
   await withEdge({}, async (cluster, first, edge) => {
     await cluster.advance(5000);
     cluster.cutLink("dc1", "edge");
@@ -141,7 +141,7 @@ test("gateway: requests to an unreachable gateway fail fast, and succeed once it
   });
 });
 
-test("gateway: it answers only calls between datacenters", async () => {
+test("a gateway answers only calls between datacenters", async () => {
   await withEdge({}, async (_cluster, _first, edge) => {
     const { gateway } = edge.running as NonNullable<Node["running"]>;
     for (const path of ["/raft/1/message", "/rpc/1/call", "/rpc/1/hello", "/gossip/1/lan"])
@@ -152,7 +152,7 @@ test("gateway: it answers only calls between datacenters", async () => {
   });
 });
 
-test("gateway: a sleeping datacenter is polled every five minutes, and otherwise called on demand", async () => {
+test("a sleeping datacenter behind a gateway is polled every five minutes, and called on demand", async () => {
   await withEdge({ sleeps: true }, async (cluster, first, edge) => {
     await cluster.advance(10_000);
     let asked = 0;
@@ -178,7 +178,7 @@ test("gateway: a sleeping datacenter is polled every five minutes, and otherwise
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY = "ICEiIyQlJicoKSorLC0uLw==";
 
-test("gateway: calls and keyring changes work across different gossip keys, or without one", async () => {
+test("gateway calls and keyring changes work across different gossip keys, or without one", async () => {
   for (const keys of [
     [KEY, KEY],
     [KEY, OTHER_KEY],
@@ -215,7 +215,7 @@ test("gateway: calls and keyring changes work across different gossip keys, or w
     });
 });
 
-test("gateway: its datacenter is listed in the coordinates and sorted by its measured distance", async () => {
+test("a datacenter behind a gateway is listed in the coordinates and sorted by its measured distance", async () => {
   const far = { name: "edge", address: EDGE, token: TOKEN };
   const cluster = new Cluster({
     seed: 32,

@@ -88,7 +88,7 @@ test("reload: remote_datacenters can be added, changed and removed without distu
   });
 });
 
-test("reload: the log names only the keys that need a restart", async () => {
+test("after a reload, the log names only the settings that need a restart", async () => {
   await withGateways(async (_cluster, first) => {
     const { settings } = (first.running as NonNullable<Node["running"]>).agent.config;
     const warnings = (): string[] => first.logs.flatMap(({ level, message }) => (level === "warn" ? [message] : []));
@@ -102,7 +102,7 @@ test("reload: the log names only the keys that need a restart", async () => {
   });
 });
 
-test("reload: the node's metadata changes in the catalog, but its name and address need a restart", async () => {
+test("a reload changes the node's metadata in the catalog, but its name and address need a restart", async () => {
   await withGateways(async (cluster, _first, client) => {
     const { nodeName, advertiseAddress } = (client.running as NonNullable<Node["running"]>).agent.config;
     reload(client, { nodeName: "other", advertiseAddress: "10.9.9.9", nodeMeta: { rack: "2" } });

@@ -60,7 +60,7 @@ async function withAgent(
   }
 }
 
-test("key: the handler gets the current value, then each change of that key only", () =>
+test("a key watch's handler gets the current value, then each change of that key only", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [null]);
     await agent.fetch("PUT", "/v1/kv/a?flags=7", "hello");
@@ -87,7 +87,7 @@ test("key: the handler gets the current value, then each change of that key only
     assert.deepEqual(programs.take(), [null]);
   }));
 
-test("keyprefix: the handler gets the entries under the prefix, or null if there are none", () =>
+test("a keyprefix watch's handler gets the entries under the prefix, or null if there are none", () =>
   withAgent([{ type: "keyprefix", prefix: "p/" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [null]);
     await agent.fetch("PUT", "/v1/kv/p/1", "x");
@@ -102,7 +102,7 @@ test("keyprefix: the handler gets the entries under the prefix, or null if there
     assert.deepEqual(programs.take(), []);
   }));
 
-test("services, nodes, service and checks: the handler gets the catalog's data", () =>
+test("watches of services, nodes, a service and checks pass the catalog's data to their handler", () =>
   withAgent(
     [
       { type: "services" },
@@ -150,7 +150,7 @@ test("services, nodes, service and checks: the handler gets the catalog's data",
     },
   ));
 
-test("event: the handler gets only new events with the requested name", () =>
+test("an event watch's handler gets only new events with the requested name", () =>
   withAgent([{ type: "event", name: "deploy" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [[]]);
     const fire = async (name: string, payload: string): Promise<void> => {
@@ -167,7 +167,7 @@ test("event: the handler gets only new events with the requested name", () =>
     assert.deepEqual(payloads(), [["Mw=="], ["NA=="], ["NQ=="]]);
   }));
 
-test("event: a watch that starts later first gets all events that the agent still has", () =>
+test("an event watch that starts late first gets all events that the agent still has", () =>
   withAgent([], async (agent, programs) => {
     const fire = async (payload: string): Promise<void> => {
       await agent.fetch("PUT", "/v1/event/fire/deploy", payload);
@@ -181,7 +181,7 @@ test("event: a watch that starts later first gets all events that the agent stil
     assert.deepEqual(payloads, [["MQ==", "Mg=="], ["Mw=="]]);
   }));
 
-test("event: events that arrive while the handler runs are delivered together afterwards", () =>
+test("events that arrive while a watch's handler runs are delivered together afterwards", () =>
   withAgent([{ type: "event" }], async (agent, programs) => {
     programs.take();
     let release: () => void = () => {};
@@ -196,7 +196,7 @@ test("event: events that arrive while the handler runs are delivered together af
     assert.deepEqual(names(), [["b", "c"]]);
   }));
 
-test("agent_service: the handler runs when a local service's definition changes", () =>
+test("an agent_service watch runs its handler when the local service's definition changes", () =>
   withAgent([{ type: "agent_service", service_id: "web" }], async (agent, programs) => {
     assert.deepEqual(programs.take(), [], "there is no such service yet");
     await agent.fetch("PUT", "/v1/agent/service/register", { Name: "web", Port: 1 });
@@ -210,7 +210,7 @@ test("agent_service: the handler runs when a local service's definition changes"
     );
   }));
 
-test("a read that fails is tried again after 5 s, 20 s, 45 s, and at most 3 min", () =>
+test("a watch retries a failed read after 5 s, 20 s, 45 s, and at most 3 min", () =>
   withAgent([{ type: "agent_service", service_id: "none" }], async (agent) => {
     const retries = (): unknown[] =>
       agent.platform.logs.filter(({ message }) => message === "Watch errored").map(({ fields }) => fields?.["retry"]);
@@ -227,7 +227,7 @@ test("a watch of an unknown datacenter logs an error and runs no handler", () =>
     assert.ok(agent.platform.logs.some(({ fields }) => fields?.["error"] === "No path to datacenter"));
   }));
 
-test("stale: a stale watch needs no leader", async () => {
+test("a stale watch needs no leader", async () => {
   const programs = new Programs();
   const { watches } = testConfig({
     settings: {
@@ -258,7 +258,7 @@ test("stale: a stale watch needs no leader", async () => {
   }
 });
 
-test("stale: a server that never had a leader does not give a watch an empty result", async () => {
+test("a server that never had a leader does not give a watch an empty result", async () => {
   const programs = new Programs();
   const agent = await startTestAgent({
     flags: ["-server", "-bootstrap-expect=3", "-data-dir=/none"],
@@ -270,7 +270,7 @@ test("stale: a server that never had a leader does not give a watch an empty res
   await agent.stop();
 });
 
-test("a handler's output is logged at debug, its failure as an error, and the watch continues", () =>
+test("a watch logs its handler's output at debug and its failure as an error, and continues", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     const logged = (level: string): unknown[] =>
       agent.platform.logs
@@ -294,7 +294,7 @@ test("a handler's output is logged at debug, its failure as an error, and the wa
     assert.equal(programs.take().length, 1);
   }));
 
-test("a handler that is a command line runs in the shell", () =>
+test("a watch handler that is a command line runs in the shell", () =>
   withAgent(
     [{ type: "nodes", args: undefined, handler: "cat > /dev/null; echo $CONSUL_INDEX" }],
     async (_agent, programs) => {
@@ -302,7 +302,7 @@ test("a handler that is a command line runs in the shell", () =>
     },
   ));
 
-test("an HTTP handler is sent the value, with its index", async () => {
+test("a watch's HTTP handler is sent the value, with its index", async () => {
   const sent: { url: string; method: string; headers: Headers; body: string }[] = [];
   let status = 200;
   const agent = await startTestAgent({
@@ -355,7 +355,7 @@ test("an HTTP handler is sent the value, with its index", async () => {
   }
 });
 
-test("a script handler reports an error on a runtime that cannot run programs", async () => {
+test("a watch's script handler reports an error on a runtime that cannot run programs", async () => {
   const agent = await startTestAgent({ settings: { watches: [{ type: "nodes", args: ["a"] }] } });
   await agent.settle();
   assert.ok(

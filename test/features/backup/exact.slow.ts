@@ -72,7 +72,7 @@ test("backups in S3", { skip: unavailable("s3") }, async (t) => {
   t.after(() => stop().then(dir.remove));
   const prefix = (name: string): string => url.replace("/consul?", `/${name}?`);
 
-  await t.test("lost log pieces are errors, but the state before them can be restored", async (t) => {
+  await t.test("lost pieces of a backup's log are errors, but the state before them can be restored", async (t) => {
     const to = prefix("holes");
     const server = await site(t).start("a", { to });
     const indexes: number[] = [];
@@ -171,7 +171,7 @@ test("backups: starting with the clock 100 days ahead deletes no backup", async 
   assert.match(await command("verify", `-at=${index}`, backup.to), /^0/);
 });
 
-test("backups: they are unhealthy if servers differ in their key or folder", async (t) => {
+test("backups are reported as unhealthy if servers differ in their key or folder", async (t) => {
   const { start, folder, path } = site(t);
   const keyFile = (name: string, key: string): string => (writeFileSync(join(path, name), key), join(path, name));
   const backup = { to: folder("archive"), key_file: keyFile("key-a", KEY_A) };

@@ -71,7 +71,7 @@ describe("S3", { skip: unavailable("s3") }, () => {
   });
   after(() => Promise.all(closers.map((close) => close())).then(dir.remove));
 
-  test("each request survives each transient failure, and a retried create recognizes its object", async () => {
+  test("each S3 request survives each transient failure, and a retried create recognizes its object", async () => {
     const storage = await open("each");
     const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
     for (const fault of PASSING) {

@@ -12,7 +12,7 @@ import { chainsTo, CONFIG, eventually, HOUR_MS, LEAF, leafOf, ok, ROOTS, rootsOf
 const pki = await loadPki();
 const consul = (Config: object = {}): object => ({ Provider: "consul", Config });
 
-test("the CA is created once, on first use", async (t) => {
+test("the Connect CA is created once, on first use", async (t) => {
   const id = "11111111-2222-3333-4444-555555555555";
   const agent = await start(t, { settings: { connect: { ca_config: { cluster_id: id, leaf_cert_ttl: "2h" } } } });
   assert.equal(agent.agent.server.state.level, 1);
@@ -29,7 +29,7 @@ test("the CA is created once, on first use", async (t) => {
   assert.equal((await agent.fetch("GET", CONFIG)).json().Config.LeafCertTTL, "2h");
 });
 
-test("without connect.enabled every route is refused", async (t) => {
+test("without connect.enabled, every CA route is refused", async (t) => {
   const agent = await start(t, { flags: ["-server", "-bootstrap", "-data-dir=/unused"] });
   for (const path of [ROOTS, CONFIG, `${LEAF}web`, "/v1/agent/connect/ca/roots"]) {
     const { status, text } = await agent.fetch("GET", path);
@@ -56,7 +56,7 @@ test("a leaf certificate has one SPIFFE ID, is cached, and is renewed before it 
   assert.notEqual(next.PrivateKeyPEM, leaf.PrivateKeyPEM);
 });
 
-test("a rotation wakes blocking queries, cross-signs, and prunes the old root once its leaves expire", async (t) => {
+test("a CA rotation wakes blocking queries, cross-signs, and prunes the old root once its leaves expire", async (t) => {
   const agent = await start(t);
   const leaf = await leafOf(agent);
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;
@@ -80,7 +80,7 @@ test("a rotation wakes blocking queries, cross-signs, and prunes the old root on
   assert.equal((await rootsOf(agent)).Roots[0]?.IntermediateCerts, null);
 });
 
-test("the leader replaces a root before it expires", async (t) => {
+test("the leader replaces a CA root before it expires", async (t) => {
   const agent = await start(t, { settings: { connect: { ca_config: { leaf_cert_ttl: "1h", root_cert_ttl: "10h" } } } });
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;
   await agent.settle();
@@ -89,7 +89,7 @@ test("the leader replaces a root before it expires", async (t) => {
   assert.ok(chainsTo((await leafOf(agent)).CertPEM, old.RootCert));
 });
 
-test("an imported key appears in no reply, log or snapshot", async (t) => {
+test("an imported CA key appears in no reply, log or snapshot", async (t) => {
   const PrivateKey = await pki.generateKey();
   const terms = { serial: 2n ** 100n, notBeforeMs: Date.UTC(2029, 0), notAfterMs: Date.UTC(2040, 0) };
   const RootCert = await pki.createAuthority(PrivateKey, { commonName: "Ours", ...terms });
@@ -111,7 +111,7 @@ test("an imported key appears in no reply, log or snapshot", async (t) => {
   assert.ok(!JSON.stringify(agent.platform.logs).includes(line(PrivateKey)));
 });
 
-test("the configuration is read back as written, and one from a file gets Consul's defaults", async (t) => {
+test("the CA configuration is read back as written, and one from a file gets Consul's defaults", async (t) => {
   const agent = await start(t, { settings: { connect: { ca_config: { leaf_cert_ttl: "2h" } } } });
   const read = async (): Promise<object> => ({ ...(await agent.fetch("GET", CONFIG)).json().Config });
   await rootsOf(agent);
@@ -131,7 +131,7 @@ test("the configuration is read back as written, and one from a file gets Consul
   }
 });
 
-test("an invalid configuration is refused and changes nothing", async (t) => {
+test("an invalid CA configuration is refused and changes nothing", async (t) => {
   const agent = await start(t);
   const before = await rootsOf(agent);
   const [PrivateKey, RootCert] = [await pki.generateKey(), before.Roots[0]?.RootCert];
@@ -174,7 +174,7 @@ test("CVE-2022-40716, CVE-2021-37219: a certificate has only the requester's URI
   assert.equal((await fetch("GET", LEAF)).status, 500);
 });
 
-test("signing is rate limited", async (t) => {
+test("certificate signing is rate limited", async (t) => {
   const agent = await start(t, { settings: { connect: { ca_config: { csr_max_per_second: 1 } } } });
   await leafOf(agent);
   let isDone = false;

@@ -85,7 +85,7 @@ test("automatic certificates", { timeout: 600_000 }, async (t) => {
     return ActiveRootID;
   };
 
-  await t.test("no write is lost or refused during three rotations", async () => {
+  await t.test("no write is lost or refused during three CA rotations", async () => {
     const [written, refused]: [string[], string[]] = [[], []];
     const stopping = new AbortController();
     const writers = clients.map(async (client) => {
@@ -116,7 +116,7 @@ test("automatic certificates", { timeout: 600_000 }, async (t) => {
     t.diagnostic(`${written.length} writes`);
   });
 
-  await t.test("every server has the secret, and a client agent issues leaf certificates", async () => {
+  await t.test("every server has the CA secret, and a client agent issues leaf certificates", async () => {
     for (const { name } of servers)
       assert.equal(readdirSync(join(dir.path, name)).filter((file) => /^connect-ca-\w+\.secret$/.test(file)).length, 1);
     assert.match(await cli(introduced, "watch -type=connect_leaf -service=web"), /"spiffe:.*\/svc\/web"/);

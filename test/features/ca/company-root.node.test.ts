@@ -48,7 +48,7 @@ test("a company-signed root issues certificates, with or without its issuer in t
   }
 });
 
-test("a root that may not sign is refused", async (t) => {
+test("a CA root that may not sign is refused", async (t) => {
   const agent = await start(t, { platform });
   const before = await rootsOf(agent);
   for (const [extension, message] of [
@@ -62,7 +62,7 @@ test("a root that may not sign is refused", async (t) => {
   assert.deepEqual(await rootsOf(agent), before);
 });
 
-test("a root with a path length of 0 signs leaf certificates, but cannot cross-sign a new root", async (t) => {
+test("a CA root with a path length of 0 signs leaf certificates, but cannot cross-sign a new root", async (t) => {
   const ca_config = authority("last", `${BY_COMPANY} ${SIGNS} -addext basicConstraints=CA:TRUE,pathlen:0`);
   const agent = await start(t, { platform, settings: { connect: { ca_config } } });
   verify((await leafOf(agent)).CertPEM, ca_config.root_cert + company);

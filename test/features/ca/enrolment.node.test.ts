@@ -154,7 +154,7 @@ test("CVE-2021-32574: issued certificates cannot pose as servers, even without v
   }
 });
 
-test("incomplete settings fail the start", async (t) => {
+test("incomplete certificate enrolment settings fail the agent's start", async (t) => {
   for (const [settings, message] of [
     [{ auto_encrypt: { tls: true } }, /needs ca_file/],
     [{ auto_encrypt: { tls: true, ip_san: ["x"] } }, /not an IP address/],

@@ -43,7 +43,7 @@ test("after a restore without the CA secret, the error suggests two fixes, and b
   }
 });
 
-test("a configured secret is never saved, and can be replaced across restarts", async (t) => {
+test("a configured CA secret is never saved, and can be replaced across restarts", async (t) => {
   const [a, b] = [1, 2].map((byte) => Buffer.alloc(32, byte).toString("base64"));
   const stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
   let first: CaRecord | undefined;
@@ -60,7 +60,7 @@ test("a configured secret is never saved, and can be replaced across restarts", 
   assert.deepEqual(await stores.blobs.list("connect-ca-"), []);
 });
 
-test("new servers get the secret, client agents do not, and signing survives a change of leader", async (t) => {
+test("new servers get the CA secret, client agents do not, and signing survives a change of leader", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
@@ -87,7 +87,7 @@ test("new servers get the secret, client agents do not, and signing survives a c
   assert.equal((await cluster.run(client.fetch("GET", `${LEAF}web`))).text, leaf.text);
 });
 
-test("every server has the secret before the CA exists, so the first leader may die at once", async (t) => {
+test("every server has the CA secret before the CA exists, so the first leader may die at once", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
@@ -101,7 +101,7 @@ test("every server has the secret before the CA exists, so the first leader may 
   assert.ok(chainsTo((await get(await cluster.untilLeader(), `${LEAF}web`)).json().CertPEM, root));
 });
 
-test("forcing a new root is not suggested while an unreachable server may have the secret", async (t) => {
+test("forcing a new root is not suggested while an unreachable server may have the CA secret", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const first = await cluster.untilLeader();

@@ -7,7 +7,7 @@ import { GroupProcesses } from "../../system/clusters/group.ts";
 
 const SETTINGS = "-hcl=raft_snapshot_threshold = 8\nraft_trailing_logs = 8";
 
-test("after kill -9 of all servers, old and new servers have every acknowledged write once", async (t) => {
+test("after kill -9 of all servers, every server's journal has each acknowledged write once", async (t) => {
   const group = await GroupProcesses.start(["node", "bun", "deno"], { words: [SETTINGS] });
   t.after(() => group.stop());
   const acknowledged: string[] = [];

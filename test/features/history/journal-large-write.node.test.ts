@@ -26,7 +26,7 @@ async function filled(options: ReturnType<typeof disk>) {
   };
 }
 
-test("each event loop turn encodes a limited number of rows", async (t) => {
+test("the journal encodes a limited number of rows in each event loop turn", async (t) => {
   const { agent, remove } = await filled(disk());
   const { mock } = t.mock.method(BlockWriter.prototype, "add");
   let most = 0;
@@ -40,7 +40,7 @@ test("each event loop turn encodes a limited number of rows", async (t) => {
 });
 
 for (const isRestarted of [false, true])
-  test(`history is complete ${isRestarted ? "after a stop in the middle of the encoding" : "at once"}`, async () => {
+  test(`the journal is whole ${isRestarted ? "after a stop in the middle of the encoding" : "at once"}`, async () => {
     const options = disk();
     const { first, before, remove, ...rest } = await filled(options);
     let { agent } = rest;

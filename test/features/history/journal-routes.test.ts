@@ -76,7 +76,7 @@ test("the journal is bounded, and a check's time of change outlives its row", ()
     assert.equal((await changes.recent({ limit: 1100 })).filter((row) => row.Incomplete).length, 1000);
   }, OPEN));
 
-test("a row leaves out a private key", () => {
+test("a journal row leaves out a private key", () => {
   const entry = { Kind: "inline-certificate", Name: "a" };
   const change = { table: "config", key: "a", before: null, after: { ...entry, PrivateKey: "x" } };
   assert.deepEqual(rowOf({ index: 2, atMs: 0, by: undefined, ...change }, 0)?.After, entry);

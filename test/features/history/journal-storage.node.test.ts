@@ -83,7 +83,7 @@ for (const optionsOf of [disk, onTables])
     await agent.stop();
   });
 
-test("max_size and keep drop the oldest files", async () => {
+test("max_size and keep drop the oldest journal files", async () => {
   const options = disk();
   const agent = await startTestAgent({ ...options, settings: { journal: { keep: "1m", max_size: "1MB" } } });
   const indexes: number[] = [];

@@ -38,7 +38,7 @@ for (const [blocked, statuses] of [
       { settings: { http_config: { block_endpoints: [blocked] } } },
     ));
 
-test("one token cannot fill the whole queue", () =>
+test("one token cannot fill the whole queue of history searches", () =>
   withServer(async (agent) => {
     const journal = agent.agent.server.store.recorder;
     const prepare = journal.prepare.bind(journal);
@@ -66,7 +66,7 @@ function holdReads({ agent }: TestAgent): (() => void)[] {
   return held;
 }
 
-test("searches take turns between askers, and a read with ?at= does not wait for them", () =>
+test("history searches take turns between callers, and a read with ?at= does not wait for them", () =>
   withServer(async (agent) => {
     const held = holdReads(agent);
     const answered: string[] = [];
@@ -89,7 +89,7 @@ test("searches take turns between askers, and a read with ?at= does not wait for
     assert.deepEqual(answered, ["past", "flood", "other"]);
   }));
 
-test("a search stops when its client disconnects, or never starts if it is still queued", () =>
+test("a history search stops when its client disconnects, or never starts if it is still queued", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "kv/a", "1");
     const held = holdReads(agent);
@@ -103,7 +103,7 @@ test("a search stops when its client disconnects, or never starts if it is still
     assert.equal(held.length, 0);
   }));
 
-test("a search decodes only one of the rows that its asker cannot see", () =>
+test("a history search decodes only one of the rows that its caller cannot see", () =>
   withServer(async (agent) => {
     for (let at = 0; at < 10; at++) {
       await manage(agent, "PUT", `kv/${at}`, "1");
@@ -140,7 +140,7 @@ test("streams open the journal's files one at a time", () =>
     assert.equal(most, 1);
   }));
 
-test("a transaction rebuilds each key once, and only after its length is checked", () => {
+test("a transaction that reads the past rebuilds each key once, and only after its length is checked", () => {
   const tree = (key: string) => ({ kind: "kv", verb: "get-tree", key });
   const get = (key: string) => ({ kind: "kv", verb: "get", key });
   const { keys, tables } = pastReadOf(txnRead, [

@@ -276,7 +276,7 @@ test("undo leaves a key alone if another session has locked it since", () =>
     assert.match(await cli(agent, `undo kv app/leader -at=${at} -yes`), /^1 Skipping[^]*Release/);
   }));
 
-test("undo restore brings back the replaced keys and tokens", () =>
+test("undoing a snapshot restore brings back the replaced keys and tokens", () =>
   withServer(async (agent) => {
     const backup = await manage(agent, "GET", "snapshot");
     const { secret } = await newToken(agent, readKeys("a"));

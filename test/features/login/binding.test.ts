@@ -42,7 +42,7 @@ test("auth method: invalid types and configurations are refused with the reason"
     assert.throws(() => parseMethodConfig({ Type, Config }), { code: "refused", message });
 });
 
-test("binding rule: a rule is validated against its auth method", () => {
+test("a binding rule is validated against its auth method", () => {
   validateBindingRule(rule("service", "a-${ value.user }", "value.none == 1"), JWT);
   validateBindingRule(rule("templated-policy", "builtin/dns"), JWT);
   const cases: [Binding, RegExp][] = [
@@ -60,7 +60,7 @@ test("binding rule: a rule is validated against its auth method", () => {
   for (const [bad, message] of cases) assert.throws(() => validateBindingRule(bad, JWT), { code: "refused", message });
 });
 
-test("bind: every matching rule adds to the token, once", () => {
+test("every matching binding rule adds to a login's token, once", () => {
   const rules = [
     rule("service", "shop-${value.user}"),
     rule("service", "other", "value.user == deploy"),
@@ -91,14 +91,14 @@ test("bind: every matching rule adds to the token, once", () => {
   });
 });
 
-test("bind: fails if nothing is bound, or if one name is invalid", () => {
+test("a login fails if no binding rule applies, or if one bound name is invalid", () => {
   assert.throws(() => bind(JWT, [rule("role", "absent")], {}, CONTEXT), { code: "permission-denied" });
   const rules = [rule("role", "admins"), rule("service", "${value.user}")];
   for (const user of ["Not A Name", "", "\u212Aim"])
     assert.throws(() => bind(JWT, rules, { value: { user } }, CONTEXT), { code: "refused" });
 });
 
-test("bind: a missing claim differs from every value, and does not match a pattern", () => {
+test("in a binding rule, a missing claim differs from every value and matches no pattern", () => {
   assert.ok(bind(JWT, [rule("role", "admins", 'value.user != ""')], {}, CONTEXT).Roles);
   const byPattern = [rule("role", "admins", 'value.user matches "^a"')];
   assert.ok(bind(JWT, byPattern, { value: { user: "audit" } }, CONTEXT).Roles);

@@ -12,7 +12,7 @@ const withKey = (more = {}): MethodDefinition => method({ JWTValidationPubKeys: 
 const ISSUER = "https://idp.test";
 const JWKS = method({ JWKSURL: `${ISSUER}/keys` });
 
-test("jwt: certificates and all types of static key are accepted", async () => {
+test("JWT login: certificates and all types of static key are accepted", async () => {
   const { authenticator } = new World();
   const signers = await Promise.all(["RS256", "PS384", "ES256", "ES384", "ES512", "EdDSA"].map((alg) => signer(alg)));
   const { key, cert } = certificate();
@@ -25,7 +25,7 @@ test("jwt: certificates and all types of static key are accepted", async () => {
   await assert.rejects(authenticator.check(damaged), /Invalid Auth Method: JWTValidationPubKeys\[1\]/);
 });
 
-test("jwt: wrong signatures, algorithms and forms are refused", async () => {
+test("JWT login: wrong signatures, algorithms and forms are refused", async () => {
   const world = new World();
   const unsecured = new UnsecuredJWT({ iat: NOW }).encode();
   const cases: [string, RegExp][] = [
@@ -42,7 +42,7 @@ test("jwt: wrong signatures, algorithms and forms are refused", async () => {
   await world.refuses(withKey({ JWTSupportedAlgs: ["RS256"] }), await ours.sign(), /one of: RS256 /);
 });
 
-test("jwt: times, leeways, issuer and audience are checked", async () => {
+test("JWT login: times, leeways, issuer and audience are checked", async () => {
   const world = new World();
   const cases: [claims: object, config: object, refusal?: RegExp][] = [
     [{ exp: NOW - 60 }, {}],
@@ -73,7 +73,7 @@ test("jwt: times, leeways, issuer and audience are checked", async () => {
   }
 });
 
-test("jwt: claims are mapped by name or by JSON Pointer", async () => {
+test("JWT login: claims are mapped by name or by JSON Pointer", async () => {
   const world = new World();
   const mapped = withKey({
     ClaimMappings: { level: "level", "/a~1b/team": "team", "/groups/0": "first", constructor: "absent" },
@@ -86,7 +86,7 @@ test("jwt: claims are mapped by name or by JSON Pointer", async () => {
   await world.refuses(mapped, await ours.sign({ level: {} }), /"level" must hold/);
 });
 
-test("jwks: logins share a fetch, new keys are found, and withdrawn keys stop working", async () => {
+test("JWKS: logins share a fetch, new keys are found, and withdrawn keys stop working", async () => {
   const world = new World();
   const [first, second] = [await ours.sign(), await other.sign()];
   let keys = [ours.jwk];
@@ -104,7 +104,7 @@ test("jwks: logins share a fetch, new keys are found, and withdrawn keys stop wo
   assert.equal(world.requests.length, 3);
 });
 
-test("jwks: keys need no ID, and stay cached for an hour during an outage", async () => {
+test("JWKS: keys need no ID, and stay cached for an hour during an outage", async () => {
   const world = new World();
   const unnamed = await signer();
   const jwt = await unnamed.sign();
@@ -118,7 +118,7 @@ test("jwks: keys need no ID, and stay cached for an hour during an outage", asyn
   assert.equal(world.requests.length, 2);
 });
 
-test("jwks: bad, endless and slow replies fail the login", async () => {
+test("JWKS: bad, endless and slow replies fail the login", async () => {
   const world = new World();
   const jwt = await ours.sign();
   const stall = (): Promise<never> => new Promise(() => world.advance(5000));
@@ -140,7 +140,7 @@ test("jwks: bad, endless and slow replies fail the login", async () => {
   }
 });
 
-test("discovery: the provider's keys are found, and its issuer is required", async () => {
+test("OIDC discovery: the provider's keys are found, and its issuer is required", async () => {
   const world = new World();
   const discovery = method({ OIDCDiscoveryURL: ISSUER, JWTSupportedAlgs: ["ES256"] });
   const document = { issuer: ISSUER, jwks_uri: `${ISSUER}/keys` };
@@ -167,7 +167,7 @@ function provider(issuer: string, keys: object[], algorithms?: string[]): World 
   return world;
 }
 
-test("discovery: the provider's algorithms apply unless the auth method lists its own", async () => {
+test("OIDC discovery: the provider's algorithms apply unless the auth method lists its own", async () => {
   const [rsa, edwards] = await Promise.all([signer("RS256", "r"), signer("EdDSA", "e")]);
   const keys = [ours.jwk, rsa.jwk, edwards.jwk];
   const [discovery, claims] = [method({ OIDCDiscoveryURL: ISSUER }), { iss: ISSUER }];
@@ -182,7 +182,7 @@ test("discovery: the provider's algorithms apply unless the auth method lists it
   await provider(ISSUER, keys).refuses(discovery, await ours.sign(claims), /does not announce ES256/);
 });
 
-test("discovery: only Google may leave the scheme out of its issuer", async () => {
+test("OIDC discovery: only Google may leave the scheme out of its issuer", async () => {
   const google = "https://accounts.google.com";
   const jwt = await ours.sign({ iss: "accounts.google.com" });
   for (const BoundIssuer of ["", google, "accounts.google.com"])
@@ -194,7 +194,7 @@ test("discovery: only Google may leave the scheme out of its issuer", async () =
     await provider(ISSUER, [ours.jwk], ["ES256"]).refuses(method({ OIDCDiscoveryURL: ISSUER }), each, /issuer/);
 });
 
-test("jwks: only the JWT keys of a SPIFFE bundle are used", async () => {
+test("JWKS: only the JWT keys of a SPIFFE bundle are used", async () => {
   const world = provider(ISSUER, [
     { ...ours.jwk, use: "jwt-svid" },
     { ...other.jwk, use: "x509-svid" },
@@ -203,7 +203,7 @@ test("jwks: only the JWT keys of a SPIFFE bundle are used", async () => {
   await world.refuses(JWKS, await other.sign(), /no key/);
 });
 
-test("jwks: redirects are followed, but never from HTTPS to HTTP", async () => {
+test("JWKS: redirects are followed, but never from HTTPS to HTTP", async () => {
   const jwt = await ours.sign();
   const through = (...locations: string[]): World => {
     const world = new World();

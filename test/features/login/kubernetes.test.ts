@@ -29,7 +29,7 @@ function cluster(status: object, annotations = {}): { world: World; seen: HttpPr
   return { world, seen };
 }
 
-test("kubernetes: reviews the token, and takes the name from the account's annotation", async () => {
+test("a Kubernetes login reviews the token, and takes the name from the account's annotation", async () => {
   const { world, seen } = cluster(ACCEPTED, { "consul.hashicorp.com/service-name": "store" });
   const { serviceaccount } = await world.authenticator.verify(method(), JWT);
   assert.deepEqual(serviceaccount, { namespace: "shop", name: "store", uid: "u1" });
@@ -47,7 +47,7 @@ test("kubernetes: reviews the token, and takes the name from the account's annot
   }
 });
 
-test("kubernetes: the token is not sent to a redirect target", async () => {
+test("Kubernetes login: the token is not sent to a redirect target", async () => {
   let requests = 0;
   const world = new World({
     takesCaCert: true,
@@ -57,7 +57,7 @@ test("kubernetes: the token is not sent to a redirect target", async () => {
   assert.equal(requests, 1);
 });
 
-test("jwks: the HTTP client of Node, Bun and Deno follows a redirect", async () => {
+test("JWKS: the HTTP client of Node, Bun and Deno follows a redirect", async () => {
   const ours = await signer();
   const server = createServer(tls, ({ url }, response) => {
     if (url === "/moved") response.end(JSON.stringify({ keys: [ours.jwk] }));
@@ -75,7 +75,7 @@ test("jwks: the HTTP client of Node, Bun and Deno follows a redirect", async () 
   }
 });
 
-test("kubernetes: only an authenticated service account logs in", async () => {
+test("Kubernetes login: only an authenticated service account logs in", async () => {
   const cases: [object, RegExp][] = [
     [{ user: ACCEPTED.user }, /did not accept/],
     [{ ...ACCEPTED, error: `bad token ${JWT}` }, /did not accept/],
@@ -85,7 +85,7 @@ test("kubernetes: only an authenticated service account logs in", async () => {
   for (const [status, message] of cases) await cluster(status).world.refuses(method(), JWT, message);
 });
 
-test("CA certificate: a runtime that cannot use it refuses the method and sends nothing", async () => {
+test("a runtime that cannot use an auth method's CA certificate refuses the method and sends nothing", async () => {
   const world = new World();
   for (const each of [method(), { Type: "jwt", Config: { JWKSURL: "https://idp.test", JWKSCACert: tls.cert } }]) {
     await assert.rejects(world.authenticator.check(each), /cannot use the auth method's CA certificate/);
@@ -94,7 +94,7 @@ test("CA certificate: a runtime that cannot use it refuses the method and sends 
   assert.equal(world.requests.length, 0);
 });
 
-test("CA certificate: only a server with that issuer and the right name gets the JWT", async () => {
+test("a login's JWT is sent only to a server with the configured CA and the right name", async () => {
   let requests = 0;
   const server = createServer(tls, (request, response) => {
     requests += 1;

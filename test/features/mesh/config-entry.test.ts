@@ -137,12 +137,12 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
 ];
 
 for (const { name, given, kept } of forms) {
-  test(`reading an entry: ${name}`, () => {
+  test(`decoding a config entry: ${name}`, () => {
     assert.deepEqual(plain(readConfigEntry(given)), kept);
   });
 }
 
-test("reading an entry: user-chosen keys have no special meaning", () => {
+test("decoding a config entry: user-chosen keys have no special meaning", () => {
   const given = JSON.parse(
     '{"Kind":"proxy-defaults","Name":"global","Config":{"__proto__":{"x":1}},"Meta":{"constructor":"a"}}',
   ) as unknown;
@@ -181,7 +181,7 @@ const badForms: readonly [string, unknown, string][] = [
 ];
 
 for (const [name, given, wanted] of badForms) {
-  test(`reading an entry: ${name} is refused`, () => {
+  test(`decoding a config entry: ${name} is refused`, () => {
     assert.equal(
       message(() => readConfigEntry(given)),
       wanted,
@@ -189,7 +189,7 @@ for (const [name, given, wanted] of badForms) {
   });
 }
 
-test("every kind has a schema, and shows its kind and name", () => {
+test("every kind of config entry has a schema, and shows its kind and name", () => {
   for (const kind of CONFIG_ENTRY_KINDS) {
     const entry = readConfigEntry({ Kind: kind, Name: "n" });
     assert.deepEqual([entry.Kind, entry.Name], [kind, "n"]);
@@ -372,7 +372,7 @@ const rules: readonly [string, unknown, RegExp | true][] = [
 ];
 
 for (const [name, given, wanted] of rules) {
-  test(`rules of entries: ${name}`, () => {
+  test(`config entry validation: ${name}`, () => {
     const said = message(() => new Entries().set(given));
     if (wanted === true) assert.equal(said, "accepted");
     else assert.match(said, wanted);
@@ -485,7 +485,7 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [remoteKeys({ JWKSCluster: { DiscoveryType: "odd" } }), /DiscoveryType must be one of STRICT_DNS/],
 ];
 
-test("invalid values are refused for every kind, and the error names the field", () => {
+test("invalid values are refused for every kind of config entry, and the error names the field", () => {
   for (const [given, said] of badValues)
     assert.match(
       message(() => new Entries().set(given)),
@@ -494,7 +494,7 @@ test("invalid values are refused for every kind, and the error names the field",
     );
 });
 
-test("unusual values that Consul accepts are stored", () => {
+test("config entries with unusual values that Consul accepts are stored", () => {
   const odd = [
     upstream({ Protocol: "udp" }),
     override({ Protocol: "udp" }),
@@ -539,7 +539,7 @@ test("unusual values that Consul accepts are stored", () => {
   }
 });
 
-test("valid values of the validated fields are accepted", () => {
+test("valid values are accepted in every validated field of a config entry", () => {
   const rightValues: readonly object[] = [
     defaults({
       Protocol: "HTTP2",
@@ -579,7 +579,7 @@ test("valid values of the validated fields are accepted", () => {
     );
 });
 
-test("durations: words and numbers beyond 64 bits are refused in every duration field", () => {
+test("every duration field of a config entry refuses words and numbers beyond 64 bits", () => {
   for (const value of ["5", "soon", {}, 1e300])
     for (const given of [
       resolver({ ConnectTimeout: value }),
@@ -618,7 +618,7 @@ test("permissive mutual TLS must be allowed by the mesh entry", () => {
   for (const given of lax) entries.set(given);
 });
 
-test("a stored entry that is now invalid can still be listed, read, replaced and deleted", () => {
+test("a stored config entry that is now invalid can still be listed, read, replaced and deleted", () => {
   // Bypass validation, as the released version and cross-datacenter replication do.
   const entry = { ...subset("A b"), Kind: "service-resolver", Name: "w", ConnectTimeout: "-5s" };
   const [entries, others] = [new Entries(), new Entries()];
@@ -690,7 +690,7 @@ test("http-route, api-gateway: the fields added in Consul 1.22 are accepted, eve
   assert.deepEqual(gateway.Defaults.PassiveHealthCheck, { Consecutive5xx: 3, ConsecutiveGatewayFailure: 4 });
 });
 
-test("writing a decoded entry does not modify it", () => {
+test("writing a decoded config entry does not modify it", () => {
   const entry = readConfigEntry({
     Kind: "service-intentions",
     Name: "web",
@@ -706,7 +706,7 @@ test("writing a decoded entry does not modify it", () => {
 
 // ------------------------------------------------------------------------------------------------ chains
 
-test("chains: routing needs an HTTP-like protocol, whichever entry changes", () => {
+test("discovery chain: routing needs an HTTP-like protocol, whichever entry changes", () => {
   const entries = new Entries();
   const router = { Kind: "service-router", Name: "web", Routes: [{ Destination: { Service: "api" } }] };
   assert.match(
@@ -728,7 +728,7 @@ test("chains: routing needs an HTTP-like protocol, whichever entry changes", () 
   entries.set({ Kind: "service-defaults", Name: "api", Protocol: "tcp" });
 });
 
-test("chains: a referenced subset must exist, and cannot be removed", () => {
+test("discovery chain: a referenced subset must exist, and cannot be removed", () => {
   const entries = new Entries();
   entries.set({ Kind: "proxy-defaults", Name: "global", Config: { protocol: "grpc" } });
   const splitter = {
@@ -755,7 +755,7 @@ test("chains: a referenced subset must exist, and cannot be removed", () => {
   );
 });
 
-test("chains: cycles are refused", () => {
+test("discovery chain: cycles are refused", () => {
   const entries = new Entries();
   entries.set({ Kind: "service-resolver", Name: "a", Redirect: { Service: "b" } });
   entries.set({ Kind: "service-resolver", Name: "b", Redirect: { Service: "c" } });
@@ -766,7 +766,7 @@ test("chains: cycles are refused", () => {
   entries.set({ Kind: "service-resolver", Name: "c", Redirect: { Service: "a", Datacenter: "dc2" } });
 });
 
-test("chains: each splitter is visited once, however many paths lead to it", () => {
+test("discovery chain: each splitter is visited once, however many paths lead to it", () => {
   const entries = new Entries();
   entries.set({ Kind: "proxy-defaults", Name: "global", Config: { protocol: "http" } });
   for (let level = 0; level < 40; level++)
@@ -813,7 +813,7 @@ const byPath = (more: object = {}): object =>
   intentions({ Sources: [{ Name: "a", Permissions: [{ Action: "allow", HTTP: { PathExact: "/" }, ...more }] }] });
 const JWT = { Providers: [{ Name: "j" }] };
 
-test("an entry's dependency must exist, and cannot be deleted", () => {
+test("a config entry's dependency must exist, and cannot be deleted", () => {
   const [own, common] = [defaults({ Protocol: "http" }), proxies({ Name: "global", Config: { protocol: "http" } })];
   const listenerFault = /^service "w" has protocol "tcp", which does not match defined listener protocol "http"$/;
   for (const [needing, needed, said] of [
@@ -847,7 +847,7 @@ test("a TCP listener's service may switch to HTTP, but may not get a router", ()
   assert.throws(() => entries.set(destination({})), /listener protocol "tcp"/);
 });
 
-test("a provider cannot be deleted while intentions name it", () => {
+test("a JWT provider cannot be deleted while intentions name it", () => {
   const entries = new Entries();
   entries.set(defaults({ Protocol: "http" }));
   entries.set(remoteKeys({}));
@@ -859,7 +859,7 @@ test("a provider cannot be deleted while intentions name it", () => {
   assert.equal(entries.remove("jwt-provider", "j"), true);
 });
 
-test("conflicts that are already stored block no write and no deletion", () => {
+test("conflicts between stored config entries block no write and no deletion", () => {
   const entries = new Entries();
   const lax = defaults({ MutualTLSMode: "permissive" });
   const all = [lax, offering("http"), byPath({ JWT }), { Kind: "terminating-gateway", Name: "g" }].map(readConfigEntry);
@@ -871,7 +871,7 @@ test("conflicts that are already stored block no write and no deletion", () => {
 
 // ------------------------------------------------------------------------------------------ write and read
 
-test("writing: cas needs the entry's index, and an identical write changes nothing", () => {
+test("a cas write needs the config entry's index, and an identical write changes nothing", () => {
   const entries = new Entries();
   const web = { Kind: "service-defaults", Name: "web", Protocol: "http" };
   assert.equal(entries.set(web, 0), true);
@@ -888,7 +888,7 @@ test("writing: cas needs the entry's index, and an identical write changes nothi
   assert.equal(entries.remove("service-defaults", "web"), true);
 });
 
-test("the hash is an exact number, and changes only with the entry's content", () => {
+test("a config entry's hash is an exact number, and changes only with its content", () => {
   const hashOf = (entry: object): unknown => {
     const entries = new Entries();
     for (let i = 0; i < 3; i++) entries.set({ Kind: "service-defaults", Name: `filler${i}` });
@@ -902,7 +902,7 @@ test("the hash is an exact number, and changes only with the entry's content", (
   assert.notEqual(hash, other);
 });
 
-test("listing: entries are listed by kind or all together, and only service defaults can be filtered", () => {
+test("config entries are listed by kind or all together, and only service defaults can be filtered", () => {
   const entries = new Entries();
   for (const name of ["b", "a"])
     entries.set({ Kind: "service-defaults", Name: name, Protocol: name === "a" ? "http" : "tcp" });

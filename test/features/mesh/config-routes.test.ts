@@ -14,7 +14,7 @@ const web = { Kind: "service-defaults", Name: "web", Protocol: "http" };
 const put = (body: unknown, query = ""): ReturnType<TestAgent["fetch"]> =>
   agent.fetch("PUT", `/v1/config${query}`, body as object);
 
-test("an entry is written, read, listed and deleted as in Consul", async () => {
+test("a config entry is written, read, listed and deleted as in Consul", async () => {
   assert.equal((await put(web)).text, "true");
   const one = await agent.fetch("GET", "/v1/config/service-defaults/web");
   const { Hash, CreateIndex, ModifyIndex, ...rest } = one.json() as Record<string, unknown>;
@@ -29,7 +29,7 @@ test("an entry is written, read, listed and deleted as in Consul", async () => {
   assert.equal((await agent.fetch("DELETE", "/v1/config/service-defaults/web")).text, "{}");
 });
 
-test("cas allows a write or a delete only at the entry's index", async () => {
+test("cas allows a write or a delete only at the config entry's index", async () => {
   assert.equal((await put(web, "?cas=0")).text, "true");
   assert.equal((await put({ ...web, Protocol: "grpc" }, "?cas=0")).text, "false");
   const modifyIndex = async (): Promise<number> =>
@@ -74,7 +74,7 @@ for (const [method, path, body, status, text] of refusals) {
   });
 }
 
-test("blocking queries work on an entry, a missing entry and a kind", async () => {
+test("blocking queries work on a config entry, a missing entry and a kind", async () => {
   await put(web);
   const index = (await agent.fetch("GET", "/v1/config/service-defaults/web")).header("x-consul-index");
   const waiting = [

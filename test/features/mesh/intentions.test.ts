@@ -91,7 +91,7 @@ agentTest("CVE-2021-36213: an intention with HTTP permissions never allows a who
   }
 });
 
-agentTest("intentions: they can be managed by ID, and bad requests are refused", async ({ fetch }) => {
+agentTest("intentions can be managed by ID, and bad requests are refused", async ({ fetch }) => {
   const draft = { SourceName: "web", DestinationName: "db", Action: "allow", Meta: { a: "b" } };
   const byId = `${PATH}/${(await fetch("POST", PATH, draft)).json().ID}`;
   const stored = (await fetch("GET", byId)).json();
@@ -189,7 +189,7 @@ agentTest("intentions: the CLI commands work", async (agent) => {
   }
 });
 
-agentTest("discovery chain: routes, nested splits, redirects, default subsets and failover", async (agent) => {
+agentTest("a discovery chain has routes, nested splits, redirects, default subsets and failover", async (agent) => {
   const id = (name: string, datacenter = "dc1"): string => `${name}.default.default.${datacenter}`;
   const path = "/v1/discovery-chain/web";
   assert.equal((await agent.fetch("GET", path)).json().Chain.Default, true);

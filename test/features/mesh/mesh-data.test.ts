@@ -64,7 +64,7 @@ withAgent("virtual IPs start at their first use, and last while a service is in 
 });
 
 withAgent(
-  "a full range assigns only freed addresses",
+  "a full range of virtual IPs assigns only freed addresses",
   { connect: { virtual_ip_cidr_v4: "10.9.0.0/30" } },
   async ({ native, virtual, put }) => {
     for (const name of ["a", "b", "c"]) await native(name);
@@ -174,7 +174,7 @@ withAgent("an upstream at a peer gets no protocol from central defaults", {}, as
   });
 });
 
-withAgent("a chain has the gateway mode, direct dialing, extensions and request timeout", {}, async ({ get, put }) => {
+withAgent("a discovery chain has a gateway mode, direct dialing, extensions and timeout", {}, async ({ get, put }) => {
   const extension = (Name: string) => ({ Name, Required: false, Arguments: null, ConsulVersion: "", EnvoyVersion: "" });
   const chain = async (name: string) => {
     const { Nodes, StartNode, Targets, EnvoyExtensions } = (await get(`discovery-chain/${name}`)).Chain;
@@ -214,7 +214,7 @@ withAgent("a terminating gateway's services have a kind, and say whether the hos
   assert.equal((await blocked)[0].ServiceKind, "service");
 });
 
-withAgent("a change of the defaults wakes blocking reads", {}, async ({ get, put, fetch, advance }) => {
+withAgent("a change of the central defaults wakes blocking reads", {}, async ({ get, put, fetch, advance }) => {
   await put("agent/service/register", PROXY);
   await advance(5000);
   const path = "health/connect/web?merge-central-config";

@@ -16,7 +16,7 @@ async function start(t: TestContext, options: TestAgentOptions): Promise<TestAge
   return agent.fetch;
 }
 
-test("page: it is served under its content path, with a strict CSP and within 50 KiB", async (t) => {
+test("the web page is served under its content path, with a strict CSP and within 50 KiB", async (t) => {
   const fetch = await start(t, { settings: { ui_config: { content_path: "/ops/page" } } });
   for (const path of ["/", "/ops/page"]) {
     const location = (await fetch("GET", path)).header("location") ?? "";
@@ -40,7 +40,7 @@ test("page: it is served under its content path, with a strict CSP and within 50
   assert.equal((await fetch("PUT", view)).status, 405);
 });
 
-test("page: ui_config.dir serves its files, but no hidden files and nothing outside it", async (t) => {
+test("web page: ui_config.dir serves its files, but no hidden files and nothing outside it", async (t) => {
   const readFile = async (path: string) => (path.includes("absent") ? null : new TextEncoder().encode(path));
   const fetch = await start(t, { settings: { ui_config: { dir: "site" } }, platform: { readFile } });
   const script = await fetch("GET", "/ui/js/a%20b.js");
@@ -50,7 +50,7 @@ test("page: ui_config.dir serves its files, but no hidden files and nothing outs
     assert.equal((await fetch("GET", `/ui/${name}`)).text, "site/index.html", name);
 });
 
-test("page: a refused write gets the reason", async (t) => {
+test("web page: a refused write gets the reason", async (t) => {
   const cases = [
     [{}, /^$/],
     [{ ui_config: { read_only: true } }, /read_only/],
@@ -82,7 +82,7 @@ test("proconsul ui: the login code works once, and only requests with the pass r
   );
 });
 
-test("page: ?once ends when every watch has caught up, even if a state has several parts", async (t) => {
+test("web page: ?once ends when every watch has caught up, even if a state has several parts", async (t) => {
   const fetch = await start(t, {});
   for (const name of "abc") await fetch("PUT", `/v1/kv/big/${name}`, "x".repeat(300_000));
   await fetch("PUT", "/v1/catalog/register", { Node: "a/b", Address: "192.0.2.1", Service: { Service: "web" } });
@@ -96,7 +96,7 @@ test("page: ?once ends when every watch has caught up, even if a state has sever
   ]);
 });
 
-test("page: key counts, locks and session expiry times are filtered by the token", () =>
+test("web page: key counts, locks and session expiry times are filtered by the token", () =>
   FilledDatacenter.use(async (dc) => {
     const read = async (token: string, name: string) => (await dc.ask(token, `GET internal/ui/${name}`)).json();
     await dc.must("DELETE kv/?recurse");

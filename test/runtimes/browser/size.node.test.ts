@@ -32,7 +32,7 @@ const PROGRAM = `
   console.log(JSON.stringify({ atStart, answers }));
   process.exit();`;
 
-test("a browser's agent fetches at most 300 KiB before its first answer, and the rest when it is asked for", async (t) => {
+test("a browser agent downloads at most 300 KiB before its first answer, and the rest on demand", async (t) => {
   const entryPoints = [join(root, "runtimes/browser/index.ts")];
   await build({
     entryPoints,

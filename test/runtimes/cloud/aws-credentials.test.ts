@@ -95,11 +95,11 @@ test("AWS credentials are cached, renewed early, and survive an outage until the
   await assert.rejects(at(60), /connection refused/);
 });
 
-test("a nested setting is not read as the profile's region", async () => {
+test("a nested setting is not read as the AWS profile's region", async () => {
   assert.equal(await configuredRegion(mockCloud(config("[default]\nregion = a\ns3 =\n  region = b"))), "a");
 });
 
-test("signatures match the examples in the S3 documentation", () => {
+test("AWS request signatures match the examples in the S3 documentation", () => {
   const sign = (path: string, headers = {}) =>
     signedHeaders(
       { accessKeyId: "id", secretAccessKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY" },

@@ -33,7 +33,7 @@ const AZURE = "azure subscription_id=sub tag_name=role tag_value=server";
 const NICS = "https://management.azure.com/subscriptions/sub/providers/Microsoft.Network/networkInterfaces";
 const HCLOUD = "https://api.hetzner.cloud/v1/servers";
 
-test("aws: finds EC2 instances in the instance's own region", async () => {
+test("auto-join on AWS finds EC2 instances in the instance's own region", async () => {
   const page = (
     n: number,
     more: string,
@@ -54,7 +54,7 @@ test("aws: finds EC2 instances in the instance's own region", async () => {
   assert.equal((await find(`${AWS} addr_type=public_v6`, { routes })).found, "fd00::1 fd00::2");
 });
 
-test("aws: finds the ECS tasks of all clusters, 100 at a time", async () => {
+test("auto-join on AWS finds the ECS tasks of all clusters, 100 at a time", async () => {
   const ecs = ({ headers, body }: Seen) => {
     const { nextToken, cluster, tasks, family } = JSON.parse(body!);
     const action = headers?.["x-amz-target"]?.split(".")[1];
@@ -76,7 +76,7 @@ test("aws: finds the ECS tasks of all clusters, 100 at a time", async () => {
   assert.equal(found, "10.0.1.50 10.0.1.100 10.0.2.50 10.0.2.100");
 });
 
-test("gce: supports tags, labels, zones and each kind of credentials", async () => {
+test("auto-join on GCE supports tags, labels, zones and each kind of credentials", async () => {
   const vm = (networkIP: string, more = {}) => ({
     status: "RUNNING",
     tags: { items: ["t"] },
@@ -121,7 +121,7 @@ test("gce: supports tags, labels, zones and each kind of credentials", async () 
   assert.equal((await find("gce tag_value=t", { routes })).token, "instance");
 });
 
-test("azure: supports tags, scale sets and each kind of credentials", async () => {
+test("auto-join on Azure supports tags, scale sets and each kind of credentials", async () => {
   const nic = (privateIPAddress: string, role?: string) => ({
     tags: role && { role },
     properties: { ipConfigurations: [{ properties: { privateIPAddress } }] },
@@ -162,7 +162,7 @@ test("azure: supports tags, scale sets and each kind of credentials", async () =
   await assert.rejects(find(AZURE, { routes: { [NICS]: { nextLink: "https://other/" } }, programs }), /another host/);
 });
 
-test("k8s: finds ready pods and their ports from inside the cluster", async () => {
+test("auto-join on Kubernetes finds ready pods and their ports from inside the cluster", async () => {
   const pod = (podIP: string, port?: string, status = {}) => ({
     metadata: { annotations: { "consul.hashicorp.com/auto-join-port": port } },
     spec: { containers: [{}, { ports: [{ name: "serf", containerPort: 1, hostPort: 2 }] }] },
@@ -193,7 +193,7 @@ test("k8s: finds ready pods and their ports from inside the cluster", async () =
   assert.equal((await find("k8s namespace=n kubeconfig=/missing", machine)).token, "pod");
 });
 
-test("k8s: merges kubeconfig files, and resolves paths relative to each", async () => {
+test("auto-join on Kubernetes merges kubeconfig files, and resolves paths relative to each", async () => {
   const { token } = await find("k8s", {
     env: { KUBECONFIG: "/missing:/a/config:/b/config" },
     files: {
@@ -213,7 +213,7 @@ users: [{name: u, user: {exec: {command: ./login, args: [arg], env: [{name: E, v
   assert.equal(token, "arg env https://api/prefix/");
 });
 
-test("digitalocean: finds private addresses in a region with doctl's token", async () => {
+test("auto-join on DigitalOcean finds private addresses in a region with doctl's token", async () => {
   const droplet = (ip: string, slug: string) => ({
     region: { slug },
     networks: { v4: ["public", "private"].map((type) => ({ type, ip_address: `${type}-${ip}` })) },
@@ -230,7 +230,7 @@ test("digitalocean: finds private addresses in a region with doctl's token", asy
   assert.deepEqual([found, token, last.fields.tag_name], ["private-1 private-2", "doctl", "t"]);
 });
 
-test("hcloud: finds each address type with the token of the active context", async () => {
+test("auto-join on Hetzner finds each address type with the token of the active context", async () => {
   const server = (n: string) => ({
     location: { name: `fsn${n}` },
     private_net: [{ ip: `10.0.0.${n}` }],
@@ -286,7 +286,7 @@ const FAILURES: [string, Machine, RegExp][] = [
   ["digitalocean tag_name=t", {}, /set api_token/],
 ];
 for (const [entry, machine, message] of FAILURES)
-  test(`a failed lookup says ${message.source}`, async () => {
+  test(`a failed auto-join lookup says ${message.source}`, async () => {
     await assert.rejects(
       find(entry, machine),
       (error: Error) => message.test(error.message) && !error.message.includes("SECRET"),

@@ -16,7 +16,7 @@ before(async () => {
 });
 after(() => acl?.worker.stop());
 
-test("the secret is a management token, and the default policy is deny", async () => {
+test("on a Worker with ACLs, the secret is a management token and the default policy is deny", async () => {
   assert.equal(await acl.status("", "/v1/acl/bootstrap", { method: "PUT" }), 403);
   await acl.manage("/v1/kv/a", 1);
   const { secret } = await acl.token(readKeys("a"));

@@ -13,7 +13,7 @@ const stateOf = (storage: FakeStorage): ObjectState =>
   ({ storage, id: {}, getWebSockets: () => [], abort: () => {} }) as unknown as ObjectState;
 const ask = (headers: Record<string, string> = {}): Request => new Request("https://dc1/v1/status/leader", { headers });
 
-test("a datacenter that cannot start reports why, and retries if an alarm woke it", async () => {
+test("a Worker datacenter that cannot start reports why, and retries if an alarm woke it", async () => {
   const storage = new FakeStorage();
   const environment = { DATACENTERS: "dc1", CONFIG: "nonsense = 1" } as unknown as Environment;
   const object = new DatacenterObject(stateOf(storage), environment, []);

@@ -62,7 +62,7 @@ test("no Worker module creates an Error while it loads, since that slows the sta
   assert.equal(stdout, "0\n");
 });
 
-test("ordinary requests need no more modules than are counted, and one that needs a missing module fails", async () => {
+test("a Worker serves ordinary requests from its core modules, and fails if it needs a missing one", async () => {
   const all = codeIn(dir);
   const entries = Object.keys(all).filter((name) => /^(?:index|datacenter-object|agent-settings|server)\b/.test(name));
   const kept = new Set(entries.flatMap((name) => [...loadedBy(all, name)]));
@@ -89,7 +89,7 @@ test("ordinary requests need no more modules than are counted, and one that need
   }
 });
 
-test("an object loads RE2 and the OpenAPI document when they are first needed", async () => {
+test("a Durable Object loads RE2 and the OpenAPI document when they are first needed", async () => {
   const worker = await LocalWorker.start({ code: codeIn(dir) });
   after(() => worker.stop());
   const Template = { Type: "name_prefix_match", Regexp: "^any-(.*)$" };

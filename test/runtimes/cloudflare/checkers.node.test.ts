@@ -164,7 +164,7 @@ test("failures_before_critical keeps its count while a checker sleeps", async (t
   await world.until("web", "critical");
 });
 
-test("the datacenter sleeps while its checkers run checks", async (t) => {
+test("a Worker datacenter sleeps while its checkers run checks", async (t) => {
   let asked = 0;
   const web = createHttpServer((_request, response) => {
     asked += 1;
@@ -214,7 +214,7 @@ test("a check that a Worker cannot run is refused at registration", async (t) =>
   assert.deepEqual(await world.tasks("weur", 0), []);
 });
 
-test("HTTP checks have limits on redirects, body size and time", async (t) => {
+test("a Worker's HTTP checks have limits on redirects, body size and time", async (t) => {
   const secrets: (string | undefined)[] = [];
   const other = createHttpServer((request, response) => {
     secrets.push(request.headers.authorization);
@@ -286,7 +286,7 @@ test("400 checks are split evenly over two checkers, which run five at a time", 
   assert.ok(most <= 10, `${most} at a time`);
 });
 
-test("without regions, the datacenter runs all checks itself and the checkers drop theirs", async (t) => {
+test("without regions, a Worker datacenter runs all checks itself and the checkers drop theirs", async (t) => {
   let tcp = tcpServer();
   const TCP = `127.0.0.1:${await listen(tcp)}`;
   t.after(() => tcp.close());

@@ -53,13 +53,13 @@ test("the error for a missing binding says what to bind", async () => {
   assert.match(await response.text(), /DatacenterObject as DATACENTER/);
 });
 
-test("settings may be JSON, as wrangler.jsonc allows", () => {
+test("a Worker's settings may be JSON, as wrangler.jsonc allows", () => {
   const env = { DATACENTERS: ["eu", "us"], CONFIG: { acl: { enabled: true } } } as unknown as Bindings;
   assert.deepEqual(datacentersOf(environmentOf(env)), ["eu", "us"]);
   assert.equal(environmentOf(env).CONFIG, '{"acl":{"enabled":true}}');
 });
 
-test("a socket's close reason is truncated to 123 bytes", () => {
+test("a WebSocket's close reason is truncated to 123 bytes", () => {
   const reasons: string[] = [];
   const socket = { close: (_code: number, reason: string) => void reasons.push(reason) } as ObjectSocket;
   for (const reason of ["short", "😀".repeat(40)]) hangUp(socket, 1000, reason);

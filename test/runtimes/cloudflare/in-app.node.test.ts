@@ -25,7 +25,7 @@ function appWith(bindings: Record<string, string>): () => LocalWorker {
 describe("in an app without a secret", () => {
   const app = appWith({ CONFIG: "the app's own", PROCONSUL_CONFIG: "", CORS_ORIGIN: "*", PROCONSUL_CORS_ORIGIN: "" });
 
-  test("the API works under the mount path, and the app's middleware can add headers", async () => {
+  test("a datacenter mounted in an app serves its API there, and the app's middleware can add headers", async () => {
     const put = await app().put(`${BASE}/v1/kv/a%20b/c?flags=3`, "one");
     assert.deepEqual([await put.text(), put.headers.get("x-frame-options")], ["true", "SAMEORIGIN"]);
     const [entry] = await app().json<{ Key: string; Flags: number }[]>(`${BASE}/v1/kv/a%20b/c`);
@@ -33,7 +33,7 @@ describe("in an app without a secret", () => {
     assert.match(await app().text(`${BASE}/dns-query?name=consul.service.consul&type=A`), /"127.0.0.1"/);
   });
 
-  test("a redirect stays under the mount path", async () => {
+  test("a redirect from a datacenter mounted in an app stays under the mount path", async () => {
     const put = await app().put(`${BASE}/v1/kv/joined//key?flags=1`, "value");
     assert.deepEqual([put.url, await put.text()], [`${app().base}${BASE}/v1/kv/joined/key?flags=1`, "true"]);
   });
@@ -46,7 +46,7 @@ describe("in an app without a secret", () => {
     assert.match((await fetch(script)).headers.get("content-type") ?? "", /javascript/);
   });
 
-  test("a stream, a WebSocket and a blocking query see a change", async () => {
+  test("in a mounted datacenter, a stream, a WebSocket and a blocking query see a change", async () => {
     await app().put(`${BASE}/v1/kv/watched`, "first");
     const index = (await app().fetch(`${BASE}/v1/kv/watched`)).headers.get("x-consul-index");
     const blocked = app().text(`${BASE}/v1/kv/watched?raw&index=${index}`);
@@ -64,7 +64,7 @@ describe("in an app without a secret", () => {
     assert.ok(streamed.includes(btoa("second")));
   });
 
-  test("once deployed, the mount path is closed, but the app's code still reaches the datacenter", async () => {
+  test("a deployed app without a secret closes the mount path, but its code still reaches the datacenter", async () => {
     for (const path of [`${BASE}/v1/kv/own`, "/v1/kv/own"]) {
       const refused = await app().fetch(path, { headers: VISITOR });
       assert.equal(refused.status, 403, path);
@@ -82,7 +82,7 @@ describe("in an app without a secret", () => {
     assert.match(await app().text("/misplaced/v1/kv/a"), /\/misplaced\/v1\/kv\/a is not below \/mis:/);
   });
 
-  test("reads survive a reset of the object, and an interrupted write gets 503", async () => {
+  test("reads survive a reset of the Durable Object, and an interrupted write gets 503", async () => {
     await app().put(`${BASE}/v1/kv/kept`, "value");
     // The object is reset at its next statement.
     await app().text(`${BASE}/test/crash?after=0`);
@@ -110,7 +110,7 @@ describe("in an app with a secret", () => {
 describe("in an app with ACLs", () => {
   const app = appWith({ PROCONSUL_TOKEN: SECRET, PROCONSUL_CONFIG: "acl { enabled = true }" });
 
-  test("the app's own code has the rights of its token", async () => {
+  test("an app that mounts a datacenter with ACLs has only the rights of its token", async () => {
     assert.match(await app().text("/own/key", { method: "POST" }), /403 \(Permission denied/);
     assert.equal(await app().text(`/own/key?as=${SECRET}`, { method: "POST" }), "from the app");
     assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);

@@ -133,7 +133,7 @@ test("a killed agent turns critical and recovers on restart, and a removed agent
   assert.equal((await other.put("/v1/agent/force-leave/nobody")).ok, false);
 });
 
-test("agents reconnect to a reset object before any is marked as failed", async (t) => {
+test("agents reconnect to a reset Durable Object before any is marked as failed", async (t) => {
   const worker = await startWorker(t);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
@@ -152,7 +152,7 @@ test("agents reconnect to a reset object before any is marked as failed", async 
   assert.equal(after.ModifyIndex, ModifyIndex, "its health was never anything else");
 });
 
-test("connected agents and their pings let the object sleep, and still get later changes", async (t) => {
+test("connected agents and their pings let the Durable Object sleep, and still get later changes", async (t) => {
   // Use one datacenter, because federated objects keep each other awake.
   const worker = await startWorker(t, { datacenters: "edge" });
   const leaf = await makeLeaf(t, { anchor: worker.base });

@@ -10,7 +10,7 @@ import type { CheckSpec } from "../../../src/check/spec.ts";
 
 const NO_IP = /cannot fetch from an IP address .*: use a DNS name/;
 
-test("fetch accepts host names, and loopback addresses in local development", () => {
+test("a Worker's checks can fetch host names, and loopback addresses in local development", () => {
   const refused = [
     "http://192.0.2.1/",
     "https://192.0.2.1:8443/health",
@@ -32,7 +32,7 @@ test("fetch accepts host names, and loopback addresses in local development", ()
   for (const url of [...allowed, "https://192.0.2.1.example/", "no url"]) assert.equal(fetchRefusal(url), null, url);
 });
 
-test("TCP reaches public addresses, and loopback in local development", () => {
+test("a Worker's TCP checks reach public addresses, and loopback in local development", () => {
   const hosts: [string, number, RegExp | null][] = [
     ["192.0.2.1", 5432, null],
     ["db.example", 5432, null],
@@ -56,7 +56,7 @@ test("TCP reaches public addresses, and loopback in local development", () => {
   }
 });
 
-test("checks that cannot reach their target are refused", () => {
+test("a Worker refuses checks whose target it cannot reach", () => {
   const http = { kind: "http", method: "", headers: {}, body: "", tlsSkipVerify: false, tlsServerName: "" };
   const refusal = (spec: object): string => checkRefusal(spec as CheckSpec) ?? "";
   assert.match(refusal({ ...http, url: "http://10.0.0.5:8080/" }), NO_IP);
@@ -68,7 +68,7 @@ test("checks that cannot reach their target are refused", () => {
   assert.equal(refusal({ kind: "tcp", address: "127.0.0.1:5432", useTls: false }), "");
 });
 
-test("CONFIG refuses IP addresses for datacenters and watch handlers, and overlong values", () => {
+test("a Worker's CONFIG refuses IP addresses for datacenters and watch handlers, and overlong values", () => {
   const config = (written: object | string): unknown => {
     const CONFIG = typeof written === "string" ? written : JSON.stringify(written);
     return configOf({ DATACENTERS: "dc1", CONFIG } as unknown as Environment, "dc1");

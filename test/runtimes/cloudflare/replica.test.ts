@@ -176,7 +176,7 @@ class World {
 const valueOf = ({ body }: Kept): string => text(body);
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve));
 
-test("identical bodies are stored once, and freed after their last use", () => {
+test("a replica stores identical bodies once, and frees them after their last use", () => {
   const bodies = new SharedBodies();
   const kept = ["one", "one", "other"].map((value) => bodies.add(utf8(value)));
   assert.equal(kept[0], kept[1]);
@@ -188,7 +188,7 @@ test("identical bodies are stored once, and freed after their last use", () => {
 
 describe("a replica", () => {
   for (const reason of ["its lease ends", "the datacenter is silent for too long"])
-    test(`with ACLs on, stops serving an answer when ${reason}`, async () => {
+    test(`with ACLs on, a replica stops serving an answer when ${reason}`, async () => {
       const isLeased = reason === "its lease ends";
       const world = new World(2000);
       const first = world.replica.ask({ target: "/v1/kv/a?stale=", index: 0, waitMs: 0, maxStaleMs: ANY });
@@ -205,7 +205,7 @@ describe("a replica", () => {
       assert.equal(await again, null);
     });
 
-  test("sends identical queries once, then follows the updates", async () => {
+  test("a replica sends identical queries once, then follows the updates", async () => {
     const world = new World();
     const both = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?dc=dc1&stale")];
     await settled();
@@ -224,7 +224,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["two", 0, true]);
   });
 
-  test("answers a blocking query on a change or timeout, and passes on a newer index", async () => {
+  test("a replica answers a blocking query on a change or timeout, and passes on a newer index", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale&index=3");
     await settled();
@@ -245,7 +245,7 @@ describe("a replica", () => {
     assert.equal(await world.ask("/v1/kv/a?stale&index=7"), null);
   });
 
-  test("keeps answering while disconnected, reports staleness and still blocks queries", async () => {
+  test("a replica keeps answering while disconnected, reports staleness and still blocks queries", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();
@@ -277,7 +277,7 @@ describe("a replica", () => {
     assert.deepEqual(await waiting, ["two", 0, true]);
   });
 
-  test("resubscribes when the datacenter wakes, and reports staleness until then", async () => {
+  test("a replica resubscribes when the datacenter wakes, and reports staleness until then", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();
@@ -295,7 +295,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["one", 0, true]);
   });
 
-  test("drops unused queries, and closes its connection after the last one", async () => {
+  test("a replica drops unused queries, and closes its connection after the last one", async () => {
     const world = new World();
     const refused = world.ask("/v1/kv/a?stale&filter=bad");
     const kept = world.ask("/v1/kv/a?stale");
@@ -314,7 +314,7 @@ describe("a replica", () => {
     assert.equal(world.timers.pending, 0);
   });
 
-  test("caches a limited number of answers, and evicts the least recently used", async () => {
+  test("a replica caches a limited number of answers, and evicts the least recently used", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/0?stale");
     await settled();

@@ -65,7 +65,7 @@ async function assertWhole(agent: TestAgent): Promise<void> {
   assert.equal((await agent.fetch("PUT", "/v1/snapshot", bytes)).status, 200);
 }
 
-test("a restore stores rows as they arrive without logging them, while the old state is served", async () => {
+test("Worker: a restore stores rows as they arrive without logging them, while the old state is served", async () => {
   const { agent, storage } = await withOldKey();
   let heldMax = 0;
   const reply = await upload(agent, file, async (at) => {
@@ -86,7 +86,7 @@ test("a restore stores rows as they arrive without logging them, while the old s
   assert.deepEqual((await again.fetch("GET", "/v1/kv/key/7?raw")).bytes, store.kvSnapshot().get("key/7")?.Value);
 });
 
-test("a restore also works on tables without staging, as written for a released version", async () => {
+test("Worker: a restore also works on tables without staging, as written for a released version", async () => {
   const storage = new FakeStorage();
   createTables(storage.sql);
   const own = new SqlTables(storage);
@@ -97,7 +97,7 @@ test("a restore also works on tables without staging, as written for a released 
   assert.equal(keysOf(agent).length, 100);
 });
 
-test("a restore keeps the history, and can be undone", async () => {
+test("Worker: a restore keeps the history, and can be undone", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
   assert.equal(await upload(agent, file), "200");
@@ -107,7 +107,7 @@ test("a restore keeps the history, and can be undone", async () => {
   assert.deepEqual([undone.text.trim(), keysOf(agent)], ["true", ["old"]]);
 });
 
-test("a restore of a large catalog restarts the history, instead of holding every row for it", async () => {
+test("Worker: a restore of a large catalog restarts the history, instead of holding every row for it", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
   const log = new Log();
@@ -118,7 +118,7 @@ test("a restore of a large catalog restarts the history, instead of holding ever
   assert.equal((await agent.fetch("GET", `/v1/kv/old?raw&at=${before}`)).status, 410);
 });
 
-test("a Consul snapshot can be restored", async () => {
+test("Worker: a Consul snapshot can be restored", async () => {
   const { agent } = await withOldKey();
   const small = storeOfKeys(2, () => utf8("x"));
   const source = { index: small.lastIndex, records: () => small.snapshot().records() };
@@ -142,14 +142,14 @@ const REFUSED: [string, (agent: TestAgent) => Promise<string>, RegExp][] = [
   ],
 ];
 for (const [name, send, reason] of REFUSED)
-  test(`a restore of ${name} leaves the old state, and no staged rows`, async () => {
+  test(`Worker: a restore of ${name} leaves the old state, and no staged rows`, async () => {
     const { agent, storage } = await withOldKey();
     assert.match(await send(agent), reason);
     assert.deepEqual([keysOf(agent), stagedRows(storage)], [["old"], 0]);
     await assertWhole(agent);
   });
 
-test("a stalled upload times out, so that the next restore can run", async () => {
+test("Worker: a stalled upload times out, so that the next restore can run", async () => {
   const { agent, storage } = await withOldKey();
   const stalled = Promise.withResolvers<void>();
   const reply = upload(agent, file, (at) => at > file.length / 2 && (stalled.resolve(), new Promise(() => {})));
@@ -161,7 +161,7 @@ test("a stalled upload times out, so that the next restore can run", async () =>
   await assertWhole(agent);
 });
 
-test("a save that overlaps a restore fails instead of mixing two states", async (t) => {
+test("Worker: a save that overlaps a restore fails instead of mixing two states", async (t) => {
   const { agent } = await withOldKey();
   const { blobs } = agent.platform;
   const create = blobs.create.bind(blobs);
@@ -187,7 +187,7 @@ function copyOf({ sql }: FakeStorage): FakeStorage {
   return copy;
 }
 
-test("a reset at any point in a restore leaves either the old state or the new one", async () => {
+test("Worker: a reset at any point in a restore leaves either the old state or the new one", async () => {
   const storage = new FakeStorage();
   const copies: FakeStorage[] = [];
   let depth = 0;

@@ -51,7 +51,7 @@ class Datacenter {
   }
 }
 
-test("the alarm expires a session and releases its lock, even after an eviction", async (t) => {
+test("a Durable Object's alarm expires a session and releases its lock, even after an eviction", async (t) => {
   const dc = await Datacenter.start(t);
   const { ID } = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "3s", LockDelay: "0s" });
   assert.equal(await dc.json(`/v1/kv/lock?acquire=${ID}`, "PUT", "mine"), true);
@@ -64,7 +64,7 @@ test("the alarm expires a session and releases its lock, even after an eviction"
   assert.equal(entry.Session, undefined);
 });
 
-test("a renewed session survives evictions", async (t) => {
+test("a renewed session survives evictions of the Durable Object", async (t) => {
   const dc = await Datacenter.start(t);
   const { ID } = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "3s" });
   // Without a renewal, the session lasts twice its TTL.
@@ -82,7 +82,7 @@ test("a renewed session survives evictions", async (t) => {
   });
 });
 
-test("a lock delay survives an eviction", async (t) => {
+test("a lock delay survives an eviction of the Durable Object", async (t) => {
   const dc = await Datacenter.start(t);
   const first = await dc.json<{ ID: string }>("/v1/session/create", "PUT", { TTL: "60s", LockDelay: "3s" });
   await dc.json(`/v1/kv/delayed?acquire=${first.ID}`, "PUT", "mine");
@@ -96,7 +96,7 @@ test("a lock delay survives an eviction", async (t) => {
   assert.ok(Date.now() - endedMs >= 3000);
 });
 
-test("the alarm turns a TTL check critical, and may fire early or twice", async (t) => {
+test("a Durable Object's alarm turns a TTL check critical, and may fire early or twice", async (t) => {
   const dc = await Datacenter.start(t);
   await dc.json("/v1/agent/service/register", "PUT", { Name: "web", Check: { CheckID: "c", TTL: "6s" } });
   await dc.json("/v1/agent/check/pass/c", "PUT");
@@ -113,7 +113,7 @@ test("the alarm turns a TTL check critical, and may fire early or twice", async 
   assert.equal(await status(), "critical");
 });
 
-test("the alarm runs an HTTP check, whose first result survives an eviction", async (t) => {
+test("a Durable Object's alarm runs an HTTP check, whose first result survives an eviction", async (t) => {
   let asked = 0;
   const server = createServer((_request, response) => {
     asked += 1;
@@ -136,7 +136,7 @@ test("the alarm runs an HTTP check, whose first result survives an eviction", as
   );
 });
 
-test("an idle object sleeps, and sets no alarm if nothing is due", async (t) => {
+test("an idle Durable Object sleeps, and sets no alarm if nothing is due", async (t) => {
   const dc = await Datacenter.start(t);
   await dc.json("/v1/kv/a", "PUT", "kept");
   await dc.worker.sleepThrough();
@@ -181,7 +181,7 @@ test("a crash at any SQL statement keeps a write atomic, and loses no acknowledg
   assert.ok(cut > 5, `${cut} writes were cut`);
 });
 
-test("no acknowledged write is lost when the object is evicted during writes", async (t) => {
+test("no acknowledged write is lost when the Durable Object is evicted during writes", async (t) => {
   const dc = await Datacenter.start(t);
   const over = new AbortController();
   const acknowledged = new Map<string, number>();

@@ -154,7 +154,7 @@ test("a view stays unchanged while its map is written during a scan", () => {
   );
 });
 
-test("writing a key writes one row of the state", () => {
+test("writing a key to a Durable Object writes one row of its state tables", () => {
   const storage = fake();
   const tables = over(storage);
   const store = new StateStore(tables);
@@ -254,7 +254,7 @@ test("a scan of large values keeps only a few in memory at a time", () => {
   assert.equal(seen, 9);
 });
 
-test("a wake-up finds a token and the next expiry without reading all tokens", (t) => {
+test("a Durable Object that wakes finds a token and the next expiry without reading all tokens", (t) => {
   const storage = over(fake());
   const before = Object.assign(new Tables(storage), { level: 2 });
   for (let n = 0; n < 500; n++) {

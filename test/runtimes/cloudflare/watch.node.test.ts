@@ -67,7 +67,7 @@ async function untilSockets(worker: LocalWorker, count: number): Promise<void> {
   while ((await worker.json<number>("/test/sockets")) < count) await sleep(20);
 }
 
-test("a write wakes the object and reaches a stream, a WebSocket and a blocking query once each", async (t) => {
+test("a write wakes the Durable Object and reaches a stream, a WebSocket and a blocking query once each", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/app/a", "1");
   const events = new Events(worker, "/v1/watch/kv/app/?recurse");
@@ -104,7 +104,7 @@ test("a write wakes the object and reaches a stream, a WebSocket and a blocking 
   socket.close();
 });
 
-test("an object sleeps during a blocking query, which still returns on time", async (t) => {
+test("a Durable Object sleeps during a blocking query, which still returns on time", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const index = (await worker.fetch("/v1/kv/a")).headers.get("x-consul-index");
@@ -120,7 +120,7 @@ test("an object sleeps during a blocking query, which still returns on time", as
   assert.equal(await worker.json<number>("/test/instances"), made + 1);
 });
 
-test("a consistent blocking query makes the object confirm that it is still the datacenter", async (t) => {
+test("a consistent blocking query makes the Durable Object confirm that it is still the datacenter", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const proofs: number[] = [];
@@ -132,7 +132,7 @@ test("a consistent blocking query makes the object confirm that it is still the 
   assert.deepEqual(proofs, [1, 1, 3, 5]);
 });
 
-test("a service watch survives a sleep, and can resume from its ID", async (t) => {
+test("a service watch survives the Durable Object's sleep, and can resume from its ID", async (t) => {
   const worker = await start(t);
   const register = (ID: string): Promise<Response> =>
     worker.put("/v1/catalog/register", { Node: ID, Address: "10.0.0.1", Service: { Service: "web", Port: 80 } });
@@ -149,7 +149,7 @@ test("a service watch survives a sleep, and can resume from its ID", async (t) =
   events.close();
 });
 
-test("a socket gets one message per request, and no backlog is kept", async (t) => {
+test("a watch's WebSocket gets one message per request, and no backlog is kept", async (t) => {
   const worker = await start(t);
   const socket = new TestSocket(`${worker.base.replace("http", "ws")}/v1/watch/kv/?recurse`);
   assert.equal(shown(JSON.parse(await socket.next())), "state");
@@ -165,7 +165,7 @@ test("a socket gets one message per request, and no backlog is kept", async (t) 
   }, /closed: 1003/);
 });
 
-test("an unsupported watch is refused as on other runtimes", async (t) => {
+test("a Worker refuses an unsupported watch as other runtimes do", async (t) => {
   const worker = await start(t);
   const refused = await worker.fetch("/v1/watch/kv/a?since=nonsense");
   assert.equal(refused.status, 400);
@@ -175,7 +175,7 @@ test("an unsupported watch is refused as on other runtimes", async (t) => {
   assert.deepEqual([wait.status, await wait.text()], [400, "Invalid wait time"]);
 });
 
-test("a lost object ends its streams, and clients resume from their last ID", async (t) => {
+test("a lost Durable Object ends its streams, and clients resume from their last ID", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const events = new Events(worker, "/v1/watch/kv/a");

@@ -128,7 +128,7 @@ async function lostAt(server: ServerProcess, prefix: string, acknowledged: reado
   return acknowledged.filter((key) => !there.has(key));
 }
 
-test("no write is lost when either of two servers is killed, and then the witness", async (t: TestContext) => {
+test("two servers with a witness lose no write when each of the three is killed in turn", async (t: TestContext) => {
   const worker = await startWorker();
   t.after(() => worker.stop());
   const group = await GroupProcesses.start(["node", "node"], { words: settings(worker.base) });

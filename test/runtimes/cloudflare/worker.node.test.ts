@@ -22,7 +22,7 @@ interface HealthEntry {
 }
 
 describe("the Worker: the API of a datacenter", () => {
-  test("a key can be written, read, listed and guarded by compare-and-set", async () => {
+  test("Worker: a key can be written, read, listed and guarded by compare-and-set", async () => {
     assert.equal(await (await worker.put("/v1/kv/a/b", "one")).text(), "true");
     assert.equal(await worker.text("/v1/kv/a/b?raw"), "one");
     const [{ ModifyIndex }] = await worker.json<[{ ModifyIndex: number }]>("/v1/kv/a/b");
@@ -32,7 +32,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(await worker.text("/v1/kv/a/b?raw&consistent"), "two");
   });
 
-  test("an empty prefix's index advances after any write, even across an eviction", async () => {
+  test("Worker: an empty prefix's index advances after any write, even across an eviction", async () => {
     const indexOf = async (path: string) => Number((await worker.fetch(path)).headers.get("x-consul-index"));
     for (const form of ["recurse", "keys"]) {
       const path = `/v1/kv/empty/?${form}`;
@@ -45,7 +45,7 @@ describe("the Worker: the API of a datacenter", () => {
     }
   });
 
-  test("a folder's deletion can be undone while other keys change", async () => {
+  test("Worker: a folder's deletion can be undone while other keys change", async () => {
     await worker.put("/v1/kv/undone/a", "1");
     const [{ ModifyIndex }] = await worker.json<[{ ModifyIndex: number }]>("/v1/kv/undone/a");
     await worker.fetch("/v1/kv/undone/?recurse", { method: "DELETE" });
@@ -55,13 +55,13 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(await undone.text(), "true");
   });
 
-  test("a PUT to a path with a double slash writes to the redirect target", async () => {
+  test("Worker: a PUT to a path with a double slash writes to the redirect target", async () => {
     const put = await worker.put("/v1/kv/joined//key", "value");
     assert.deepEqual([put.redirected, await put.text()], [true, "true"]);
     assert.equal(await worker.text("/v1/kv/joined/key?raw"), "value");
   });
 
-  test("it reports itself as the leader and only server", async () => {
+  test("a Worker reports itself as the leader and only server", async () => {
     assert.equal(await worker.json("/v1/status/leader"), "127.0.0.1:8300");
     assert.deepEqual(await worker.json("/v1/status/peers"), ["127.0.0.1:8300"]);
     const health = await worker.json<{ Healthy: boolean; FailureTolerance: number }>("/v1/operator/autopilot/health");
@@ -69,7 +69,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(health.FailureTolerance, 0);
   });
 
-  test("a registered service is found by HTTP, and by binary and JSON DNS over HTTPS", async () => {
+  test("Worker: a registered service is found by HTTP, and by binary and JSON DNS over HTTPS", async () => {
     const service = { Name: "web", ID: "web1", Port: 8080, Address: "10.1.2.3" };
     assert.equal((await worker.put("/v1/agent/service/register", service)).status, 200);
     const found = await worker.json<HealthEntry[]>("/v1/health/service/web?passing");
@@ -115,7 +115,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal((await worker.fetch("/dns-query", { method: "DELETE" })).status, 405);
   });
 
-  test("a blocking query is woken by another client's write", async () => {
+  test("Worker: a blocking query is woken by another client's write", async () => {
     await worker.put("/v1/kv/watched", "1");
     const [{ ModifyIndex }] = await worker.json<[{ ModifyIndex: number }]>("/v1/kv/watched");
     const waiting = worker.json<[{ Value: string; ModifyIndex: number }]>(
@@ -127,13 +127,13 @@ describe("the Worker: the API of a datacenter", () => {
     assert.ok(entry.ModifyIndex > ModifyIndex);
   });
 
-  test("a large answer arrives whole, and is compressed at most once", async () => {
+  test("Worker: a large answer arrives whole, and is compressed at most once", async () => {
     await worker.put("/v1/kv/large", "x".repeat(100_000));
     const [entry] = await worker.json<[{ Value: string }]>("/v1/kv/large");
     assert.equal(Buffer.from(entry.Value, "base64").length, 100_000);
   });
 
-  test("a backup is restored", async () => {
+  test("a Worker restores a backup", async () => {
     await worker.put("/v1/kv/kept", "before");
     const snapshot = await (await worker.fetch("/v1/snapshot")).arrayBuffer();
     await worker.put("/v1/kv/kept", "after");
@@ -144,7 +144,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(await worker.text("/v1/kv/kept?raw"), "before");
   });
 
-  test("each listed datacenter is a separate object, and unlisted ones are unreachable", async () => {
+  test("Worker: each listed datacenter is a separate object, and unlisted ones are unreachable", async () => {
     await worker.put("/v1/kv/where", "one");
     await worker.put("/v1/kv/where?dc=dc2", "two");
     assert.equal(await worker.text("/v1/kv/where?raw"), "one");
@@ -162,7 +162,7 @@ describe("the Worker: the API of a datacenter", () => {
 });
 
 describe("the Worker: an eviction", () => {
-  test("loses no acknowledged write, and the index continues", async () => {
+  test("an evicted Durable Object loses no acknowledged write, and its index continues", async () => {
     for (let at = 0; at < 20; at++) {
       assert.equal(await (await worker.put(`/v1/kv/evicted/${at}`, String(at))).text(), "true");
       if (at % 5 === 4) await worker.evict();
@@ -177,7 +177,7 @@ describe("the Worker: an eviction", () => {
     assert.ok(Number(later.headers.get("x-consul-index")) > index);
   });
 
-  test("keeps the agent's services and the state of a TTL check", async () => {
+  test("an evicted Durable Object keeps the agent's services and the state of a TTL check", async () => {
     const service = { Name: "kept", ID: "kept1", Port: 1, Check: { CheckID: "alive", TTL: "60s" } };
     await worker.put("/v1/agent/service/register", service);
     await worker.put("/v1/agent/check/pass/alive");
@@ -188,7 +188,7 @@ describe("the Worker: an eviction", () => {
     assert.equal(entry?.Checks.find(({ CheckID }) => CheckID === "alive")?.Status, "passing");
   });
 
-  test("keeps a lock held by its session", async () => {
+  test("an evicted Durable Object keeps a lock held by its session", async () => {
     const { ID } = await worker.json<{ ID: string }>("/v1/session/create", { method: "PUT", body: '{"TTL":"60s"}' });
     assert.equal(await (await worker.put(`/v1/kv/lock?acquire=${ID}`, "mine")).text(), "true");
     await worker.evict();
@@ -230,7 +230,7 @@ describe("the Worker: access control", () => {
     await guarded?.stop();
   });
 
-  test("with a secret, every request must send it", async () => {
+  test("a Worker with a secret requires it on every request", async () => {
     const paths = ["/v1/kv/a", "/v1/status/leader", "/dns-query?name=a.consul", "/rpc/1/call", "/v1/agent/self"];
     for (const path of paths) {
       assert.equal((await guarded.fetch(path)).status, 403, path);
@@ -268,7 +268,7 @@ describe("the Worker: access control", () => {
     assert.equal(Buffer.from(answer.headers.get("x-team") ?? "", "latin1").toString(), "Équipe 日本");
   });
 
-  test("without a secret, pages from other origins are refused", async () => {
+  test("a Worker without a secret refuses pages from other origins", async () => {
     const ask = async (origin: string): Promise<number[]> => {
       const call = await worker.fetch("/rpc/1/ping", { method: "POST", body: "x", headers: { Origin: origin } });
       const handshake = { Connection: "Upgrade", Upgrade: "websocket", "Sec-WebSocket-Version": "13" };
@@ -287,7 +287,7 @@ describe("the Worker: access control", () => {
     assert.deepEqual(await ask(worker.base), [200, 101]);
   });
 
-  test("without a secret, outside requests are refused with advice on what to set", async () => {
+  test("a Worker without a secret refuses outside requests, with advice on what to set", async () => {
     const answer = await worker.fetch("/v1/kv/a", { headers: { "CF-Ray": "8c0ffee0" } });
     assert.equal(answer.status, 403);
     assert.match(await answer.text(), /wrangler secret put PROCONSUL_TOKEN/);

@@ -81,7 +81,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       }
     });
 
-    test("the path is appended to the base URL, and the path and query are not rewritten", async () => {
+    test("Hono proxy: the path is appended to the base URL, and the path and query are not rewritten", async () => {
       for (const [path, arrives] of [
         ["/api/a/b?x=1&x=%2F+%20&y=../..", "/v2/a/b?x=1&x=%2F+%20&y=../.."],
         ["/api", "/v2/"],
@@ -94,7 +94,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         assert.equal((await echo(path)).url, arrives);
     });
 
-    test("no path escapes the base URL", async () => {
+    test("Hono proxy: no path escapes the base URL", async () => {
       const climbs = [
         "../",
         "%2e%2e/",
@@ -111,7 +111,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(arrivals("secret"), 0);
     });
 
-    test("the service gets its own Host, the proxy's forwarding headers, and no hop-by-hop header", async () => {
+    test("Hono proxy: the service gets its own Host and forwarding headers, but no hop-by-hop header", async () => {
       const dropped = { "x-hop": "1", te: "trailers", "proxy-authorization": "a", "keep-alive": "timeout=1" };
       const forged = { forwarded: "for=a", "x-forwarded-for": "a", "x-forwarded-prefix": "/a" };
       const more = { connection: "close, X-Hop, x-forwarded-host", host: "shop.example", cookie: "a=1" };
@@ -126,7 +126,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       );
     });
 
-    test("the caller gets each cookie, the middleware's headers, and no hop-by-hop header", async () => {
+    test("Hono proxy: the caller gets each cookie, the middleware's headers, and no hop-by-hop header", async () => {
       const { headers } = await ask("/api/headers");
       assert.deepEqual(headers["set-cookie"], ["a=1; Expires=Wed, 01 Jan 2031 00:00:00 GMT", "b=2"]);
       assert.deepEqual(
@@ -135,13 +135,13 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       );
     });
 
-    test("status codes pass through, with or without a request body", async () => {
+    test("Hono proxy: status codes pass through, with or without a request body", async () => {
       for (const status of [204, 304, 401, 404, 500])
         for (const asked of [{}, { method: "HEAD" }, { method: "POST", body: "x" }])
           assert.equal((await ask(`/to/plain/status?value=${status}`, asked)).status, status);
     });
 
-    test("the service may refuse or redirect a streamed upload", async () => {
+    test("Hono proxy: the service may refuse or redirect a streamed upload", async () => {
       const asked = { method: "POST", body: "x", headers: { "transfer-encoding": "chunked" } };
       for (const status of [204, 401]) assert.equal((await ask(`/api/status?value=${status}`, asked)).status, status);
       assert.equal((await ask("/api/headers", asked)).headers["set-cookie"]?.length, 2);
@@ -150,7 +150,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((await ask("/api/redirect?value=/v2/a", asked)).headers.location, "/api/a");
     });
 
-    test("a redirect is not followed, and is rewritten to the proxy if it stays in the service", async () => {
+    test("Hono proxy: a redirect is not followed, and is rewritten if it stays in the service", async () => {
       for (const [route, sent, shown] of [
         ["/api", `http://${services.host}/v2/next?a=1#b`, "/api/next?a=1#b"],
         ["/api", "/v2/next", "/api/next"],
@@ -165,7 +165,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(arrivals("/next"), 0);
     });
 
-    test("a body that the service compresses unasked keeps a correct Content-Encoding", async () => {
+    test("Hono proxy: a body that the service compresses unasked keeps a correct Content-Encoding", async () => {
       assert.equal(
         (await echo("/api/", { headers: { "accept-encoding": "gzip" } })).headers["accept-encoding"],
         "identity",
@@ -182,7 +182,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       }
     });
 
-    test("bodies arrive whole: small, large and chunked", async () => {
+    test("Hono proxy: bodies arrive whole: small, large and chunked", async () => {
       const small = await echo("/api/", { method: "PATCH", body: "é" });
       assert.deepEqual([small.method, small.body, small.headers["content-length"]], ["PATCH", "é", "2"]);
       const hash = createHash("sha256").update(LARGE).digest("hex");
@@ -190,7 +190,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         assert.equal((await echo("/api/", { method: "POST", body: LARGE, headers })).hash, hash);
     });
 
-    test("a body that middleware has read still arrives", async () => {
+    test("Hono proxy: a body that middleware has read still arrives", async () => {
       const json = await echo("/read/json/", { method: "POST", body: '{"a": 1}' });
       assert.deepEqual([json.body, json.headers.authorization], ['{"a": 1}', "the gateway"]);
       const headers = { "content-type": "application/x-www-form-urlencoded" };
@@ -199,7 +199,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((await read.formData()).get("a"), "1");
     });
 
-    test("an upload reaches the service before it ends", async () => {
+    test("Hono proxy: an upload reaches the service before it ends", async () => {
       const { request, answered } = open("/api/upload", { method: "POST" });
       request.write("first");
       await eventually("the upload has begun", () => arrivals("/upload") === 1);
@@ -207,7 +207,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((JSON.parse((await buffer(await answered)).toString()) as Echo).body, "firstlast");
     });
 
-    test("a reply reaches the caller before it ends", async () => {
+    test("Hono proxy: a reply reaches the caller before it ends", async () => {
       const { request, answered } = open("/api/drip");
       request.end();
       let text = "";
@@ -215,7 +215,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(text, "firstlast");
     });
 
-    test("a truncated reply does not look complete", async () => {
+    test("Hono proxy: a truncated reply does not look complete", async () => {
       // workerd ends a broken reply of unknown length as if it were whole, even in a Worker that only returns `fetch()`.
       for (const length of isWorkerd ? ["8"] : ["8", ""]) {
         const answer = await ask(`/api/cut?value=${length}`).catch(() => null);
@@ -224,7 +224,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
     });
 
     const skip = isWorkerd && "a local workerd does not tell a Worker that its caller has left";
-    test("a caller's disconnect aborts the request to the service", { skip }, async () => {
+    test("Hono proxy: a caller's disconnect aborts the request to the service", { skip }, async () => {
       const { request, answered } = open("/api/hang?left");
       answered.catch(() => {});
       request.end();
@@ -233,7 +233,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       await eventually("the service sees it end", () => services.left.includes("/v2/hang?left"));
     });
 
-    test("an idempotent request fails over from an instance that refuses, resets or is busy", async () => {
+    test("Hono proxy: an idempotent request fails over from an instance that refuses, resets or is busy", async () => {
       for (const how of ["refuses", "resets", "busy"] as const)
         for (const asked of [{}, { method: "DELETE" }, { method: "PUT", body: "x" }]) {
           const name = await services.broken(how);
@@ -242,7 +242,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         }
     });
 
-    test("a POST fails over only if it cannot have arrived", async () => {
+    test("Hono proxy: a POST fails over only if it cannot have arrived", async () => {
       const asked = { method: "POST", body: "x" };
       // workerd has one error for a refused and a lost connection.
       assert.equal((await ask(`/to/${await services.broken("refuses")}/`, asked)).status, isWorkerd ? 502 : 200);
@@ -255,13 +255,13 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       }
     });
 
-    test("a streamed body is never sent twice", async () => {
+    test("Hono proxy: a streamed body is never sent twice", async () => {
       const name = await services.broken("busy");
       const { status } = await ask(`/to/${name}/${name}`, { method: "PUT", body: LARGE });
       assert.deepEqual([status, arrivals(`/${name}`)], [503, 1]);
     });
 
-    test("each failure has its own answer, and only onError learns the cause", async () => {
+    test("Hono proxy: each kind of failure has its own response, and only onError learns the cause", async () => {
       await ask("/errors");
       const name = await services.broken("refuses", true);
       for (const [path, status, text] of [

@@ -9,14 +9,14 @@ function row(name, ...args) {
   return new RegExp(`${name}: (.*)`).exec(banner(config, "node"))?.[1];
 }
 
-test("the banner names only the ports that the agent opens", () => {
+test("the agent's start-up banner names only the ports that the agent opens", () => {
   assert.equal(row("Client Addr", "-dev"), "[127.0.0.1] (HTTP: 8500, DNS: 8600)");
   assert.equal(row("Client Addr", "-dev", "-dns-port=-1"), "[127.0.0.1] (HTTP: 8500)");
   assert.equal(row("Cluster Addr", "-dev"), "127.0.0.1 (LAN: 8301, WAN: 8302)");
   assert.equal(row("Cluster Addr", "-data-dir=data"), "127.0.0.1 (LAN: 8301)");
 });
 
-test("the banner gives an address for the page that a browser can open", () => {
+test("the agent's start-up banner gives an address for the page that a browser can open", () => {
   assert.equal(row("Web Page", "-dev"), "http://127.0.0.1:8500/ui/");
   assert.equal(row("Web Page", "-dev", "-client=0.0.0.0", "-http-port=80"), "http://127.0.0.1:80/ui/");
   assert.equal(row("Web Page", "-dev", "-client=::1", "-ui-content-path=/p/"), "http://[::1]:8500/p/");

@@ -11,7 +11,7 @@ const FORWARD = "/rpc/1/forward";
 const sent = (mebibytes) => Readable.from(Array.from({ length: mebibytes }, (_, at) => Buffer.alloc(MIB, at)));
 const echo = async (body) => body;
 
-test("only the write and restore paths accept large calls", async () => {
+test("only RPC paths for writes and restores accept large calls", async () => {
   const calls = new CallBodies(40 * MIB);
   for (const path of [FORWARD, "/rpc/1/call", "/rpc/1/restore", "/rpc/1/forward-restore", "/raft/1/message"])
     assert.equal(calls.refusal({ path, bytes: 30 * MIB }), null, path);
@@ -35,7 +35,7 @@ test("a large call arrives whole, and holds its memory budget until it is answer
   assert.equal(calls.refusal(call), null);
 });
 
-test("only the start of a call is buffered if it lacks our key", async (t) => {
+test("only the start of an RPC call is buffered if it is not encrypted with our key", async (t) => {
   const [ours, other] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
   const settings = { encrypt: Buffer.from(ours).toString("base64") };
   const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher } });

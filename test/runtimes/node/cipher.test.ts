@@ -31,7 +31,7 @@ const VECTORS: readonly { key: string; nonce: string; aad: string; plain: string
 ];
 
 for (const [i, { key, nonce, aad, plain, sealed }] of VECTORS.entries())
-  test(`cipher: vector ${i + 1} of the specification`, async () => {
+  test(`the cipher matches test vector ${i + 1} of its specification`, async () => {
     const made = cipher.key(bytes(key));
     const written = await made.seal(bytes(nonce), bytes(aad), bytes(plain), 3);
     assert.deepEqual([...written.subarray(0, 3)], [0, 0, 0]);

@@ -49,7 +49,7 @@ const forms: Readonly<Record<string, (text: string) => Buffer>> = {
 
 for (const [format, text] of Object.entries(texts)) {
   for (const [name, form] of Object.entries(forms))
-    test(`configuration files: ${format} in ${name}`, async () => {
+    test(`a ${format} config file in ${name} is read correctly`, async () => {
       writeFileSync(join(folder, `a.${format}`), form(text));
       assert.equal(await read(`a.${format}`), "José");
     });

@@ -99,7 +99,7 @@ async function until(condition: () => boolean, what: string, agents: readonly Re
   }
 }
 
-test("encrypted agents: agents with the same key join, and a wrong or missing key gets a clear error", async () => {
+test("agents with the same key join, and a wrong or missing key gets a clear error", async () => {
   const [a, b, other, none] = ["a", "b", "other", "none"].map((name) => new Real(name)) as [Real, Real, Real, Real];
   const agents = [a, b, other, none];
   const ports = await Promise.all(agents.map((agent) => agent.listen()));

@@ -7,7 +7,7 @@ import { freePorts, toolCommand } from "../../system/conformance/agent-process.t
 
 const [program = "", ...tool] = toolCommand("node");
 
-test("first start: without arguments, two lines say what to type", () => {
+test("an agent started without arguments prints two lines that say what to type", () => {
   const { status, stderr } = spawnSync(program, [...tool, "agent"], { encoding: "utf8" });
   assert.equal(status, 1);
   assert.match(stderr, /data_dir cannot be empty/);
@@ -15,7 +15,7 @@ test("first start: without arguments, two lines say what to type", () => {
   assert.match(stderr, /proconsul agent -server -bootstrap-expect=1 -data-dir=/);
 });
 
-test("first start: a server that was not bootstrapped says why it has no leader", { timeout: 120_000 }, async () => {
+test("a server that was not bootstrapped says why it has no leader", { timeout: 120_000 }, async () => {
   const dir = temporaryDir();
   const [server, lan] = await freePorts(2);
   const ports = [

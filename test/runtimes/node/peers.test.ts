@@ -33,7 +33,7 @@ async function withListener(
   }
 }
 
-test("peers: the listener reports the caller's address", async () => {
+test("RPC transport: the listener reports the caller's address", async () => {
   await withListener(
     async (_path, _body, from) => new TextEncoder().encode(from),
     async (address) => {
@@ -43,7 +43,7 @@ test("peers: the listener reports the caller's address", async () => {
   );
 });
 
-test("peers: calls and replies of any size arrive, with their path", async () => {
+test("RPC transport: calls and replies of any size arrive, with their path", async () => {
   await withListener(
     async (path, body) => Uint8Array.from([path.length, ...body.subarray(0, 4), ...new Uint8Array(body.length)]),
     async (address) => {
@@ -64,7 +64,7 @@ test("peers: calls and replies of any size arrive, with their path", async () =>
   );
 });
 
-test("peers: cross-origin browser requests are refused, and proxied same-origin ones are not", async () => {
+test("RPC transport: cross-origin browser requests are refused, and proxied same-origin ones are not", async () => {
   const calls: string[] = [];
   await withListener(
     async (path) => {
@@ -83,7 +83,7 @@ test("peers: cross-origin browser requests are refused, and proxied same-origin 
   assert.deepEqual(calls, ["/rpc/1/proxied"]);
 });
 
-test("peers: concurrent bodies share a memory limit, and the largest is refused", async () => {
+test("RPC transport: concurrent bodies share a memory limit, and the largest is refused", async () => {
   const room = new BodyBudget(100);
   const [small, large] = [new PassThrough(), new PassThrough()];
   const calls = [room.hold(small, readBody(small)), room.hold(large, readBody(large))] as const;
@@ -98,7 +98,7 @@ test("peers: concurrent bodies share a memory limit, and the largest is refused"
   assert.equal((await room.hold(next, readBody(next))).length, 100);
 });
 
-test("peers: a call to a closed port is reported as not delivered", async () => {
+test("RPC transport: a call to a closed port is reported as not delivered", async () => {
   let taken = "";
   await withListener(
     async () => new Uint8Array(0),
@@ -109,7 +109,7 @@ test("peers: a call to a closed port is reported as not delivered", async () => 
   await assert.rejects(httpPeers().call(taken, "/rpc/1/x", Uint8Array.of(1), TIMEOUT_MS), rejectsWith("unreachable"));
 });
 
-test("peers: an unanswered call times out", async () => {
+test("RPC transport: an unanswered call times out", async () => {
   const answers: (() => void)[] = [];
   await withListener(
     () => new Promise((resolve) => answers.push(() => resolve(new Uint8Array(0)))),
@@ -120,7 +120,7 @@ test("peers: an unanswered call times out", async () => {
   );
 });
 
-test("peers: a connection that ends before the answer leaves the outcome unknown", async () => {
+test("RPC transport: a connection that ends before the answer leaves the outcome unknown", async () => {
   const server = createServer((socket) => {
     socket.on("error", () => {});
     socket.once("data", () => socket.destroy());
@@ -135,7 +135,7 @@ test("peers: a connection that ends before the answer leaves the outcome unknown
 });
 
 for (const isGone of [false, true])
-  test(`peers: a call is not resent if its connection breaks${isGone ? " and the listener is gone" : ""}`, async () => {
+  test(`an RPC call is not resent if its connection breaks${isGone ? " and the listener is gone" : ""}`, async () => {
     const seen: string[] = [];
     const server = createServer((socket) => {
       let text = "";
@@ -164,7 +164,7 @@ for (const isGone of [false, true])
     if (!isGone) server.close();
   });
 
-test("peers: an unknown path is not found", async () => {
+test("RPC transport: an unknown path is not found", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
@@ -193,7 +193,7 @@ async function untilOpen(peers: TestPeers, address: string, path = "/rpc/1/call"
   }
 }
 
-test("peers: a stream carries calls and replies of any size, with the caller's address", async () => {
+test("RPC transport: a stream carries calls and replies of any size, with the caller's address", async () => {
   const heard: string[] = [];
   await withListener(
     async (path, body, from) => {
@@ -221,7 +221,7 @@ test("peers: a stream carries calls and replies of any size, with the caller's a
   );
 });
 
-test("peers: a slow call does not block its stream, and Raft has its own stream", async () => {
+test("RPC transport: a slow call does not block its stream, and Raft has its own stream", async () => {
   let release: () => void = () => {};
   const slow = new Promise<void>((resolve) => {
     release = resolve;
@@ -245,7 +245,7 @@ test("peers: a slow call does not block its stream, and Raft has its own stream"
   );
 });
 
-test("peers: gossip calls open no stream", async () => {
+test("RPC transport: gossip calls open no stream", async () => {
   await withListener(
     async () => nothing,
     async (address) => {
@@ -256,7 +256,7 @@ test("peers: gossip calls open no stream", async () => {
   );
 });
 
-test("peers: an unanswered call on a stream times out, and its late reply is dropped", async () => {
+test("RPC transport: an unanswered call on a stream times out, and its late reply is dropped", async () => {
   const answers: (() => void)[] = [];
   await withListener(
     (_path, body) =>
@@ -273,7 +273,7 @@ test("peers: an unanswered call on a stream times out, and its late reply is dro
   );
 });
 
-test("peers: a closed stream gives pending calls an unknown outcome, and is reopened later", async () => {
+test("RPC transport: a closed stream gives pending calls an unknown outcome, and is reopened later", async () => {
   const asked: Promise<void>[] = [];
   let port = 0;
   const peers = httpPeers();
@@ -305,7 +305,7 @@ test("peers: a closed stream gives pending calls an unknown outcome, and is reop
   }
 });
 
-test("peers: calls fall back to plain requests if the peer has no streams", async () => {
+test("RPC transport: calls fall back to plain requests if the peer has no streams", async () => {
   const server = createHttpServer((message, response) => {
     message.resume();
     if (message.url === "/rpc/1/stream") {
@@ -336,7 +336,7 @@ const BROKEN: readonly (readonly [what: string, bytes: string])[] = [
 ];
 
 for (const [what, bytes] of BROKEN) {
-  test(`peers: ${what} closes the stream, but not the listener`, async () => {
+  test(`RPC transport: ${what} closes the stream, but not the listener`, async () => {
     await withListener(
       async () => Uint8Array.of(1),
       async (address) => {
@@ -362,7 +362,7 @@ for (const [what, bytes] of BROKEN) {
   });
 }
 
-test("peers: an open connection from a refused stream does not delay closing the listener", async () => {
+test("RPC transport: an open connection from a refused stream does not delay closing the listener", async () => {
   let socket: Socket | undefined;
   await withListener(
     async () => nothing,
@@ -377,7 +377,7 @@ test("peers: an open connection from a refused stream does not delay closing the
   socket?.destroy();
 });
 
-test("peers: a stream is parsed correctly wherever its bytes are split", async () => {
+test("RPC transport: a stream is parsed correctly wherever its bytes are split", async () => {
   await withListener(
     async (path) => new TextEncoder().encode(path),
     async (address) => {

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
-test("pid file: it holds the agent's PID while it runs, and is removed on exit", { timeout: 120_000 }, async () => {
+test("the PID file holds the agent's PID while it runs, and is removed on exit", { timeout: 120_000 }, async () => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-pid-"));
   const path = join(dir, "pid");
   const agent = await startAgentProcess(toolCommand("node"), { args: [`-pid-file=${path}`] });

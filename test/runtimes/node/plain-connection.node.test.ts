@@ -74,7 +74,7 @@ const CASES: readonly (readonly [what: string, bytes: string])[] = [
 ];
 
 for (const [what, bytes] of CASES)
-  test(`plain connections: ${what} and the next request get the same replies as from node:http`, async () => {
+  test(`HTTP fast path: ${what} and the next request get the same replies as from node:http`, async () => {
     const clients = [await connected(listenHttp), await connected(listenNodeHttp)];
     const answers = [];
     for (const client of clients) {
@@ -106,7 +106,7 @@ async function untilClosed(listen: typeof listenHttp, bytes: string, handler = h
 const closing = (bytes: string) => bytes.replace("\r\n", "\r\nConnection: Close\r\n");
 
 for (const [what, bytes] of CASES)
-  test(`plain connections: ${what} with Connection: close behaves as in node:http`, async () => {
+  test(`HTTP fast path: ${what} with Connection: close behaves as in node:http`, async () => {
     const linesOf = async (listen: typeof listenHttp) =>
       (await untilClosed(listen, requestBytes("GET", "/before") + closing(bytes)))
         .split("\r\n")
@@ -118,7 +118,7 @@ for (const [what, bytes] of CASES)
   });
 
 for (const target of ["/aged", "/a", "/streamed"])
-  test(`plain connections: a request pipelined after ${target} with Connection: close does not run`, async () => {
+  test(`HTTP fast path: a request pipelined after ${target} with Connection: close does not run`, async () => {
     const seen: string[] = [];
     const said = await untilClosed(
       listenHttp,
@@ -131,7 +131,7 @@ for (const target of ["/aged", "/a", "/streamed"])
     assert.deepEqual([seen, said.match(/HTTP\/1.1 \d+/g)], [[`PlainRequest ${target}`], ["HTTP/1.1 200"]]);
   });
 
-test("plain connections: a shared reply has the same bytes each time, and its own Connection header", async () => {
+test("HTTP fast path: a shared reply has the same bytes each time, and its own Connection header", async () => {
   const shared = reply(200, ["X-Name", "é"], "é");
   const get = requestBytes("GET", "/");
   const said = await untilClosed(listenHttp, get.repeat(3) + closing(get), () => shared);
@@ -140,7 +140,7 @@ test("plain connections: a shared reply has the same bytes each time, and its ow
   assert.deepEqual(others, [first, first, first.replace(/keep-alive\r\n.*/, "close")]);
 });
 
-test("plain connections: a request that arrives in two pieces is answered once", async () => {
+test("HTTP fast path: a request that arrives in two pieces is answered once", async () => {
   const client = await connected(listenHttp);
   const bytes = requestBytes("PUT", "/a", "body");
   client.write(requestBytes("GET", "/first"));
@@ -152,7 +152,7 @@ test("plain connections: a request that arrives in two pieces is answered once",
   client.close();
 });
 
-test("plain connections: headers are Latin-1, whatever the body's encoding", async () => {
+test("HTTP fast path: headers are Latin-1, whatever the body's encoding", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("GET", "/latin"));
   const said = await client.next();
@@ -168,7 +168,7 @@ test("a TLS client on a plain port is reported with its address", async () => {
   assert.deepEqual(told, ["127.0.0.1"]);
 });
 
-test("plain connections: a disconnect before the reply is noticed, and a closed connection is released", async () => {
+test("HTTP fast path: a disconnect before the reply is noticed, and a closed connection is released", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("GET", "/held"));
   assert.equal(await client.next(50), null);
@@ -186,7 +186,7 @@ test("plain connections: a disconnect before the reply is noticed, and a closed 
   assert.equal(await held.ended(), true);
 });
 
-test("plain connections: a client that half-closes still gets its replies", async () => {
+test("HTTP fast path: a client that half-closes still gets its replies", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("PUT", "/written", "a") + requestBytes("PUT", "/written", "bc") + "PUT /half");
   client.socket.end();
@@ -198,7 +198,7 @@ test("plain connections: a client that half-closes still gets its replies", asyn
   assert.equal(await client.ended(), true);
 });
 
-test("an aged reply is always derived from the original reply", () => {
+test("updating a cached reply's age header always starts from the original reply", () => {
   const twice = agedReply(agedReply(AGED, 17), 42);
   assert.ok(twice instanceof AgedReply && twice.origin === AGED);
   assert.equal(twice.headers[twice.at], "42");

@@ -81,7 +81,7 @@ for (const runtime of RUNTIMES)
       assert.ok(gunzipSync(await (await get("heap")).arrayBuffer()).includes("inuse_"));
       assert.ok(gunzipSync(await (await get("profile?seconds=1")).arrayBuffer()).includes("nanoseconds"));
     });
-    await t.test("leaving removes the socket", async () => {
+    await t.test("an agent that leaves removes its Unix socket", async () => {
       await cli(tool, "leave", overSocket);
       await eventually("it is gone", () => !existsSync(`${dir.path}/http`));
     });

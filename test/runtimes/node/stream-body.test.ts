@@ -3,7 +3,7 @@ import { Writable } from "node:stream";
 import { test } from "node:test";
 import { pump } from "../../../runtimes/node/stream-body.ts";
 
-test("pump: a body is cancelled if its client disconnects during a read", async () => {
+test("a streamed response is cancelled if its client disconnects during a read", async () => {
   let isCancelled = false;
   // A destroyed stream emits "close" only after its handle closes, which never happens here.
   const client = new Writable({ destroy: () => {} });

@@ -50,7 +50,7 @@ test("a Unix socket gets the configured owner and mode, serves requests and is r
   assert.match(String(await client.status.leader().catch(errorText)), /dial unix .*none: connect: no such file/);
 });
 
-test("a stale socket is replaced, but a live socket or a regular file is not", async () => {
+test("a stale Unix socket is replaced, but a live socket or a regular file is not", async () => {
   const first = await listenHttp(count, at("b"));
   linkSync(join(dir, "b"), join(dir, "dead"));
   await first.close();
@@ -62,7 +62,7 @@ test("a stale socket is replaced, but a live socket or a regular file is not", a
   assert.equal(readFileSync(join(dir, "file"), "utf8"), "kept");
 });
 
-test("a wrong path, owner or mode is explained", async () => {
+test("a Unix socket's wrong path, owner or mode is explained", async () => {
   await assert.rejects(listenHttp(count, at("x".repeat(120))), /choose a path of at most/);
   await assert.rejects(listenHttp(count, at("missing/a")), /create the directory/);
   await assert.rejects(listenHttp(count, at("c", { group: "no-such-group" })), /unix_sockets.group: cannot find/);

@@ -30,7 +30,7 @@ test("S3's host follows the region's partition and the environment", async () =>
     assert.equal((await putTo(`s3://b/f?region=${region}`, env)).url, `https://${base}/f/x`);
 });
 
-test("an upload has a checksum, unless an old presigned URL forbids one", async () => {
+test("an S3 upload has a checksum, unless an old presigned URL forbids one", async () => {
   const places = ["s3://b", "https://own.test/b?X-Amz-Signature=1", "https://own.test/b?Signature=1"];
   assert.deepEqual(await Promise.all(places.map(async (place) => (await putTo(place, {})).md5)), [
     "kAFQmDzST7DWlj99KOF/cg==",

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { set, createStore } from "idb-keyval";
 import { fromIdb } from "../../../runtimes/storage/idb.ts";
 
-test("values are stored as bytes by name, separately for each database", async () => {
+test("IndexedDB: values are stored as bytes by name, separately for each database", async () => {
   const storage = fromIdb("one");
   await storage.set("a", new Uint8Array([0, 1, 255]));
   await storage.set("a/b", new TextEncoder().encode("true"));
@@ -16,7 +16,7 @@ test("values are stored as bytes by name, separately for each database", async (
   assert.deepEqual(await fromIdb("one").get("a"), new Uint8Array([0, 1, 255]));
 });
 
-test("values that other code has stored are ignored", async () => {
+test("IndexedDB: values that other code has stored are ignored", async () => {
   await set("a", { not: "bytes" }, createStore("three", "answers"));
   assert.equal(await fromIdb("three").get("a"), null);
 });

@@ -72,7 +72,7 @@ test("plain unstorage merges some keys and guesses the types of values", async (
   assert.equal(await storage.getItem("a:b?x=1"), null);
 });
 
-test("memory: names stay distinct, and values are stored as copies of the bytes", async () => {
+test("unstorage in memory: names stay distinct, and values are stored as copies of the bytes", async () => {
   await keepsNamesApart(memory());
   await keepsValues(memory());
   const storage = fromUnstorage(createStorage({ driver: memory() }));
@@ -82,7 +82,7 @@ test("memory: names stay distinct, and values are stored as copies of the bytes"
   assert.equal(text(await storage.get("k")), "abc");
 });
 
-test("files: names stay distinct, create no folders and cannot escape the directory", async () => {
+test("unstorage in files: names stay distinct, create no folders and cannot escape the directory", async () => {
   const dir = temporaryDir();
   try {
     await keepsNamesApart(fsLite({ base: dir.path }));
@@ -98,7 +98,7 @@ test("files: names stay distinct, create no folders and cannot escape the direct
   }
 });
 
-test("a driver without raw values, such as KV or Redis, stores base64", async () => {
+test("an unstorage driver without raw values, such as KV or Redis, stores base64", async () => {
   const held = new Map<string, unknown>();
   const driver: Driver = {
     hasItem: (key) => held.has(key),
@@ -163,7 +163,7 @@ async function builtForWorkers(): Promise<string> {
   return (outputFiles[0] as { text: string }).text;
 }
 
-test("every binary type that a driver returns is read as bytes", async () => {
+test("every binary type that an unstorage driver returns is read as bytes", async () => {
   const shapes: [unknown, string][] = [
     [bytes("abc").buffer, "abc"],
     [Buffer.from("abc"), "abc"],
@@ -184,7 +184,7 @@ test("every binary type that a driver returns is read as bytes", async () => {
   await assert.rejects(async () => odd.get("k"), /instead of bytes/);
 });
 
-test("HTTP: a missing value is null, and a server error is an error", async () => {
+test("unstorage over HTTP: a missing value is null, and a server error is an error", async () => {
   const held = new Map<string, Buffer>();
   let isBroken = false;
   const server = createServer(async (request, response) => {
@@ -233,7 +233,7 @@ test("the error for an unreachable Redis gives the cause, not the retry count", 
   assert.equal(text(await storage.get("k")), "v");
 });
 
-test("R2 works through its binding", async () => {
+test("storage in R2 works through the Worker's binding", async () => {
   const worker = new Miniflare({ modules: true, script: "export default {}", cf: false, r2Buckets: ["BUCKET"] });
   try {
     const binding = (await worker.getR2Bucket("BUCKET")) as never;

@@ -248,7 +248,7 @@ test("group commit: queued proposals fail when the server stops", async () => {
   assert.equal(host.failures.length, 3);
 });
 
-test("group commit: a reader that waits for a commit is notified at once", async () => {
+test("a reader that waits for a commit is notified at once", async () => {
   const host = await startLeader();
   host.propose("1");
   host.clock.advance(0);
@@ -290,7 +290,7 @@ async function startFollower(): Promise<Host> {
   return host;
 }
 
-test("reply: entries are acknowledged in the call's reply, once they are durable", async () => {
+test("Raft follower: entries are acknowledged in the call's reply, once they are durable", async () => {
   const host = await startFollower();
   const reply = host.consensus.received("b", [entries(2, 3)]);
   assert.ok(reply instanceof Promise);
@@ -307,7 +307,7 @@ test("reply: entries are acknowledged in the call's reply, once they are durable
   assert.deepEqual(host.sent, []);
 });
 
-test("reply: with a slow disk, the acknowledgement is sent later as its own message", async () => {
+test("Raft follower: with a slow disk, the acknowledgement is sent later as its own message", async () => {
   const host = await startFollower();
   const reply = host.consensus.received("b", [entries(2, 1)]);
   host.clock.advance(25);
@@ -319,7 +319,7 @@ test("reply: with a slow disk, the acknowledgement is sent later as its own mess
   );
 });
 
-test("reply: a heartbeat is answered at once, even during a write", async () => {
+test("Raft follower: a heartbeat is answered at once, even during a write", async () => {
   const host = await startFollower();
   // The follower must persist the leader's new term first.
   host.consensus.received("b", [entries(2, 0)]);
@@ -332,7 +332,7 @@ test("reply: a heartbeat is answered at once, even during a write", async () => 
   assert.equal((await reply).length, 1);
 });
 
-test("reply: new entries release a held reply, and both are acknowledged together", async () => {
+test("Raft follower: new entries release a held reply, and both are acknowledged together", async () => {
   const host = await startFollower();
   const first = host.consensus.received("b", [entries(2, 1)]);
   const second = host.consensus.received("b", [entries(3, 1)]);

@@ -24,7 +24,7 @@ for (const [name, pick] of [
   ["a follower", (cluster: Cluster, leader: Node): Node => cluster.nodes.find((node) => node !== leader) as Node],
   ["the leader", (_cluster: Cluster, leader: Node): Node => leader],
 ] as const) {
-  test(`state check: ${name} whose store diverges stops with an error, and the others continue`, async () => {
+  test(`${name} whose store diverges stops with an error, and the others continue`, async () => {
     const cluster = await Cluster.startByJoin(3, { seed: 41 });
     try {
       const leader = await cluster.untilLeader();
@@ -60,7 +60,7 @@ for (const [name, pick] of [
 }
 
 for (const role of ["a follower", "the leader"]) {
-  test(`state check: ${role} that cannot apply a command stops at once instead of skipping it`, async () => {
+  test(`${role} that cannot apply a command stops at once instead of skipping it`, async () => {
     const cluster = await Cluster.start(3, { seed: 43 });
     try {
       const leader = await cluster.untilLeader();
@@ -86,7 +86,7 @@ for (const role of ["a follower", "the leader"]) {
   });
 }
 
-test("state check: a string that is not valid Unicode does not make leader and followers diverge", async () => {
+test("a string that is not valid Unicode does not make leader and followers diverge", async () => {
   const cluster = await Cluster.start(3, { seed: 42 });
   try {
     const leader = await cluster.untilLeader();

@@ -77,7 +77,7 @@ async function status(cluster: Cluster, datacenter: string): Promise<Status> {
   return reply.json() as Status;
 }
 
-test("secondary: config entry writes go to the primary, and replicate to all datacenters", async () => {
+test("secondary datacenter: config entry writes go to the primary, and replicate to all datacenters", async () => {
   await withPrimary({ seed: 1, size: 3 }, async (cluster) => {
     const follower = cluster.serversOf("dc2").find((node) => node !== cluster.leaderOf("dc2")) as Node;
     const client = await cluster.join("client", "dc3");
@@ -108,7 +108,7 @@ test("secondary: config entry writes go to the primary, and replicate to all dat
   });
 });
 
-test("secondary: a compare-and-set runs in the primary, against the primary's index", async () => {
+test("secondary datacenter: a compare-and-set runs in the primary, against the primary's index", async () => {
   await withPrimary({ seed: 2, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const [node] = cluster.serversOf("dc2") as [Node];
     assert.equal((await ask(cluster, node, "PUT", "/v1/config?cas=0", defaults("a"))).text, "true");
@@ -116,7 +116,7 @@ test("secondary: a compare-and-set runs in the primary, against the primary's in
   });
 });
 
-test("secondary: while the primary is down, reads work and writes fail, then it catches up", async () => {
+test("secondary datacenter: while the primary is down, reads work and writes fail, then it catches up", async () => {
   await withPrimary({ seed: 3, size: 3, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -150,7 +150,7 @@ test("secondary: while the primary is down, reads work and writes fail, then it 
   });
 });
 
-test("secondary: local differences are overwritten by the primary's entries, and logged", async () => {
+test("secondary datacenter: local differences are overwritten by the primary's entries, and logged", async () => {
   await withPrimary({ seed: 4, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const secondary = leader(cluster, "dc2");
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
@@ -389,7 +389,7 @@ test("moving the primary: after a forced move, the old primary yields and report
   });
 });
 
-test("secondary: after a restore, it drops at once what the primary has since deleted", async () => {
+test("after a restore, a secondary datacenter at once drops what the primary has since deleted", async () => {
   await withPrimary({ seed: 2, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const node = leader(cluster, "dc2");
     await ask(cluster, node, "PUT", "/v1/config", defaults("a"));

@@ -97,7 +97,7 @@ async function link(cluster: Cluster, datacenter: string): Promise<Link> {
   return found;
 }
 
-test("one-way: existing keys, new keys, flags and deletions are replicated", async () => {
+test("one-way KV replication: existing keys, new keys, flags and deletions are replicated", async () => {
   await withRules(1, { dc1: [], dc2: [oneWay("dc1", "shared/", "from-dc1/")] }, 3, async (cluster) => {
     await put(cluster, "dc1", "shared/a", "1", 7);
     await put(cluster, "dc1", "other", "x");
@@ -115,7 +115,7 @@ test("one-way: existing keys, new keys, flags and deletions are replicated", asy
   });
 });
 
-test("one-way: replicated keys are read-only, and other keys stay writable", async () => {
+test("one-way KV replication: replicated keys are read-only, and other keys stay writable", async () => {
   await withRules(2, { dc1: [], dc2: [oneWay("dc1", "shared/")] }, 1, async (cluster) => {
     const node = leader(cluster, "dc2");
     const set = (Key: string): TestBody => [{ KV: { Verb: "set", Key, Value: "eA==" } }];
@@ -138,7 +138,7 @@ test("one-way: replicated keys are read-only, and other keys stay writable", asy
   });
 });
 
-test("one-way: replication resumes after both leaders change during a partition", async () => {
+test("one-way KV replication: replication resumes after both leaders change during a partition", async () => {
   await withRules(3, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 3, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await put(cluster, "dc1", "s/b", "1");
@@ -159,7 +159,7 @@ test("one-way: replication resumes after both leaders change during a partition"
   });
 });
 
-test("one-way: deletions with reaped tombstones are found by comparing all keys", async () => {
+test("one-way KV replication: deletions with reaped tombstones are found by comparing all keys", async () => {
   await withRules(4, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await put(cluster, "dc1", "s/b", "1");
@@ -177,7 +177,7 @@ test("one-way: deletions with reaped tombstones are found by comparing all keys"
   });
 });
 
-test("one-way: stray writes to the copy and a restore of the source are detected", async () => {
+test("one-way KV replication: stray writes to the copy and a restore of the source are detected", async () => {
   await withRules(5, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await untilKeys(cluster, "dc2", "s/", "s/a=1");
@@ -201,7 +201,7 @@ test("one-way: stray writes to the copy and a restore of the source are detected
   });
 });
 
-test("one-way: 20,000 keys arrive in bounded batches, despite writes and a leader change", async () => {
+test("one-way KV replication: 20,000 keys arrive in bounded batches, despite writes and a leader change", async () => {
   await withRules(6, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 3, async (cluster) => {
     cluster.cutLink("dc1", "dc2");
     const source = leader(cluster, "dc1").server;
@@ -229,7 +229,7 @@ test("one-way: 20,000 keys arrive in bounded batches, despite writes and a leade
   });
 });
 
-test("two-way: writes and deletions replicate both ways without looping", async () => {
+test("two-way KV replication: writes and deletions replicate both ways without looping", async () => {
   await withRules(7, { dc1: [twoWay("dc2", "s/")], dc2: [twoWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1", 3);
     await put(cluster, "dc2", "s/b", "2");
@@ -249,7 +249,7 @@ test("two-way: writes and deletions replicate both ways without looping", async 
   });
 });
 
-test("two-way: the later of two concurrent writes wins everywhere, and the conflict is counted", async () => {
+test("two-way KV replication: the later of two concurrent writes wins, and the conflict is counted", async () => {
   await withRules(8, { dc1: [twoWay("dc2", "s/")], dc2: [twoWay("dc1", "s/")] }, 3, async (cluster) => {
     await put(cluster, "dc1", "s/a", "old");
     await put(cluster, "dc1", "s/deleted", "old");
@@ -278,7 +278,7 @@ test("two-way: the later of two concurrent writes wins everywhere, and the confl
   });
 });
 
-test("two-way: a rule on only one side is an error that says what is missing", async () => {
+test("two-way KV replication: a rule on only one side is an error that says what is missing", async () => {
   await withRules(9, { dc1: [], dc2: [twoWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await cluster.advance(5000);
@@ -288,7 +288,7 @@ test("two-way: a rule on only one side is an error that says what is missing", a
   });
 });
 
-test("a ring of three datacenters converges without looping", async () => {
+test("KV replication in a ring of three datacenters converges without looping", async () => {
   const rules = { dc1: [twoWay("dc3", "s/")], dc2: [twoWay("dc1", "s/")], dc3: [twoWay("dc2", "s/")] };
   await withRules(10, rules, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
@@ -308,7 +308,7 @@ test("a ring of three datacenters converges without looping", async () => {
   });
 });
 
-test("a ring of one-way copies is reported as a cycle, and replicates nothing", async () => {
+test("a ring of one-way KV replication rules is reported as a cycle, and replicates nothing", async () => {
   const rules = { dc1: [oneWay("dc2", "s/", "s/x/")], dc2: [oneWay("dc1", "s/")] };
   await withRules(11, rules, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
@@ -337,7 +337,7 @@ test("locks are not replicated, and a locally locked key stays locked while its 
 });
 
 for (const seed of [101, 103])
-  test(`two-way: datacenters converge after lost calls, partitions and crashes, seed ${seed}`, async () => {
+  test(`two-way KV replication converges after lost calls, partitions and crashes, seed ${seed}`, async () => {
     const rules = {
       dc1: [twoWay("dc2", "s/"), twoWay("dc3", "s/")],
       dc2: [twoWay("dc1", "s/"), twoWay("dc3", "s/")],
@@ -391,7 +391,7 @@ for (const seed of [101, 103])
     });
   });
 
-test("rules that are reloaded on a full disk take effect once there is space", async () => {
+test("KV replication rules that are reloaded on a full disk take effect once there is space", async () => {
   await withRules(40, { dc1: [], dc2: [] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     const { log, server } = leader(cluster, "dc2");

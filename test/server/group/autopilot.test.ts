@@ -90,7 +90,7 @@ function raftOf(group: Group): Raft {
   } as unknown as Raft;
 }
 
-test("servers that were never checked are unhealthy, and report the configuration's index", () => {
+test("autopilot: servers that were never checked are unhealthy, and report the configuration's index", () => {
   const group = new Group();
   const { servers, healthy, failureTolerance } = group.autopilot.health;
   assert.deepEqual([healthy, failureTolerance], [false, 0]);
@@ -104,7 +104,7 @@ test("servers that were never checked are unhealthy, and report the configuratio
   );
 });
 
-test("three healthy servers have a failure tolerance of one", () => {
+test("autopilot: three healthy servers have a failure tolerance of one", () => {
   const group = new Group();
   group.pass(2000);
   const { servers, healthy, failureTolerance } = group.autopilot.health;
@@ -119,7 +119,7 @@ test("three healthy servers have a failure tolerance of one", () => {
   );
 });
 
-test("a leader or follower with a full disk is unhealthy, and lowers the failure tolerance", () => {
+test("autopilot: a leader or follower with a full disk is unhealthy, and lowers the failure tolerance", () => {
   const group = new Group();
   group.pass(2000);
   group.lastIndex += 10;
@@ -140,7 +140,7 @@ test("a leader or follower with a full disk is unhealthy, and lowers the failure
   assert.equal(group.autopilot.health.failureTolerance, 1);
 });
 
-test("a new leader ignores what it saw as a follower, so a failing server gets its grace period", () => {
+test("autopilot: a new leader ignores what it saw as a follower, so a failing server gets its grace period", () => {
   const group = new Group();
   group.leader = "c";
   group.pass(60_000, []);
@@ -213,7 +213,7 @@ const ailments: readonly [string, (group: Group) => void, Record<string, boolean
   ],
 ];
 for (const [name, ail, wanted] of ailments) {
-  test(`a server ${name} is unhealthy`, () => {
+  test(`autopilot: a server ${name} is unhealthy`, () => {
     const group = new Group();
     group.pass(2000);
     ail(group);
@@ -222,7 +222,7 @@ for (const [name, ail, wanted] of ailments) {
   });
 }
 
-test("health and state give a reason only for the server whose state has diverged", () => {
+test("autopilot: health and state give a reason only for the server whose state has diverged", () => {
   const group = new Group();
   group.diverged.add("b");
   group.pass(2000);
@@ -240,7 +240,7 @@ test("health and state give a reason only for the server whose state has diverge
     );
 });
 
-test("StableSince changes only when health changes", () => {
+test("autopilot: StableSince changes only when health changes", () => {
   const group = new Group();
   const since = (): number | undefined => group.autopilot.health.servers.find(({ id }) => id === "b")?.stableSinceMs;
   group.pass(2000);
@@ -253,7 +253,7 @@ test("StableSince changes only when health changes", () => {
   assert.equal(since(), 1_008_000);
 });
 
-test("health is checked on a timer in a group, and on demand for a single server", () => {
+test("autopilot: health is checked on a timer in a group, and on demand for a single server", () => {
   const group = new Group();
   assert.equal(group.timers.pending, 1);
   group.servers = group.servers.slice(0, 1);

@@ -56,7 +56,7 @@ async function leaderless(cluster: Cluster, among: readonly Node[]): Promise<voi
 }
 
 for (const seed of [1, 2, 3, 4, 5]) {
-  test(`recover, seed ${seed}: one of three survives with all acknowledged writes, and others stay out`, async () => {
+  test(`recovery, seed ${seed}: one of three survives with all acknowledged writes, and others stay out`, async () => {
     await withCluster(3, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));
@@ -97,7 +97,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
 }
 
 for (const seed of [11, 12, 13]) {
-  test(`recover, seed ${seed}: two of five survive as voters, and the one with the newest log leads`, async () => {
+  test(`recovery, seed ${seed}: two of five survive as voters, and the one with the newest log leads`, async () => {
     await withCluster(5, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       const [behind, ahead, ...others] = cluster.nodes.filter((node) => node !== leader) as [Node, Node, ...Node[]];
@@ -135,7 +135,7 @@ for (const seed of [11, 12, 13]) {
   });
 }
 
-test("recovery is refused if there is a leader or a quorum, or if the plan is outdated", async () => {
+test("a quorum recovery is refused if there is a leader or a quorum, or if the plan is outdated", async () => {
   await withCluster(3, 21, async (cluster) => {
     const leader = await cluster.untilLeader();
     const others = cluster.nodes.filter((node) => node !== leader) as [Node, Node];
@@ -157,7 +157,7 @@ test("recovery is refused if there is a leader or a quorum, or if the plan is ou
   });
 });
 
-test("recovery reports no loss if the survivor has every entry that it knows is committed", async () => {
+test("a quorum recovery reports no loss if the survivor has every entry that it knows is committed", async () => {
   await withCluster(3, 22, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");

@@ -36,7 +36,7 @@ function storeAfter(...members: Member[]): StateStore {
 
 const health = (state: StateStore, node: string): string | undefined => state.check(node, "serfHealth").value?.Status;
 
-test("reconcile: an alive member is registered once with serfHealth, plus a service if it is a server", () => {
+test("an alive member is registered once with serfHealth, plus a service if it is a server", () => {
   const state = storeAfter(client, server);
   assert.equal(state.node("c1").value?.Address, "10.0.0.1");
   assert.equal(health(state, "c1"), "passing");
@@ -48,7 +48,7 @@ test("reconcile: an alive member is registered once with serfHealth, plus a serv
   assert.equal(reconcileMember(server, state), null);
 });
 
-test("reconcile: an agent that returns with a new ID takes over its name, and old sessions end", () => {
+test("an agent that returns with a new ID takes over its name, and old sessions end", () => {
   const state = storeAfter(client);
   const session = {
     ID: "00000009-1111-1111-1111-111111111111",
@@ -72,7 +72,7 @@ test("reconcile: an agent that returns with a new ID takes over its name, and ol
   assert.equal(reconcileMember(next, state), null);
 });
 
-test("reconcile: changes to an alive member are written to the catalog", () => {
+test("the leader writes changes of an alive member to the catalog", () => {
   const state = storeAfter(client, server);
   assert.notEqual(reconcileMember({ ...client, address: "10.0.0.9" }, state), null);
   assert.notEqual(
@@ -85,7 +85,7 @@ test("reconcile: changes to an alive member are written to the catalog", () => {
   );
 });
 
-test("reconcile: a failed member is marked critical once, and passing when it returns", () => {
+test("a failed member is marked critical once, and passing when it returns", () => {
   const failed: Member = { ...client, status: "failed" };
   const state = storeAfter(client, failed);
   assert.equal(health(state, "c1"), "critical");
@@ -95,7 +95,7 @@ test("reconcile: a failed member is marked critical once, and passing when it re
   assert.equal(health(state, "c1"), "passing");
 });
 
-test("reconcile: a member that left is deregistered, and one that is still leaving is kept", () => {
+test("a member that left is deregistered, and one that is still leaving is kept", () => {
   const state = storeAfter(client);
   assert.equal(reconcileMember({ ...client, status: "leaving" }, state), null);
   assert.deepEqual(reconcileMember({ ...client, status: "left" }, state), {
@@ -107,7 +107,7 @@ test("reconcile: a member that left is deregistered, and one that is still leavi
   assert.equal(reconcileMember({ ...client, status: "left" }, new StateStore()), null);
 });
 
-test("reconcile: a failed member keeps the node data that its agent registered", () => {
+test("a failed member keeps the node data that its agent registered", () => {
   const state = storeAfter(client);
   const node = state.node("c1").value;
   assert.ok(node !== null);
@@ -125,7 +125,7 @@ test("reconcile: a failed member keeps the node data that its agent registered",
   assert.equal(state.node("c1").value?.Meta?.["rack"], "7");
 });
 
-test("reconcile: nodes that the pool no longer knows count as absent, unless registered by hand", () => {
+test("nodes that the pool no longer knows count as absent, unless registered by hand", () => {
   const state = storeAfter(client, server);
   const external = state.apply(7, {
     type: "catalog.register",

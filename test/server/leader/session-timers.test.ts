@@ -57,7 +57,7 @@ test("sessions expire in batches, and one that is renewed meanwhile survives", a
   assert.equal(ended.length, 999);
 });
 
-test("timers are cancelled when a session is removed or leadership ends", () => {
+test("session timers are cancelled when a session is removed or leadership ends", () => {
   const { clock, sessions } = setUp(async () => assert.fail("expired"));
   sessions.renew(session("a", "10s"));
   sessions.renew(session("b", "10s"));
@@ -67,7 +67,7 @@ test("timers are cancelled when a session is removed or leadership ends", () => 
   clock.advance(100_000);
 });
 
-test("a failed expiry is retried with backoff, and the locks stay held until it succeeds", async () => {
+test("a failed session expiry is retried with backoff, and the locks stay held until it succeeds", async () => {
   const tries: number[] = [];
   const ended: string[] = [];
   let isFull = true;

@@ -43,7 +43,7 @@ test("a blocking query on a key is woken only by that key", async () => {
   assert.equal(agent.agent.server.blocked, 0);
 });
 
-test("a query that times out returns the same index, at most a sixteenth after its wait", async () => {
+test("a blocking query that times out returns the same index, at most a sixteenth after its wait", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   const query = ask(`/v1/kv/a?index=${index}&wait=16s`);
@@ -54,7 +54,7 @@ test("a query that times out returns the same index, at most a sixteenth after i
   assert.equal((await query.reply).header("x-consul-index"), index);
 });
 
-test("a query with an index from another store returns after a second, not after its wait", async () => {
+test("a blocking query with an index from another store returns after a second, not after its wait", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   for (const consistency of ["", "&stale", "&consistent"]) {
@@ -67,7 +67,7 @@ test("a query with an index from another store returns after a second, not after
   }
 });
 
-test("the wait defaults to five minutes, and is capped at ten", async () => {
+test("a blocking query's wait defaults to five minutes, and is capped at ten", async () => {
   const index = await indexOf("/v1/kv/none");
   const long = ask(`/v1/kv/none?index=${index}&wait=24h`);
   const silent = ask(`/v1/kv/none?index=${index}`);
@@ -152,7 +152,7 @@ test("a thousand queries on one service share one evaluation and one encoding", 
   for (const reply of rest) assert.equal(reply, first, "the very same reply");
 });
 
-test("an answer is shared only until its data changes", async () => {
+test("queries share an answer only until its data changes", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const get = (path: string): unknown => agent.running.handle(agent.request("GET", path));
   const once = get("/v1/kv/a");

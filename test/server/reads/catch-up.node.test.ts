@@ -68,7 +68,7 @@ test("a server without a leader refuses all stale reads after a restart, even vi
     assert.match(await said(lone, "GET agent/metrics"), /state\.nodes/);
   }));
 
-test("a client agent finds the server that has the data", () =>
+test("for a stale read, a client agent finds the server that has the data", () =>
   withCluster(3, {}, async (cluster) => {
     const client = await cluster.join("client");
     await cluster.advance(3000);
@@ -107,7 +107,7 @@ test("a single server answers at once after a restart", () =>
     assert.ok(cluster.nowMs - startedMs < 50, `${cluster.nowMs - startedMs} ms`);
   }));
 
-test("a request from another datacenter gets a no-leader error", async () => {
+test("a stale read from another datacenter gets a no-leader error while a restarted server has no leader", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 1 });
   try {
     const here = cluster.leaderOf("dc1")!;

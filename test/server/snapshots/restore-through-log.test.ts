@@ -57,13 +57,13 @@ function read(...entries: [part: RestorePart | null, term: number, index: number
     return part === null ? [] : [reader.take({ term, index }, part)];
   });
 }
-test("a restore takes effect at its last part, even with other entries between the parts", () => {
+test("a snapshot restore takes effect at its last part, even with other entries between the parts", () => {
   const taken = read([first, 2, 10], [null, 2, 11], [second, 2, 12], [last, 2, 13]);
   assert.deepEqual(taken.slice(0, 2), [true, true]);
   assert.equal((taken[2] as StateStore).hash(), store.hash());
 });
 
-test("restore parts are ignored if earlier parts are missing", () => {
+test("snapshot restore parts are ignored if earlier parts are missing", () => {
   const rows: Record<string, Parameters<typeof read>> = {
     "no beginning": [[second, 2, 10]],
     "a part is missing": [
@@ -101,7 +101,7 @@ test("restore parts are ignored if earlier parts are missing", () => {
   for (const [what, entries] of Object.entries(rows)) assert.equal(read(...entries).at(-1), false, what);
 });
 
-test("a later restore replaces an unfinished one", () => {
+test("a later snapshot restore replaces an unfinished one", () => {
   const taken = read([first, 2, 10], [first, 2, 11], [second, 2, 12], [last, 2, 13]);
   assert.equal((taken.at(-1) as StateStore).hash(), store.hash());
 });
@@ -120,7 +120,7 @@ class Leader {
     return refusal === null;
   }
 }
-test("an interrupted restore is cancelled in the log as soon as the disk has room", async () => {
+test("an interrupted snapshot restore is cancelled in the log as soon as the disk has room", async () => {
   const leader = new Leader();
   const full = new OperationalError("disk-full", "The disk is full");
   leader.refusals = [null, full, full, full];
@@ -136,13 +136,13 @@ test("an interrupted restore is cancelled in the log as soon as the disk has roo
   );
 });
 
-test("a restore that another leader has ended reports an error", async () => {
+test("a snapshot restore that another leader has ended reports an error", async () => {
   const leader = new Leader();
   leader.refusals = [null, false];
   await assert.rejects(passing(new RestoreWriter(leader).write(snapshot)), /was interrupted: try again/);
 });
 
-test("a damaged snapshot never reaches the log, and a concurrent restore is refused", async () => {
+test("a damaged snapshot never reaches the log, and a concurrent snapshot restore is refused", async () => {
   const leader = new Leader();
   const writer = new RestoreWriter(leader);
   const whole = writer.write(snapshot);

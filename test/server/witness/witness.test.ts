@@ -44,7 +44,7 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
   };
 }
 
-test("witness: it belongs to the first cluster that enlists it, and keeps its ID and log", async () => {
+test("a witness belongs to the first cluster that enlists it, and keeps its ID and log", async () => {
   const [log, blobs] = [new MemoryLogStore(), new MemoryBlobs()];
   const first = await makePlace(log, blobs);
   await assert.rejects(first.say("a"), /not enlisted yet/);
@@ -90,7 +90,7 @@ test("witness: it belongs to the first cluster that enlists it, and keeps its ID
   assert.deepEqual(await next.order("a", { type: "enlist", cluster: "two" }), { id });
 });
 
-test("witness: an invalid request is refused, and the witness keeps working", async () => {
+test("a witness refuses an invalid request, and keeps working", async () => {
   const { order } = await makePlace(new MemoryLogStore(), new MemoryBlobs());
   for (const wrong of [null, 7, {}, { type: "lead" }])
     await assert.rejects(order("a", wrong), /does not support this request/);

@@ -12,14 +12,14 @@ import { makeScenario } from "../scenario.ts";
 import { simulate } from "../simulate.ts";
 import { createSuite } from "../suite.ts";
 
-test("sim: a run with backups passes all checks, and is deterministic", async () => {
+test("simulator: a run with backups passes all checks, and is deterministic", async () => {
   const scenario = makeScenario(3, faultKinds, { backup: true, chaosMs: 40_000, opsPerSecond: 10 });
   const { violation, hash } = await simulate(scenario, { parties });
   assert.equal(violation, null);
   assert.equal((await simulate(scenario, { parties })).hash, hash);
 });
 
-test("sim: a log that 0.1.0 servers wrote under faults replays to the same hashes", async (t) => {
+test("simulator: a log that 0.1.0 servers wrote under faults replays to the same hashes", async (t) => {
   const chaosMs = Number(process.env.LOG_SECONDS ?? 20) * 1000;
   const scenario = makeScenario(3, faultKinds, { upgrade: true, without: ["upgrade"], chaosMs });
   const entries: Entry[] = [];

@@ -15,12 +15,12 @@ import { askedWhileStarting, heldQuery, tokenInSnapshot } from "./start-scripts.
 import { BUGS } from "./table.ts";
 
 const run = promisify(execFile);
-test("bugs: there are at least thirty planted bugs, with unique names", () => {
+test("the simulator has at least thirty planted bugs, with unique names", () => {
   assert.ok(BUGS.length >= 30, `${BUGS.length}`);
   assert.equal(new Set(BUGS.map(({ name }) => name)).size, BUGS.length);
 });
 
-test("bugs: each planted bug matches the source exactly once, and the result parses", () => {
+test("each planted bug matches the source exactly once, and the result parses", () => {
   for (const bug of BUGS) {
     // Throws with the bug's name if its search text no longer matches the source.
     const texts = mutated(bug);
@@ -40,7 +40,7 @@ const QUICK: readonly [string, string, RegExp][] = [
 ];
 
 for (const [name, seed, checker] of QUICK)
-  test(`bugs: the simulator finds ${name}`, async () => {
+  test(`the simulator finds ${name}`, async () => {
     const { stdout } = await run(process.execPath, [
       fileURLToPath(new URL("hunt.ts", import.meta.url)),
       name,
@@ -99,7 +99,7 @@ for (const [script, bug, checker] of [
   [heldQuery, "hold-adds-to-wait", "wait"],
   [tokenInSnapshot, "deleted-token-returns", "revoked rights end"],
 ] as const)
-  test(`bugs: the script "${script.name}" passes, and detects ${bug}`, async () => {
+  test(`the simulator script "${script.name}" passes, and detects ${bug}`, async () => {
     const { isComplete, violation } = await runScript(script, 1);
     assert.equal(violation, null, violation?.message);
     assert.ok(isComplete, "it did not come to where the bug would show");

@@ -136,7 +136,7 @@ const passes = (sim: Sim, ...checkers: Checker[]): void => {
 const fails = (sim: Sim, name: RegExp, ...checkers: Checker[]): void =>
   assert.throws(() => passes(sim, ...checkers), name);
 
-test("reference: servers that commit and apply the same entries pass, in any order", () => {
+test("the simulator accepts servers that commit and apply the same entries, in any order", () => {
   const [a, b] = [new FakeServer().with(null, set("x", "1")), new FakeServer().with(null)];
   const reference = new Reference();
   const sim = world(a, b);
@@ -148,12 +148,12 @@ test("reference: servers that commit and apply the same entries pass, in any ord
   assert.equal(reference.logIndex, 3);
 });
 
-test("reference: two different entries committed at one index are detected, by term or by data", () => {
+test("the simulator detects two entries committed at one index that differ in term or data", () => {
   for (const other of [new FakeServer().with(null, set("x", "2")), new FakeServer().append(null, 7).settle()])
     fails(world(new FakeServer().with(null, set("x", "1")), other), /^Error: state machine safety/, new Reference());
 });
 
-test("reference: a falling commit index and a snapshot of uncommitted entries are detected", () => {
+test("the simulator detects a falling commit index and a snapshot of uncommitted entries", () => {
   const a = new FakeServer().with(null, set("x", "1"));
   const reference = new Reference();
   passes(world(a), reference);
@@ -168,7 +168,7 @@ test("reference: a falling commit index and a snapshot of uncommitted entries ar
   fails(world(b), /snapshot/, new Reference());
 });
 
-test("reference: a state that does not match the log is detected", () => {
+test("the simulator detects a server whose state does not match the log", () => {
   const a = new FakeServer().with(null, set("x", "1"));
   const wrong = new FakeServer().with(null);
   wrong.append(set("x", "1"));
@@ -177,7 +177,7 @@ test("reference: a state that does not match the log is detected", () => {
   fails(world(a, wrong), /applied prefix/, new Reference());
 });
 
-test("leaders: two leaders in one term, or a leader without a committed entry, are detected", () => {
+test("the simulator detects two leaders in one term, and a leader that lacks a committed entry", () => {
   const [a, b] = [new FakeServer(), new FakeServer()];
   a.role = b.role = "leader";
   fails(world(a, b), /election safety/, new Leaders(new Reference()));
@@ -195,14 +195,14 @@ test("leaders: two leaders in one term, or a leader without a committed entry, a
   passes(world(old, whole), fresh, new Leaders(fresh));
 });
 
-test("logs: logs that differ before a matching entry are detected", () => {
+test("the simulator detects two Raft logs that share an entry but differ before it", () => {
   const a = new FakeServer().append(null, 1).append(null, 1).append(null, 3);
   const b = new FakeServer().append(null, 1).append(null, 2).append(null, 3);
   fails(world(a, b), /log matching/, new LogMatching());
   passes(world(a, new FakeServer().append(null, 1).append(null, 1).append(null, 4)), new LogMatching());
 });
 
-test("quorums: a leader that stays in office long after losing contact is detected", () => {
+test("the simulator detects a leader that stays in office long after losing its quorum", () => {
   const a = new FakeServer();
   a.role = "leader";
   const sim = world(a);
@@ -218,7 +218,7 @@ test("quorums: a leader that stays in office long after losing contact is detect
   fails(sim, /check-quorum/, checker);
 });
 
-test("terms: many terms without a leader are detected", () => {
+test("the simulator detects many terms without a leader", () => {
   const a = new FakeServer();
   const checker = new Terms();
   a.role = "leader";
@@ -230,7 +230,7 @@ test("terms: many terms without a leader are detected", () => {
   fails(world(a), /pre-vote/, checker);
 });
 
-test("stores: a lock without its session is detected", () => {
+test("the simulator detects a lock whose session is gone", () => {
   const whole = new FakeServer().with(null, host, session("s"), lock("x", "s"));
   assert.equal(storeProblem(whole.state), null);
   assert.equal(whole.state.kvGet("x").value?.Session, "s");
@@ -244,7 +244,7 @@ test("stores: a lock without its session is detected", () => {
   assert.match(storeProblem(without as unknown as StateStore) ?? "", /which is gone/);
 });
 
-test("reads: an outdated value and a value that was never written are detected", () => {
+test("the simulator detects a read of an outdated value, or of one that was never written", () => {
   const a = new FakeServer().with(null, set("register/1", "old"));
   const reference = new Reference();
   const reads = new Reads(reference);
@@ -267,7 +267,7 @@ test("reads: an outdated value and a value that was never written are detected",
   assert.equal(reads.judged, 5);
 });
 
-test("reads: a stale read may be old, but not older than the same server's earlier answers", () => {
+test("the simulator accepts an old stale read, unless it is older than that server's earlier answers", () => {
   const a = new FakeServer().with(null, set("register/1", "a"), set("register/2", "b"), set("register/1", "c"));
   const reference = new Reference();
   const reads = new Reads(reference, false);
@@ -282,7 +282,7 @@ test("reads: a stale read may be old, but not older than the same server's earli
   fails(sim, /prefix of stale reads/, reads);
 });
 
-test("reads: a restarted server must show everything that was committed before the restart", () => {
+test("the simulator requires a restarted server to show everything committed before the restart", () => {
   const [a, b] = [new FakeServer().with(null), new FakeServer().with(null)];
   const reference = new Reference();
   const reads = new Reads(reference);
@@ -312,7 +312,7 @@ const KEY = "kv watch/a";
 const first = "watch/a@2=MQ==";
 const second = "watch/a@3=Mg==";
 
-test("watches: an answer passes if it comes on a change or at the end of the wait", () => {
+test("the simulator accepts a blocking query's answer on a change or at the end of the wait", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   let asked = watches.begin(sim, KEY, node, "&stale", 2, 1000);
@@ -328,7 +328,7 @@ test("watches: an answer passes if it comes on a change or at the end of the wai
   assert.ok(watches.hasSeenAll(KEY, 3) && !watches.hasSeenAll(KEY, 2));
 });
 
-test("watches: each broken invariant is detected", () => {
+test("the simulator detects each kind of wrong answer to a blocking query", () => {
   const judge = (
     index: number,
     digest: string,
@@ -357,7 +357,7 @@ test("watches: each broken invariant is detected", () => {
   judge(2, first, 1020, change, "")();
 });
 
-test("watches: a falling index, an outdated read and a busy loop are detected", () => {
+test("the simulator detects a watcher's falling index, outdated read and busy loop", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   a.with(set("watch/a", "2"));
@@ -376,7 +376,7 @@ test("watches: a falling index, an outdated read and a busy loop are detected", 
   assert.throws(early, /busy loop/);
 });
 
-test("watches: many readers that wake together are not reported as a busy loop", () => {
+test("the simulator does not mistake many watchers that wake together for a busy loop", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   a.with(set("watch/a", "2"));
@@ -390,7 +390,7 @@ test("watches: many readers that wake together are not reported as a busy loop",
   }
 });
 
-test("sessions: early expiry, missing expiry and a lock taken within its delay are detected", () => {
+test("the simulator detects a session that expires early or never, and a lock taken within its delay", () => {
   const start = (...commands: Command[]) => {
     const reference = new Reference();
     const lives = new SessionLives(reference);

@@ -29,11 +29,11 @@ function agent(name: string, lies: Record<string, unknown> = {}): Present {
 const problem = (lies: Record<string, unknown>, liar = "s1"): Promise<string | null> =>
   membersProblem(NAMES.map((name) => agent(name, name === liar ? lies : {})));
 
-test("members: the check passes when agents and catalog are right about the live members", async () => {
+test("the simulator accepts agents and a catalog that are right about the live members", async () => {
   assert.equal(await problem({}), null);
 });
 
-test("members: an agent that misses a member, lists a departed one or is silent is detected", async () => {
+test("the simulator detects an agent that misses a member, lists a departed one or is silent", async () => {
   const rows = (names: string[]): unknown => ({
     "/v1/agent/members": names.map((Name) => ({ Name, Status: 1 })),
   });
@@ -42,7 +42,7 @@ test("members: an agent that misses a member, lists a departed one or is silent 
   assert.match((await problem({ "/v1/agent/members": undefined }, "s2")) ?? "", /s2 knows/);
 });
 
-test("members: a wrong health status in the catalog is detected", async () => {
+test("the simulator detects a member's wrong health status in the catalog", async () => {
   const health = (status: string, names: string[]): Record<string, unknown> => ({
     "/v1/health/state/any": names.map((Node) => ({ Node, CheckID: "serfHealth", Status: status })),
   });
@@ -50,7 +50,7 @@ test("members: a wrong health status in the catalog is detected", async () => {
   assert.match((await problem(health("critical", NAMES))) ?? "", /calls  healthy/);
 });
 
-test("members: a server that is missing from the consul service is detected", async () => {
+test("the simulator detects a server that is missing from the consul service", async () => {
   assert.match(
     (await problem({ "/v1/health/service/consul?passing": [{ Node: { Node: "s2" } }] })) ?? "",
     /consul on s2, the servers are s1,s2/,

@@ -110,7 +110,7 @@ const acknowledge = (term: number, index: number): Said["message"] => ({
   lastIndex: index,
 });
 
-test("promises: messages about durable state pass", () => {
+test("the simulator accepts Raft messages about state that is durable", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   b.hardState = { term: 2, vote: "a" };
@@ -121,7 +121,7 @@ test("promises: messages about durable state pass", () => {
   say({ from: b, to: a, message: acknowledge(2, 2) });
 });
 
-test("promises: a message about a term, vote or entry that is not durable is detected", () => {
+test("the simulator detects a message about a term, vote or entry that is not durable", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   b.hardState = { term: 2, vote: null };
@@ -135,7 +135,7 @@ test("promises: a message about a term, vote or entry that is not durable is det
   found({ type: "entries", term: 3 }, /term before it is durable/);
 });
 
-test("promises: a double vote, a vote for an outdated log and a vote after disk loss are detected", () => {
+test("the simulator detects a double vote, a vote for an outdated log and a vote after disk loss", () => {
   const { a, b, c, sim, say } = world();
   new Promises().step(sim);
   for (const node of [a, b, c]) node.hardState = { term: 2, vote: node.id };
@@ -150,7 +150,7 @@ test("promises: a double vote, a vote for an outdated log and a vote after disk 
   assert.throws(() => say({ from: c, to: a, message: vote(2) }), /no vote after a lost disk/);
 });
 
-test("promises: a delayed vote is judged by the log at the time it was granted", () => {
+test("the simulator judges a delayed vote by the log at the time it was granted", () => {
   for (const late of [{ term: 3 }, { leader: "c" }]) {
     const { a, b, sim, say } = world();
     new Promises().step(sim);
@@ -163,7 +163,7 @@ test("promises: a delayed vote is judged by the log at the time it was granted",
   }
 });
 
-test("promises: a leadership transfer to a server that lacks entries is detected", () => {
+test("the simulator detects a leadership transfer to a server that lacks entries", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   Object.assign(a, { hardState: { term: 1, vote: "a" }, role: "leader", log: [1, 1], transferTarget: "b" });
@@ -178,7 +178,7 @@ test("promises: a leadership transfer to a server that lacks entries is detected
   say({ from: a, to: b, message: { type: "timeout-now", term: 1 } });
 });
 
-test("claims: a commit is valid only for an entry of the leader's term on a majority's disks", () => {
+test("the simulator accepts a commit only for an entry of the leader's term on a majority's disks", () => {
   for (const [log, stored, what] of [
     [[1, 2], [1, 2], null],
     [[1, 2], [1], /durable on a majority/],
@@ -195,7 +195,7 @@ test("claims: a commit is valid only for an entry of the leader's term on a majo
   }
 });
 
-test("claims: a lease that is used while another server leads is detected", () => {
+test("the simulator detects a lease that is used while another server leads", () => {
   const { a, b, sim } = world();
   const claims = new Claims(new Reference());
   Object.assign(a, { role: "leader", term: 1, hasLease: true });
@@ -204,7 +204,7 @@ test("claims: a lease that is used while another server leads is detected", () =
   assert.throws(() => claims.step(sim), /lease/);
 });
 
-test("claims: a membership change before the term's first commit is detected", () => {
+test("the simulator detects a membership change before the term's first commit", () => {
   const { a, sim } = world();
   const claims = new Claims(new Reference());
   Object.assign(a, { role: "leader", term: 2, log: [1, 2, 2], commitIndex: 1 });

@@ -34,24 +34,24 @@ function problem(lies: Record<string, unknown>, ports: readonly number[] = [80])
   return servicesProblem([agent]);
 }
 
-test("services: the check passes when catalog, health and DNS agree with the agent", async () => {
+test("the simulator accepts a catalog, health and DNS answers that agree with the agent", async () => {
   assert.equal(await problem({}), null);
 });
 
-test("services: a missing, leftover or different service in the catalog is detected", async () => {
+test("the simulator detects a missing, leftover or different service in the catalog", async () => {
   const services = (rows: unknown[]): unknown => ({ "/v1/catalog/node-services/s1": { Services: rows } });
   assert.match((await problem(services([MAIL]) as never)) ?? "", /the catalog says mail/);
   assert.match((await problem(services([SHOP, MAIL, { ...SHOP, ID: "i-0" }]) as never)) ?? "", /shop i-0:80/);
   assert.match((await problem(services([{ ...SHOP, Port: 81 }, MAIL]) as never)) ?? "", /i-1:81/);
 });
 
-test("services: a check that still passes without being renewed is detected", async () => {
+test("the simulator detects a check that still passes without being renewed", async () => {
   const rows = { "service:i-2": { ...CHECK, Status: "passing" } };
   const there = { "/v1/agent/checks": rows, "/v1/health/node/s1": Object.values(rows) };
   assert.match((await problem(there)) ?? "", /which nobody renews/);
 });
 
-test("services: a lookup with too few or too many instances is detected", async () => {
+test("the simulator detects a lookup with too few or too many instances", async () => {
   assert.match((await problem({ "/v1/health/service/shop?passing": [] })) ?? "", /shop is found at /);
   assert.match((await problem({}, [])) ?? "", /DNS has shop at , it is at s1:80/);
   assert.match((await problem({}, [80, 81])) ?? "", /DNS has shop at s1:80,s1:81/);

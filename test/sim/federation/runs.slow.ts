@@ -15,7 +15,7 @@ const SHORT = { datacenters: 3, opsPerSecond: 20, chaosMs: 15_000 };
 const PROGRAM = fileURLToPath(new URL("../main.ts", import.meta.url));
 const SEED = 12;
 
-test("sim: three datacenters pass all checks under random faults", async (t) => {
+test("simulator: three datacenters pass all checks under random faults", async (t) => {
   t.diagnostic(`seed ${SEED}: npm run sim -- --datacenters 3 --ops 20 --seconds 15 --seed ${SEED}`);
   const scenario = makeScenario(SEED, faultKinds, SHORT);
   // A scenario must survive a round trip through JSON.
@@ -24,7 +24,7 @@ test("sim: three datacenters pass all checks under random faults", async (t) => 
   assert.ok(operations > 50, `only ${operations} operations were answered`);
 });
 
-test("sim: a run with three datacenters is identical on Node, Bun and Deno", () => {
+test("simulator: a run with three datacenters is identical on Node, Bun and Deno", () => {
   const words = "--seed 5 --seconds 8 --datacenters 3 --servers 1 --ops 20 --report".split(" ");
   const hashOf = (program: string, first: readonly string[]): string => {
     const { stdout, stderr } = spawnSync(program, [...first, PROGRAM, ...words], { encoding: "utf8" });
@@ -38,7 +38,7 @@ test("sim: a run with three datacenters is identical on Node, Bun and Deno", () 
   assert.equal(hashOf(bin("deno"), ["run", "-A", "--no-check"]), node, "Deno went another way");
 });
 
-test("sim: link faults need several datacenters, and local faults name their datacenter", () => {
+test("simulator: link faults need several datacenters, and local faults name their datacenter", () => {
   const far = new Set(faultKinds.filter(({ isFar }) => isFar === true).map(({ name }) => name));
   for (let seed = 1; seed <= 20; seed += 1) {
     const one = makeScenario(seed, faultKinds);
@@ -49,7 +49,7 @@ test("sim: link faults need several datacenters, and local faults name their dat
   }
 });
 
-test("sim: a datacenter or link counts as healthy from the end of its last fault", () => {
+test("simulator: a datacenter or link counts as healthy from the end of its last fault", () => {
   const events = new EventQueue();
   const weather = new Weather(events);
   events.now = 10;

@@ -26,7 +26,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
   const connection = (): RawConnection => new RawConnection(agent().ports.http);
 
   for (const [method, path, bytesMax] of ROUTES) {
-    test(`bodies: ${method} ${path} returns 413 above ${bytesMax} bytes, declared or chunked`, async () => {
+    test(`${method} ${path} returns 413 above ${bytesMax} bytes, declared or chunked`, async () => {
       const body = Buffer.alloc(bytesMax + 1, " ");
       for (const headers of ["Content-Length: ", "Transfer-Encoding: chunked"]) {
         const chunked = headers.startsWith("T");
@@ -43,13 +43,13 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     });
   }
 
-  test("bodies: a body at the size limit is accepted", async () => {
+  test("a body at the size limit is accepted", async () => {
     assert.equal((await agent().send("PUT", "/v1/kv/input/largest", Buffer.alloc(KIB_512, "x"))).text.trim(), "true");
     assert.equal((await agent().send("PUT", "/v1/event/fire/largest", "x".repeat(300))).status, 200);
     await agent().send("DELETE", "/v1/kv/input/largest");
   });
 
-  test("bodies: a Content-Length of 10 GB is refused before the body arrives", async () => {
+  test("a Content-Length of 10 GB is refused before the body arrives", async () => {
     for (const path of ["/v1/kv/input/large", "/v1/catalog/register", "/v1/txn"]) {
       const client = connection();
       client.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nContent-Length: 10737418240\r\n\r\nten bytes.`);
@@ -59,7 +59,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
   });
 
   const lingers = { skip: runtime === "bun" ? "Bun.serve closes such a connection itself" : false };
-  test("bodies: a client with Connection: close can send an oversized body and read the error", lingers, async () => {
+  test("a client with Connection: close can send an oversized body and read the error", lingers, async () => {
     const client = connection();
     const body = Buffer.alloc(2 * 1024 * 1024, "x");
     client.write(
@@ -74,7 +74,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal(await client.ended(), true);
   });
 
-  test("bodies: an endless chunked body is refused at the limit without buffering", async () => {
+  test("an endless chunked body is refused at the limit without buffering", async () => {
     const client = connection();
     client.write("PUT /v1/kv/input/endless HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n");
     const chunk = Buffer.concat([Buffer.from("10000\r\n"), Buffer.alloc(65_536, "x"), Buffer.from("\r\n")]);
@@ -89,7 +89,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal((await agent().send("GET", "/v1/kv/input/endless")).status, 404);
   });
 
-  test("bodies: bytes beyond Content-Length are not part of the request", async () => {
+  test("bytes beyond Content-Length are not part of the request", async () => {
     const client = connection();
     client.write(
       "PUT /v1/kv/input/short HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nhello, and this is no request\r\n\r\n",
@@ -101,7 +101,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal((await agent().send("GET", "/v1/kv/input/short?raw")).text, "hello");
   });
 
-  test("bodies: a client that disconnects in the middle of a body writes nothing", async () => {
+  test("a client that disconnects in the middle of a body writes nothing", async () => {
     for (const path of ["/v1/kv/input/cut", "/v1/txn", "/v1/catalog/register"]) {
       const declared = connection();
       declared.write(`PUT ${path} HTTP/1.1\r\nHost: h\r\nContent-Length: 100\r\n\r\nhalf`);
@@ -115,7 +115,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     assert.equal((await agent().send("GET", "/v1/kv/input/cut")).status, 404);
   });
 
-  test("bodies: the body of a GET is not parsed as the next request", async () => {
+  test("the body of a GET is not parsed as the next request", async () => {
     const client = connection();
     client.write(
       requestBytes(

@@ -15,7 +15,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
   const indexOf = async (key: string): Promise<string> =>
     (await agent().send("GET", `/v1/kv/${key}`)).headers.get("x-consul-index") as string;
 
-  test("connections: a client that disconnects during a blocking query leaks nothing", async () => {
+  test("a client that disconnects during a blocking query leaks nothing", async () => {
     const client = new RawConnection(agent().ports.http);
     client.write(requestBytes("GET", `/v1/kv/input/gone?index=${await indexOf("input/gone")}&wait=60s`));
     await eventually("the query is blocked", async () => (await blocked()) === 1);
@@ -23,7 +23,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     await eventually("the query is gone", async () => (await blocked()) === 0);
   });
 
-  test("connections: a thousand aborted blocking queries leak nothing", async () => {
+  test("a thousand aborted blocking queries leak nothing", async () => {
     const index = await indexOf("input/aborted");
     const before = (await runtimeStats(agent())).rss;
     const perRound = 125;
@@ -42,7 +42,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     assert.ok(rss - before < 64 * 1024 * 1024, `${before} bytes before, ${rss} after`);
   });
 
-  test("connections: an address may hold 200 connections, and further ones get 429", async () => {
+  test("an address may hold 200 connections, and further ones get 429", async () => {
     const index = await indexOf("input/many");
     const open = (): RawConnection => {
       const client = new RawConnection(agent().ports.http);
@@ -79,7 +79,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
 
   // Deno's own server can enforce neither limit, so it is used only on loopback.
   test(
-    "connections: limits also apply to a non-loopback listener on Deno",
+    "connection limits also apply to a non-loopback listener on Deno",
     { skip: runtime === "deno" ? false : "only Deno has two listeners" },
     async () => {
       const open = await startAgent({

@@ -96,7 +96,7 @@ const PACKETS: readonly (readonly [what: string, bytes: readonly number[]])[] = 
 
 /** Declares the tests. `agent` is not called until they run. */
 export function dnsTests(agent: () => AgentProcess): void {
-  test("dns: malformed UDP packets are dropped or get an error, and later queries still work", async () => {
+  test("DNS: malformed UDP packets are dropped or get an error, and later queries still work", async () => {
     const socket = createSocket("udp4");
     const answers = new Map<number, Buffer>();
     socket.on("message", (packet) => answers.set(packet.length < 2 ? -1 : packet.readUInt16BE(0), packet));
@@ -124,7 +124,7 @@ export function dnsTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("dns: the agent survives a thousand random UDP packets", async () => {
+  test("DNS: the agent survives a thousand random UDP packets", async () => {
     const socket = createSocket("udp4");
     let good = false;
     socket.on("message", (packet) => {
@@ -150,7 +150,7 @@ export function dnsTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("dns: a malformed TCP message affects only its own connection", async () => {
+  test("DNS: a malformed TCP message affects only its own connection", async () => {
     const framed = (bytes: readonly number[] | Uint8Array): Buffer =>
       Buffer.from([bytes.length >> 8, bytes.length & 255, ...bytes]);
     for (const [what, bytes] of PACKETS) {
@@ -171,7 +171,7 @@ export function dnsTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("dns: TCP queries are answered when sent byte by byte, or two in one packet", async () => {
+  test("DNS: TCP queries are answered when sent byte by byte, or two in one packet", async () => {
     const message = Buffer.from([0, QUESTION.length, ...QUESTION]);
     const socket = connect(agent().ports.dns, "127.0.0.1");
     socket.setNoDelay(true);

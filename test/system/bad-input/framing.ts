@@ -54,7 +54,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
   const absent = async (key: string): Promise<boolean> =>
     (await agent().send("GET", `/v1/kv/input/${key}`)).status === 404;
 
-  test("framing: an ambiguous request is refused, has no effect and closes the connection", async () => {
+  test("HTTP: an ambiguous request is refused, has no effect and closes the connection", async () => {
     const wrong: string[] = [];
     for (const [what, bytes] of REFUSED) {
       const client = new RawConnection(agent().ports.http);
@@ -70,14 +70,14 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     assert.deepEqual(wrong, []);
   });
 
-  test("framing: a chunked HTTP/1.0 request closes the connection", async () => {
+  test("HTTP: a chunked HTTP/1.0 request closes the connection", async () => {
     const client = new RawConnection(agent().ports.http);
     client.write(`PUT /v1/kv/input/framed HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n${CHUNKED}${SMUGGLED}`);
     assert.equal(await client.ended(2000), true);
     assert.equal(await absent("smuggled"), true);
   });
 
-  test("framing: unusual but valid requests are accepted", async () => {
+  test("HTTP: unusual but valid requests are accepted", async () => {
     for (const [what, bytes] of [
       ["headers in capitals", `${HEAD}CONTENT-LENGTH: 1\r\n\r\na`],
       ["chunked in capitals", `${HEAD}tRANSFER-eNCODING: CHUNKED\r\n\r\n${CHUNKED}`],
@@ -92,7 +92,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
       assert.equal((await exchange(agent().ports.http, bytes))?.status, 200, what);
   });
 
-  test("framing: pipelined requests are run and answered in order", async () => {
+  test("HTTP: pipelined requests are run and answered in order", async () => {
     const client = new RawConnection(agent().ports.http);
     let bytes = "";
     for (let i = 0; i < 100; i++)
@@ -106,7 +106,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     client.close();
   });
 
-  test("framing: a request pipelined behind a blocking query waits, or the connection closes", async () => {
+  test("HTTP: a request pipelined behind a blocking query waits, or the connection closes", async () => {
     const index = (await agent().send("GET", "/v1/kv/input/held")).headers.get("x-consul-index");
     const client = new RawConnection(agent().ports.http);
     client.write(
@@ -127,7 +127,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     client.close();
   });
 
-  test("framing: a 2 MiB header is refused, and a 50 KiB header is accepted", async () => {
+  test("HTTP: a 2 MiB header is refused, and a 50 KiB header is accepted", async () => {
     const withHeader = (bytes: number): string =>
       requestBytes("GET", "/v1/status/leader", "", [`X-Long: ${"x".repeat(bytes)}`]);
     const refused = await exchange(agent().ports.http, withHeader(2 * 1024 * 1024));
@@ -145,7 +145,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     assert.ok(long !== null && long.status >= 400 && long.status < 501);
   });
 
-  test("framing: unknown HTTP methods are refused", async () => {
+  test("HTTP: unknown HTTP methods are refused", async () => {
     for (const method of ["TRACE", "PATCH", "PROPFIND", "FROB"]) {
       const answer = await exchange(agent().ports.http, requestBytes(method, "/v1/kv/input/framed"), 2000);
       assert.ok(answer === null || [400, 405, 501].includes(answer.status), `${method}: ${answer?.status}`);

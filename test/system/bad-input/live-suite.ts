@@ -36,7 +36,7 @@ export function liveInputSuite(runtime: RuntimeName): void {
     connectionTests(agent, runtime);
     finish();
 
-    test("afterwards the agent is up, with no blocked queries, little memory growth and no errors", async () => {
+    test("after all the bad input, the agent still serves, has leaked little and has logged no errors", async () => {
       await eventually("no query is blocked", async () => (await runtimeStats(agent())).blocked_queries === 0);
       assert.equal((await agent().send("PUT", "/v1/kv/still-there", "yes")).text.trim(), "true");
       assert.equal((await agent().send("GET", "/v1/kv/still-there?raw")).text, "yes");

@@ -66,7 +66,7 @@ export function pathTests(agent: () => AgentProcess): void {
     exchange(agent().ports.http, requestBytes("PUT", target, "x", headers));
   const keys = async (): Promise<string[]> => (await agent().send("GET", "/v1/kv/?keys")).json();
 
-  test("paths: each path form maps to one key, or is refused without a write", async () => {
+  test("each form of a KV path maps to one key, or is refused without a write", async () => {
     const wrong: string[] = [];
     for (const [target, result] of TARGETS) {
       await agent().send("DELETE", "/v1/kv/?recurse");
@@ -82,12 +82,12 @@ export function pathTests(agent: () => AgentProcess): void {
     assert.deepEqual(wrong, []);
   });
 
-  test("paths: a double slash is redirected as by Go's mux", async () => {
+  test("a double slash is redirected as by Go's mux", async () => {
     const answer = await put("/v1//kv///paths/x?flags=1");
     assert.deepEqual([answer?.status, answer?.header("location")], [307, "/v1/kv/paths/x?flags=1"]);
   });
 
-  test("paths: a PUT to a path with a double slash writes to the redirect target", async () => {
+  test("a PUT to a path with a double slash writes to the redirect target", async () => {
     for (const target of ["paths/followed//a", "/paths/followed/a"]) {
       const answer = await fetch(`${agent().base}/v1/kv/${target}?flags=7`, { method: "PUT", body: target });
       assert.deepEqual([answer.status, answer.redirected, (await answer.text()).trim()], [200, true, "true"]);
@@ -96,7 +96,7 @@ export function pathTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("paths: non-ASCII bytes in the path and the query are decoded as UTF-8", async () => {
+  test("non-ASCII bytes in the path and the query are decoded as UTF-8", async () => {
     await agent().send("DELETE", "/v1/kv/?recurse");
     const target = Buffer.from("/v1/kv/paths/é日?flags=1&x=é").toString("latin1");
     for (const headers of [[], ["Connection: close"], ["X-Sent: 1", "X-Sent: 2"]])
@@ -120,7 +120,7 @@ export function pathTests(agent: () => AgentProcess): void {
     assert.equal((await put("/v1/kv/paths/\xff"))?.status, agent().runtime === "bun" ? 200 : 400);
   });
 
-  test("paths: a Host header cannot change the path", async () => {
+  test("a Host header cannot change the path", async () => {
     await agent().send("DELETE", "/v1/kv/?recurse");
     for (const host of [
       "a/v1/kv/paths/from-host",

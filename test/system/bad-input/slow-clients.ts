@@ -35,7 +35,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
     slow.push({ what: "a header that comes line by line", client: dripping });
   });
 
-  test("slow clients: a body that is sent byte by byte is accepted", async () => {
+  test("a body that is sent byte by byte is accepted", async () => {
     for (const chunked of [false, true]) {
       const client = new RawConnection(agent().ports.http);
       client.write(
@@ -52,7 +52,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
     }
   });
 
-  test("slow clients: a slow reader gets the whole reply and does not delay other clients", async () => {
+  test("a slow reader gets the whole reply and does not delay other clients", async () => {
     const value = "v".repeat(400 * 1024);
     for (let i = 0; i < 10; i++) await agent().send("PUT", `/v1/kv/input/read-slowly/${i}`, value);
     const readers = Array.from({ length: 4 }, () => new RawConnection(agent().ports.http));
@@ -79,7 +79,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
     await agent().send("DELETE", "/v1/kv/input/read-slowly/?recurse");
   });
 
-  test("slow clients: an unread log stream does not grow the agent's memory", async () => {
+  test("an unread log stream does not grow the agent's memory", async () => {
     const followers = Array.from({ length: 5 }, () => new RawConnection(agent().ports.http));
     for (const follower of followers) follower.write(requestBytes("GET", "/v1/agent/monitor?loglevel=trace"));
     await sleep(100);
@@ -94,7 +94,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
   return () => {
     // Deno's own server has no time limit: see runtimes/deno/http.ts, and the test of an address that others can reach.
     test(
-      "slow clients: an incomplete header times out",
+      "a request whose header never completes times out",
       { skip: runtime === "deno" ? "Deno.serve waits for ever" : false },
       async () => {
         for (const { what, client } of slow) {
@@ -106,7 +106,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
       },
     );
 
-    test("slow clients: the remaining connections are closed", () => {
+    test("the slow clients' remaining connections can be closed", () => {
       for (const { client } of slow) client.close();
     });
   };

@@ -25,7 +25,7 @@ const get = (signal?: AbortSignal): Request => new Request("http://h/x", signal 
 const statusOf = async (answer: Response | Promise<Response>): Promise<number> => (await answer).status;
 const isHeld = (answer: Response | Promise<Response>): boolean => answer instanceof Promise;
 
-test("an address at its limit gets 429 until a request ends, and other addresses are unaffected", async () => {
+test("a client address at its request limit gets 429 until a request ends, and others are unaffected", async () => {
   const { answers, held, silent } = setUp(2);
   const [one, two] = [answers.answer(get(), "/wait", "a"), answers.answer(get(), "/wait", "a")];
   assert.ok(isHeld(one) && isHeld(two));
@@ -40,7 +40,7 @@ test("an address at its limit gets 429 until a request ends, and other addresses
   assert.deepEqual(silent, ["a true", "a true", "b true", "a false", "a true"]);
 });
 
-test("requests that are answered at once do not count against the limit", async () => {
+test("requests that are answered at once do not count against a client's request limit", async () => {
   const { answers, silent } = setUp(1);
   for (let i = 0; i < 5; i++) assert.equal(await statusOf(answers.answer(get(), "/now", "a")), 200);
   assert.deepEqual(silent, []);
@@ -59,7 +59,7 @@ test("a disconnect ends the request and frees its slot, even if a reply comes la
 });
 
 for (const end of ["closed by the agent", "cancelled by its reader"])
-  test(`a stream counts against the limit until it is ${end}`, async () => {
+  test(`a stream counts against a client's request limit until it is ${end}`, async () => {
     const { answers, held } = setUp(1);
     let close: () => void = () => {};
     const body = new ReadableStream<Uint8Array<ArrayBuffer>>({
@@ -80,7 +80,7 @@ for (const end of ["closed by the agent", "cancelled by its reader"])
     assert.equal(await statusOf(answers.answer(get(), "/now", "a")), 200);
   });
 
-test("a new limit applies at once, and 0 means unlimited", async () => {
+test("a new request limit per client applies at once, and 0 means unlimited", async () => {
   const { answers } = setUp(1);
   void answers.answer(get(), "/wait", "a");
   assert.equal(await statusOf(answers.answer(get(), "/now", "a")), 429);

@@ -18,7 +18,7 @@ for (const [kind, rounds, limitMs] of LIMITS)
     assert.ok(acknowledged > rounds, `${acknowledged} writes were acknowledged`);
   });
 
-test("the longest gap is measured across all writers, and must end after the event", () => {
+test("the failover benchmark takes the longest gap across all writers that ends after the event", () => {
   const writer = (...acknowledgedMs: number[]): SteadyWriter => ({ acknowledgedMs }) as unknown as SteadyWriter;
   const gap = (since: number, ...writers: SteadyWriter[]): Gap => longestGap(writers, since);
   assert.deepEqual(gap(25, writer(0, 10, 20, 30, 90, 100)), { fromMs: 30, toMs: 90 });
@@ -28,7 +28,7 @@ test("the longest gap is measured across all writers, and must end after the eve
   assert.equal(lengthOf(gap(95, writer(0, 80, 90))), 0);
 });
 
-test("quantiles are actual sample values", () => {
+test("the failover benchmark's quantiles are actual sample values", () => {
   const values = Array.from({ length: 100 }, (_, i) => 100 - i);
   assert.deepEqual([quantile(values, 0.5), quantile(values, 0.99), quantile(values, 1)], [50, 99, 100]);
   assert.equal(quantile([7], 0.5), 7);

@@ -52,7 +52,7 @@ async function faultsOf(
   return history.faults();
 }
 
-test("clients find nothing wrong with a store that answers with the newest value", async () => {
+test("the history checker accepts a store that answers with the newest value", async () => {
   assert.deepEqual(
     await faultsOf(
       (versions) => versions.at(-1),
@@ -62,13 +62,13 @@ test("clients find nothing wrong with a store that answers with the newest value
   );
 });
 
-test("clients detect a store that sometimes returns a stale value", async () => {
+test("the history checker detects a store that sometimes returns a stale value", async () => {
   let reads = 0;
   const read = (versions: Versions): Kept | null | undefined => versions.at(++reads % 8 === 0 ? -2 : -1);
   assert.notDeepEqual(await faultsOf(read, () => false), []);
 });
 
-test("clients notice a store that loses what it has acknowledged", async () => {
+test("the history checker detects a store that loses what it has acknowledged", async () => {
   let writes = 0;
   assert.notDeepEqual(
     await faultsOf(

@@ -105,7 +105,7 @@ async function faultsAfter(happens: (agent: FakeAgent) => void): Promise<string[
 
 const first = <T>(table: Map<string, T>): [string, T] => [...table][0] as [string, T];
 
-test("writers find nothing wrong with a store that keeps what it acknowledged", async () => {
+test("the write load's checker accepts a store that keeps what it acknowledged", async () => {
   assert.deepEqual(await faultsAfter(() => {}), []);
 });
 
@@ -135,7 +135,7 @@ const FAULTS: readonly (readonly [what: string, happens: (agent: FakeAgent) => v
   ],
 ];
 for (const [what, happens, fault] of FAULTS)
-  test(`writers notice a store that ${what}`, async () => {
+  test(`the write load's checker detects a store that ${what}`, async () => {
     const faults = await faultsAfter((agent) => void happens(agent));
     assert.ok(
       faults.some((text) => fault.test(text)),
@@ -143,7 +143,7 @@ for (const [what, happens, fault] of FAULTS)
     );
   });
 
-test("a half-applied transaction is a fault, but a fully applied or absent one is not", async () => {
+test("the write load's checker rejects a half-applied transaction, but not a whole or absent one", async () => {
   for (const keep of [0, 1, 2]) {
     // With this seed, the first write is a transaction. It gets no reply.
     const writer = new Writer("w0", seedOfTransaction());

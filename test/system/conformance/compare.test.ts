@@ -6,7 +6,7 @@ import { differences, MESSAGE, remove } from "./compare.ts";
 import { Normaliser, shapeOf } from "./normalise.ts";
 import { wordsOf } from "./scenario.ts";
 
-test("normalise: ids, times, ports and indexes", () => {
+test("the comparison with Consul masks IDs, times, ports and indexes", () => {
   const normaliser = new Normaliser({ http: 8500, server: 8300 });
   const [a, b] = ["11111111-2222-3333-4444-555555555555", "aaaaaaaa-bbbb-cccc-dddd-eeeeeeeeeeee"];
   const table: [unknown, unknown][] = [
@@ -46,7 +46,7 @@ test("normalise: ids, times, ports and indexes", () => {
   for (const [given, expected] of table) assert.deepEqual(normaliser.json(given), expected);
 });
 
-test("differences: every difference is found", () => {
+test("the comparison with Consul finds every difference", () => {
   const table: [want: unknown, got: unknown, seen: string[]][] = [
     [{ a: 1, b: [1, 2] }, { b: [1, 2], a: 1 }, []],
     [{ a: 1 }, { a: 2 }, ["a: wanted 1, got 2"]],
@@ -64,7 +64,7 @@ test("differences: every difference is found", () => {
   for (const [want, got, seen] of table) assert.deepEqual(differences(want, got), seen);
 });
 
-test("remove: it deletes a path or all keys under it, but no list item", () => {
+test("the comparison with Consul can drop a path or all keys under it, but no list item", () => {
   const value = { a: { x: 1, y: 2 }, b: { x: 3 }, list: [{ x: 1 }, { x: 2 }] };
   remove(value, ["*", "x"]);
   remove(value, ["list", "*", "x"]);
@@ -73,7 +73,7 @@ test("remove: it deletes a path or all keys under it, but no list item", () => {
   assert.deepEqual(value, { a: { y: 2 }, b: {}, list: [{}, {}] });
 });
 
-test("shapeOf: values are replaced by their types", () => {
+test("the comparison with Consul can replace values by their types", () => {
   assert.deepEqual(shapeOf({ a: "x", b: [1, 2], c: null, d: [], e: { f: true } }), {
     a: "string",
     b: ["number"],
@@ -83,11 +83,11 @@ test("shapeOf: values are replaced by their types", () => {
   });
 });
 
-test("wordsOf: plain and quoted words", () => {
+test("a conformance step's command line is split into plain and quoted words", () => {
   assert.deepEqual(wordsOf(`kv put "a b" 'c d' "e \\"f\\"" g=h ""`), ["kv", "put", "a b", "c d", 'e "f"', "g=h", ""]);
 });
 
-test("acceptedDifferences: list items that name a step are read, each once", () => {
+test("the list of accepted differences from Consul yields each named step once", () => {
   const text =
     '- `kv: put / 1. GET /v1/kv/a`: because\n- **bold**: prose\n- `kv`: no step\n- `cli: x / 2. $ kv get ""`: quotes\n';
   assert.deepEqual(

@@ -55,7 +55,7 @@ test("manual: every message in troubleshooting is in the source", () => {
   );
 });
 
-test("manual: commands and their options exist", () => {
+test("the commands and options that the manual names exist", () => {
   const longestFirst = commandTable.toSorted((a, b) => b.name.length - a.name.length);
   assertAll(/(?:^ *|[`(=]|\$ |npx )proconsul ([a-z](?:\\\n|[^\n`|#)&;])*)/gm, (line) => {
     const command = longestFirst.find(({ name }) => `${line} `.startsWith(`${name} `));
@@ -66,7 +66,7 @@ test("manual: commands and their options exist", () => {
   });
 });
 
-test("manual: benchmarks, tests and npm scripts exist", () => {
+test("the benchmarks, tests and npm scripts that the manual names exist", () => {
   assertAll(/[ `]((?:bench|test|scripts|examples)\/[\w./-]+\.ts)\b/g, (path) => existsSync(join(root, path)));
   const { scripts } = JSON.parse(read("package.json")) as { scripts: object };
   assertAll(/npm run (?:-s )?([\w:]+)/g, (name) => name in scripts);

@@ -11,7 +11,7 @@ for (const [path, render] of Object.entries(referencePages))
 
 const metrics = captures(read("docs/reference/metrics.md"), /^\| `(.*?)`/gm);
 
-test("reference: it lists the metrics that are only registered on first use", () => {
+test("the reference lists the metrics that are only registered on first use", () => {
   const named = captures(source, /\b(?:gauge|counter|sample)\(\s*"(.*?)"/g);
   assert.ok(named.length > 30);
   assert.deepEqual(
@@ -20,7 +20,7 @@ test("reference: it lists the metrics that are only registered on first use", ()
   );
 });
 
-test("reference: the metrics to alert on exist", () => {
+test("the metrics that the reference says to alert on exist", () => {
   const exported = new Set(metrics.map((name) => name.replaceAll(/[.-]/g, "_")));
   const named = captures(read("docs/operating/monitoring.md"), /`consul_(\w+)`/g);
   assert.ok(named.length > 10);

@@ -30,7 +30,7 @@ export function digTests(agent: () => AgentProcess): void {
   });
 
   for (const transport of ["+notcp", "+tcp"]) {
-    test(`dig ${transport}: nodes, services, tags, SRV, PTR, TXT and the zone`, { skip }, async () => {
+    test(`dig ${transport} resolves nodes, services, tags, SRV, PTR, TXT and the zone`, { skip }, async () => {
       assert.deepEqual(await short(transport, "dig.service.consul"), ["10.1.0.1", "10.1.0.2"]);
       assert.deepEqual(await short(transport, "dig.service.dc1.consul"), ["10.1.0.1", "10.1.0.2"]);
       assert.deepEqual(await short(transport, "primary.dig.service.consul"), ["10.1.0.1"]);

@@ -19,7 +19,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
   });
   after(() => client?.destroy());
 
-  test("npm consul: kv: set, get, keys, cas, flags and delete", async () => {
+  test("the npm consul client sets, gets, lists and deletes keys, with cas and flags", async () => {
     assert.equal(await client.kv.set("npm/a", "one"), true);
     assert.equal(await client.kv.set({ key: "npm/b/c", value: Buffer.from([0, 255, 1]), flags: 42 }), true);
     const one = await client.kv.get("npm/a");
@@ -43,7 +43,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     assert.equal(await client.kv.get({ key: "npm/", recurse: true }), undefined);
   });
 
-  test("npm consul: agent: services, checks, maintenance, members and self", async () => {
+  test("the npm consul client uses the agent's services, checks, maintenance, members and self", async () => {
     await client.agent.service.register({
       name: "npm",
       id: "npm-1",
@@ -95,7 +95,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     await assert.rejects(client.agent.check.pass("service:npm-1"), /not found/);
   });
 
-  test("npm consul: catalog and health: an external service is registered, found and deregistered", async () => {
+  test("the npm consul client registers, finds and deregisters an external service", async () => {
     const node = { node: "npm-node", address: "10.3.0.2", nodemeta: { rack: "7" } };
     await client.catalog.register({
       ...node,
@@ -129,7 +129,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     assert.equal(await client.catalog.node.services("npm-node"), NO);
   });
 
-  test("npm consul: session: create, renew, list, acquire and release", async () => {
+  test("the npm consul client creates, renews and lists sessions, and acquires and releases a lock", async () => {
     const { ID } = await client.session.create({ name: "npm", ttl: "30s", behavior: "release", lockdelay: "1ms" });
     const info = await client.session.get(ID);
     assert.deepEqual([info.ID, info.Name, info.TTL, info.LockDelay], [ID, "npm", "30s", 1e6]);
@@ -146,7 +146,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     assert.equal(await client.session.get(ID), undefined);
   });
 
-  test("npm consul: transaction, event, query and status", async () => {
+  test("the npm consul client uses transactions, events, prepared queries and status", async () => {
     const { Results } = await client.transaction.create([
       { KV: { Verb: "set", Key: "npm/txn", Value: Buffer.from("x").toString("base64") } },
       { KV: { Verb: "get", Key: "npm/txn" } },
@@ -169,7 +169,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     assert.equal((await client.status.peers()).length, 1);
   });
 
-  test("npm consul: watch: reports a key's value, changes and deletion without errors", async () => {
+  test("the npm consul client watches a key's value, changes and deletion without errors", async () => {
     await client.kv.set("npm/watched", "0");
     const seen: (string | undefined)[] = [];
     const errors: unknown[] = [];
@@ -202,7 +202,7 @@ export function npmConsulTests(agent: () => AgentProcess): void {
     }
   });
 
-  test("npm consul: watch: reports changes of a service's health", async () => {
+  test("the npm consul client watches changes of a service's health", async () => {
     await client.agent.service.register({ name: "npm-watched", check: { ttl: "60s", status: "passing" } });
     const seen: number[] = [];
     const watch = client.watch({

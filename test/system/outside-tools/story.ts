@@ -56,12 +56,12 @@ export function storyTest(runtime: RuntimeName): void {
       await eventually("web passes", async () => (await passing()).length === 1);
     });
 
-    await t.test("dig finds its address and its port", { skip: noDig }, async () => {
+    await t.test("dig finds the registered service's address and port", { skip: noDig }, async () => {
       assert.equal(await dig("web.service.consul"), "127.0.0.1");
       assert.match(await dig("SRV", "web.service.consul"), new RegExp(`^1 1 ${web.port} `));
     });
 
-    await t.test("the service is no longer found after it stops", async () => {
+    await t.test("a registered service is no longer found after it stops", async () => {
       await web.close();
       await eventually("web is critical", async () => (await passing()).length === 0);
       const [check] = (await agent.send("GET", "/v1/health/checks/web")).json();

@@ -117,7 +117,7 @@ test("the executable keeps snapshots in Redis, in the format of 0.1.0", needs("r
   assert.match(run(["snapshot", "restore", `-http-addr=${base}`, url]), /Restored/);
 });
 
-test("a slow reader gets all of a long output", () => {
+test("the executable writes all of a long output to a slow reader", () => {
   const output = execFileSync("sh", ["-c", '"$0" completion fish | { read -r line; sleep 1; tail -n 1; }', tool]);
   assert.match(output.toString(), /proconsul watch.*\n$/);
 });

@@ -90,7 +90,7 @@ describe("a fresh clone", () => {
     }
   });
 
-  test("concurrent starts install only once, and all succeed", async () => {
+  test("concurrent starts in a fresh clone install only once, and all succeed", async () => {
     const { clone, words } = await machineWith("bun");
     // An empty node_modules turns off Bun's own installing.
     mkdirSync(join(clone, "node_modules/.cache"), { recursive: true });

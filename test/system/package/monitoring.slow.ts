@@ -198,7 +198,7 @@ function evaluate(expectations: [expr: string, labels: string[]][]) {
   assert.equal(status, 0, stdout + stderr);
 }
 
-test("each alert fires only for its own fault", () => {
+test("each monitoring alert fires only for its own fault", () => {
   const defined = readFileSync(RULES, "utf8").match(/(?<=alert: Proconsul)\w+/g);
   assert.deepEqual(new Set(Object.values(SCENARIOS).flatMap(({ alerts }) => alerts)), new Set(defined));
   evaluate(
@@ -209,7 +209,7 @@ test("each alert fires only for its own fault", () => {
   );
 });
 
-test("each query of each panel returns a number, with the labels that its legend uses", () => {
+test("each query of each dashboard panel returns a number, with the labels that its legend uses", () => {
   const targets: { expr: string; legendFormat: string }[] = readdirSync(join(FOLDER, "grafana"))
     .flatMap((name) => JSON.parse(readFileSync(join(FOLDER, "grafana", name), "utf8")).panels)
     .flatMap((panel) => panel.targets);

@@ -32,7 +32,7 @@ describe("package", () => {
   releasedTypesTest(() => built);
   workerProjectTests(() => built);
 
-  test("package: it contains only the built files and the documentation", () => {
+  test("the package contains only the built files and the documentation", () => {
     const expected =
       /^(?:dist\/(?:[\w-]+\/)?[\w-]+\.(?:js|d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
     assert.deepEqual(
@@ -66,7 +66,7 @@ describe("package", () => {
     );
   });
 
-  test("package: installing it prints no warning", () => assert.equal(built.warnings, ""));
+  test("installing the package prints no warning", () => assert.equal(built.warnings, ""));
 
   test("package: every lazily loaded file can be imported", async () => {
     const chunks = built.files.filter((path) => /-[A-Z\d]{8}\.js$/.test(path));
@@ -192,7 +192,7 @@ process.exit(0);
     },
   ];
   for (const { what, program, options } of typed)
-    test(`package: its types pass strict checks in a program ${what}`, async () => {
+    test(`the package's types pass strict checks in a program ${what}`, async () => {
       writeFileSync(join(built.dir, "program.ts"), program);
       writeFileSync(
         join(built.dir, "tsconfig.json"),

@@ -45,7 +45,7 @@ export const released: Omit<typeof Released, "Discovery"> = current;
 
 /** Declares the test. @param built the installed package, once the tests run */
 export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void {
-  test("package: its types are compatible with those of each release", async () => {
+  test("the package's types are compatible with those of each release", async () => {
     const folder = join(built().dir, "released-types");
     write(join(folder, "current"), declarationsIn(join(built().dir, "node_modules/proconsul/dist")));
     const files = ["0.1.0", "0.2.0"].flatMap((version) => {

@@ -45,7 +45,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
     });
     after(() => folder.remove());
 
-    test("its own test passes, and it is ready to deploy", async (t) => {
+    test("a project from `new worker` passes its own test, and is ready to deploy", async (t) => {
       // Without this variable, Node would take the run for a part of this one, and skip it.
       assert.match(await run("env -u NODE_TEST_CONTEXT npm test"), /pass 1\n/);
       const said = await run("npx wrangler deploy --dry-run");
@@ -55,7 +55,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       assert.ok(kib < KIB_MAX, said);
     });
 
-    test("an app uses it as the manual says, and the data outlives a restart", async (t) => {
+    test("an app uses a `new worker` project as the manual says, and the data outlives a restart", async (t) => {
       const ports = await freePorts(3);
       const [datacenterPort = 0, appPort = 0, apiPort = 0] = ports;
       const withPorts = (text: string): string =>
@@ -114,7 +114,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
     });
 
     for (const version of ["0.1.0", "0.2.0"])
-      test(`it opens the data of a ${version} Worker that was deployed from a clone`, async (t) => {
+      test(`a generated project opens the data of a ${version} Worker deployed from a clone`, async (t) => {
         const dir = join(folder.path, version);
         // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
         await proconsul(`new worker ${version} -all-objects -name worker`);

@@ -56,7 +56,7 @@ function deployed(storages: Storages): Asked {
   return { fetch: (path, init) => answer(new Request(`http://localhost${path}`, init), environment) };
 }
 
-test("tables from 0.1.0 open intact, before and after this version writes to them", async () => {
+test("Durable Object tables from 0.1.0 open intact, before and after this version writes to them", async () => {
   const storages = recorded();
   const worker = deployed(storages);
   await assertAnswers(worker, recording.answers);
@@ -88,7 +88,7 @@ test("a checker continues the checks that 0.1.0 gave it", async () => {
   );
 });
 
-test("tables from a newer version are left untouched, and requests get an upgrade error", async () => {
+test("Durable Object tables from a newer version are left untouched, and requests get an upgrade error", async () => {
   const storages = recorded();
   for (const storage of storages.values()) storage.sql.exec("INSERT INTO meta (k, v) VALUES ('format', 2)");
   const contents = (): unknown[] =>

@@ -50,7 +50,7 @@ for (const [what, isReleased] of [
   ["an agent of 0.1.0 is a client of this version's Worker", true],
   ["an agent of this version is a client of 0.1.0's Worker", false],
 ] as const)
-  test(`${what}: catalog, keys, events, failure, rejoin and leave`, async (t) => {
+  test(`${what}: catalog, keys, events, failure, rejoin and leave all work`, async (t) => {
     const worker = await started(t, { code: isReleased ? await bundle() : releasedWorker() });
     const leaf = await Leaf.make({
       anchor: worker.base,

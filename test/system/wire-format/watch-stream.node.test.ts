@@ -25,7 +25,7 @@ async function* messages(response: Response): AsyncGenerator<Message, void> {
 }
 
 // The runtimes run concurrently, because most of the time is spent waiting for idle timeouts.
-test("a stream of changes from an agent on each runtime", async (t) => {
+test("an agent on each runtime streams changes to a watcher", async (t) => {
   await Promise.all(RUNTIMES.map((runtime) => watched(t, runtime)));
 });
 

@@ -105,7 +105,7 @@ test("DER integers are encoded as minimal and positive", () => {
   );
 });
 
-test("unusable input is refused with the reason", async () => {
+test("the certificate code refuses unusable input with the reason", async () => {
   const key = await pki.generateKey();
   const authority = await authorityOf(key);
   const { pem, publicKey } = authority.certificate;

@@ -67,7 +67,7 @@ test("a damaged Consul snapshot changes nothing", async (t) => {
   }
 });
 
-test("randomly damaged snapshots are refused or are usable", async () => {
+test("randomly damaged Consul snapshots are refused or are usable", async () => {
   const { findings, refused } = await snapshotTrial(1, 300);
   assert.deepEqual(findings, []);
   assert.ok(refused > 50 && refused < 250, `${refused} were refused`);
@@ -131,7 +131,7 @@ test("migrate check compares the settings that change answers, and mentions the 
   assert.match(denied.out, /Not checked: Consul's settings \(.*denied/);
 });
 
-test("a dry run names the -ignore flags that it needs, and passes with them", async () => {
+test("a migration's dry run names the -ignore flags that it needs, and passes with them", async () => {
   const body = { Phase: "done", Obstacles: ["one", "two"], Checks: ["machines", "records"] };
   const routes = { "PUT /v1/operator/migration/switch": { body } };
   const some = await run("migrate switch -dry-run -ignore=machines", routes);
@@ -160,7 +160,7 @@ const consulFiles = () => new Map(Object.entries(recorded.dataDir).map(([path, c
 const pathOf = (service: string) =>
   Object.keys(recorded.dataDir).find((path) => recorded.dataDir[path]!.includes(`{"ID":"${service}"`))!;
 
-test("take-over: services, checks, statuses and tokens are imported, and later only Consul's changes", async (t) => {
+test("taking over from Consul imports services, checks, statuses and tokens, then only its changes", async (t) => {
   const dir = temporaryDir();
   t.after(dir.remove);
   for (const [path, content] of consulFiles().set("services/unfinished.tmp", utf8("{"))) {
@@ -203,7 +203,7 @@ test("take-over: services, checks, statuses and tokens are imported, and later o
   assert.deepEqual([Object.keys(services).sort(), services.db.Port], [["db", "db-sidecar-proxy", "own"], 84]);
 });
 
-test("take-over: a machine that went back to Consul gets exactly Consul's registrations", async (t) => {
+test("a machine that went back to Consul and is taken over again gets exactly Consul's registrations", async (t) => {
   const blobs = new MemoryBlobs();
   const after = async (log: string) => {
     await takeOver(consulFiles().set("serf/local.snapshot", utf8(log)), blobs);
@@ -224,7 +224,7 @@ test("take-over: a machine that went back to Consul gets exactly Consul's regist
   assert.equal((await again.ask("GET", "/v1/agent/checks"))["service:own"], undefined);
 });
 
-test("take-over: a wrong directory or a damaged file is refused before anything is written", async (t) => {
+test("taking over from Consul refuses a wrong directory or a damaged file before writing anything", async (t) => {
   const dir = temporaryDir();
   t.after(dir.remove);
   const [consul, link] = [join(dir.path, "consul"), join(dir.path, "link")];

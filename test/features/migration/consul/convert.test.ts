@@ -24,7 +24,7 @@ async function valuesOf(state: Uint8Array, wanted: number) {
   return values;
 }
 
-test("MessagePack: values at the limits of each encoding", () => {
+test("MessagePack handles the values at the limits of each encoding", () => {
   const cases: [unknown, string][] = [
     [127, "7f"],
     [65_535, "cdffff"],
@@ -47,7 +47,7 @@ test("MessagePack: values at the limits of each encoding", () => {
   assert.throws(() => new Unpacker(Uint8Array.of(0xdd, 255, 255, 255, 255)).value(), /ends too early/);
 });
 
-test("a recorded snapshot keeps its rows when it is written again, with or without a base", async () => {
+test("a recorded Consul snapshot keeps its rows when it is written again, with or without a base", async () => {
   const first = await readConsulSnapshotFile(recordedFile);
   for (const base of [first, undefined]) {
     const { file, leftOut, oldestConsul } = await writeConsulSnapshotFile(sourceOf(first), { wallMs: 0, base });

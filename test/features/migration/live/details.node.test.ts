@@ -13,7 +13,7 @@ const AGENT = { Node: "old", Address: "10.9.0.1", Check: { CheckID: "serfHealth"
 const MANAGER = { Policies: [{ Name: "global-management" }] };
 const AUTOPILOT = "/v1/operator/autopilot/configuration";
 
-test("token changes apply at once, and a slow snapshot does not undo them", async (t) => {
+test("during a live migration, token changes apply at once, and a slow snapshot does not undo them", async (t) => {
   const w = await World.start(t, { acl: true });
   const { cluster, client, consul } = w;
   const has = ({ AccessorID }: { AccessorID: string }) => w.leader.server.state.aclToken(AccessorID).value !== null;
@@ -44,7 +44,7 @@ test("token changes apply at once, and a slow snapshot does not undo them", asyn
   await w.ok(w.client, "GET", "/v1/agent/self", undefined, SecretID);
 });
 
-test("stray node writes, check writes and deletions are detected", async (t) => {
+test("a live migration detects node writes, check writes and deletions that bypass it", async (t) => {
   const w = await World.start(t);
   const { client, consul, cluster } = w;
   const put = (node: typeof client, Node: string, more: object = {}) =>
@@ -78,7 +78,7 @@ test("stray node writes, check writes and deletions are detected", async (t) => 
   await w.refused("back", /Use -ignore=stray-writes/);
 });
 
-test("stray changes to migrated records are detected, but expiry is not reported", async (t) => {
+test("a live migration detects changes to migrated records that bypass it, but ignores expiry", async (t) => {
   const w = await World.start(t, { acl: true });
   const { client, consul, cluster } = w;
   const put = async (path: string, body?: object | string) => (await w.ok(consul, "PUT", `/v1/${path}`, body)).json();
@@ -128,7 +128,7 @@ test("stray changes to migrated records are detected, but expiry is not reported
   ]);
 });
 
-test("a stray CA configuration, peering or restore is detected", async (t) => {
+test("a live migration detects a CA configuration, peering or restore that bypasses it", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   const newer = { CreateIndex: 900, ModifyIndex: 900 };
   const state = stateOf([
@@ -147,7 +147,7 @@ test("a stray CA configuration, peering or restore is detected", async (t) => {
   );
 });
 
-test("the status says what to do if Consul removes the node of a moved machine", async (t) => {
+test("live migration: the status says what to do if Consul removes the node of a moved machine", async (t) => {
   const w = await World.start(t);
   const { client, consul, cluster } = w;
   const errors = async () => (await w.ok(w.leader, "GET", "/v1/operator/migration")).json().Errors;
@@ -160,7 +160,7 @@ test("the status says what to do if Consul removes the node of a moved machine",
   assert.match((await errors()).join(), new RegExp(`consul force-leave -prune ${client.name}"`));
 });
 
-test("autopilot settings migrate both ways, but Consul's defaults overwrite nothing", async (t) => {
+test("live migration: autopilot settings migrate both ways, but Consul's defaults overwrite nothing", async (t) => {
   const w = await World.start(t, { steps: [] });
   const logs = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().MaxTrailingLogs;
   await w.ok(w.client, "PUT", AUTOPILOT, { MaxTrailingLogs: 11 });
@@ -174,7 +174,7 @@ test("autopilot settings migrate both ways, but Consul's defaults overwrite noth
   assert.equal(await logs(w.consul), 33);
 });
 
-test("autopilot's Enterprise settings migrate both ways", async (t) => {
+test("live migration: autopilot's Enterprise settings migrate both ways", async (t) => {
   const w = await World.start(t, { steps: [] });
   const tag = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().RedundancyZoneTag;
   await w.ok(w.consul, "PUT", AUTOPILOT, { RedundancyZoneTag: "zone" });
@@ -186,7 +186,7 @@ test("autopilot's Enterprise settings migrate both ways", async (t) => {
   assert.equal(await tag(w.consul), "rack");
 });
 
-test("ignore skips only the named checks, and force skips all of them", async (t) => {
+test("live migration: ignore skips only the named checks, and force skips all of them", async (t) => {
   const w = await World.start(t);
   await w.ok(w.consul, "PUT", "/v1/catalog/register", AGENT);
   const datacenters = { status: 200, headers: {}, body: utf8('["dc1","dc2"]') };
@@ -199,7 +199,7 @@ test("ignore skips only the named checks, and force skips all of them", async (t
   assert.equal((await w.step("switch?force")).json().Obstacles.length, 2);
 });
 
-test("intentions that would stop working block the switch, but a derived gateway does not", async (t) => {
+test("intentions that would stop working block a migration's switch, but a derived gateway does not", async (t) => {
   const w = await World.start(t, { hasMesh: false });
   const indexes = { CreateIndex: 900, ModifyIndex: 900 };
   const checksWith = async (Kind: string) => {
@@ -220,7 +220,7 @@ test("intentions that would stop working block the switch, but a derived gateway
   await w.refused("switch", /connect.enabled is false here/);
 });
 
-test("Consul is sent named ports first, and only the default port if it refuses them", async () => {
+test("a migration sends Consul named ports first, and only the default port if it refuses them", async () => {
   const Ports = [{ Name: "http", Port: 81, Default: true }];
   const sent: unknown[] = [];
   const registration = { node: { Node: "n" }, service: { Service: "web", Port: 81, Ports }, checks: [] };

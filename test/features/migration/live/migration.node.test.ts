@@ -13,7 +13,7 @@ import { ROOT, World } from "./world.ts";
 const indexOf = (reply: TestReply): number => Number(reply.header("x-consul-index"));
 const AGENT = { Node: "old", Address: "10.9.0.1", Check: { CheckID: "serfHealth", Name: "serf", Status: "passing" } };
 
-test("the copy is read-only, expires nothing, and stops before a mass deletion", async (t) => {
+test("live migration: the copy is read-only, expires nothing, and stops before a mass deletion", async (t) => {
   const w = await World.start(t, { steps: [] });
   const { cluster, consul, client } = w;
   await w.refused("switch", /needs the phase front/);
@@ -42,7 +42,7 @@ test("the copy is read-only, expires nothing, and stops before a mass deletion",
   await cluster.untilEqual();
 });
 
-test("services, locks, indexes and blocking queries survive the switch and the switch back", async (t) => {
+test("services, locks, indexes and blocking queries survive a migration's switch and switch back", async (t) => {
   const w = await World.start(t);
   const { cluster, consul, client } = w;
   await w.ok(client, "PUT", "/v1/agent/service/register", { Name: "web", Port: 80 });
@@ -81,7 +81,7 @@ test("services, locks, indexes and blocking queries survive the switch and the s
   assert.equal(follower.server.state.lastIndex, w.leader.server.state.lastIndex);
 });
 
-test("identical blocking queries share a request, and a failed machine loses its sessions", async (t) => {
+test("in a migration, identical blocking queries share a request, and a dead machine loses its sessions", async (t) => {
   const w = await World.start(t);
   const path = `/v1/kv/a?raw&index=${indexOf(await w.ok(w.client, "GET", "/v1/kv/a"))}`;
   const blocked = Array.from({ length: 5 }, () => w.send(w.client, "GET", path));
@@ -95,7 +95,7 @@ test("identical blocking queries share a request, and a failed machine loses its
   await w.cluster.until(() => w.consul.server.state.sessions().value.length === 0, "the session ends");
 });
 
-test("a leader that cannot reach Consul transfers leadership", async (t) => {
+test("live migration: a leader that cannot reach Consul transfers leadership", async (t) => {
   const w = await World.start(t);
   const { name } = w.leader;
   w.override = (_line, server) => {
@@ -106,7 +106,7 @@ test("a leader that cannot reach Consul transfers leadership", async (t) => {
   assert.equal(await w.value(w.client, "a"), "new");
 });
 
-test("the switch waits for writes in flight, and holds later ones", async (t) => {
+test("live migration: the switch waits for writes in flight, and holds later ones", async (t) => {
   const w = await World.start(t);
   const [write, snapshot] = [w.stall("PUT /v1/kv/a", "request"), w.stall("GET /v1/snapshot", "reply", "switching")];
   const early = w.send(w.client, "PUT", "/v1/kv/a", "early");
@@ -126,7 +126,7 @@ test("the switch waits for writes in flight, and holds later ones", async (t) =>
   assert.equal(await w.value(w.consul, "b"), "");
 });
 
-test("a deposed leader neither acknowledges a late write nor serves Consul's old value", async (t) => {
+test("live migration: a deposed leader neither acknowledges a late write nor serves Consul's old value", async (t) => {
   const w = await World.start(t);
   const { cluster, leader: old } = w;
   const stall = w.stall("PUT /v1/kv/late", "request");
@@ -145,7 +145,7 @@ test("a deposed leader neither acknowledges a late write nor serves Consul's old
   await w.refused("back", /would be lost: key late/);
 });
 
-test("a leader crash during a step does not change the source of truth", async (t) => {
+test("live migration: a leader crash during a step does not change the source of truth", async (t) => {
   const w = await World.start(t);
   for (const [step, during, phase] of [
     ["switch", "switching", "front"],
@@ -165,7 +165,7 @@ test("a leader crash during a step does not change the source of truth", async (
   }
 });
 
-test("a restore that is slow or has no effect does not move the source of truth", async (t) => {
+test("live migration: a restore that is slow or has no effect does not move the source of truth", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   w.override = (line) => (line === "PUT /v1/snapshot" ? { status: 200, headers: {}, body: utf8("") } : null);
   await w.refused("back", /did not restore/);
@@ -193,7 +193,7 @@ test("a restore that is slow or has no effect does not move the source of truth"
   assert.equal(await w.value(w.consul, "a"), "held");
 });
 
-test("after the switch, services still reach Consul and stray writes are reported", async (t) => {
+test("live migration: after the switch, services still reach Consul and stray writes are reported", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   const hasWeb = (): boolean => w.consul.server.state.services().value.has("web");
   await w.ok(w.client, "PUT", "/v1/agent/service/register", { Name: "web" });
@@ -213,7 +213,7 @@ test("after the switch, services still reach Consul and stray writes are reporte
   assert.equal(await w.value(w.consul, "a"), "old");
 });
 
-test("a client keeps exactly its own permissions in every phase", async (t) => {
+test("live migration: a client keeps exactly its own permissions in every phase", async (t) => {
   const w = await World.start(t, { acl: true, steps: [] });
   const { client, consul } = w;
   const Rules = 'key "a" { policy = "read" } service "web" { policy = "write" } operator = "write"';
@@ -255,7 +255,7 @@ test("a client keeps exactly its own permissions in every phase", async (t) => {
   assert.ok(!shown.join().includes(ROOT));
 });
 
-test("a datacenter without ACLs does not copy one with ACLs", async (t) => {
+test("a datacenter without ACLs refuses to copy a Consul datacenter that has ACLs", async (t) => {
   const w = await World.start(t, { consulAcl: true, steps: [] });
   await w.refused("copy?force", /acl.enabled is false here and true in Consul/);
 });

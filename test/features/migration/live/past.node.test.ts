@@ -22,7 +22,7 @@ test("the archive and the journal record a migration in both directions", async 
   for (let n = 0; n < 40; n++) await w.ok(w.consul, "PUT", "/v1/kv/a", `${n}`);
   const inConsul = w.consul.server.state.lastIndex - 10;
   await put("front");
-  await t.test("a read of the past never returns Consul's current data", async () => {
+  await t.test("during a migration, a read of the past never returns Consul's current data", async () => {
     assert.notEqual((await read(copied)).status, 200);
   });
   await w.step("switch");
@@ -44,7 +44,7 @@ test("the archive and the journal record a migration in both directions", async 
   await t.test("the archive refuses an index that existed only in Consul", async () => {
     await assert.rejects(replay(archive, { at: { index: inConsul } }), /not in the archive/);
   });
-  await t.test("a backup of the copy is labelled as a copy", async () => {
+  await t.test("a backup of a migration's copy is labelled as a copy", async () => {
     const io = new FakeIo(["backup", "verify", `-at=${copied}`, "s3://bucket"]);
     assert.equal(await runCli(Object.assign(io, { archive: async () => storage.access() })), 0);
     assert.match(io.err, /only a copy of Consul/);

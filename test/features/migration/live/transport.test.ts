@@ -5,7 +5,7 @@ import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { consulTransport } from "../../../../runtimes/node/migration.ts";
 
-test("a request is sent once, and a truncated reply is an error", async () => {
+test("a migration sends each request to Consul once, and treats a truncated reply as an error", async () => {
   const seen: string[] = [];
   const sockets: Socket[] = [];
   const server = createServer((socket) => {

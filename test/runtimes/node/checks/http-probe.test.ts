@@ -83,7 +83,7 @@ async function ask(
   return { status, reason, said: text.startsWith("{") ? (JSON.parse(text) as Said) : ({ body: text } as Said) };
 }
 
-test("a request keeps its Host, repeated headers and GET body", async () => {
+test("HTTP check: a request keeps its Host, repeated headers and GET body", async () => {
   const headers: [string, string][] = [
     ["Host", "svc.test"],
     ["X-A", "1"],
@@ -99,12 +99,12 @@ test("a request keeps its Host, repeated headers and GET body", async () => {
   assert.equal(said.headers["transfer-encoding"], undefined);
 });
 
-test("the server's status code and reason are returned unchanged", async () => {
+test("HTTP check: the server's status code and reason are returned unchanged", async () => {
   const { status, reason } = await ask("/busy", { method: "POST", body: "x" });
   assert.deepEqual([status, reason], [429, "Too Busy"]);
 });
 
-test("response headers are available before the body ends, and the reader may cancel", async () => {
+test("HTTP check: response headers are available before the body ends, and the reader may cancel", async () => {
   const { status, body } = await httpProbeBy({}).request(asked("/endless"));
   assert.equal(status, 200);
   const reader = (body as ReadableStream<Uint8Array>).getReader();
@@ -112,7 +112,7 @@ test("response headers are available before the body ends, and the reader may ca
   await reader.cancel();
 });
 
-test("redirects are followed, and some become a GET without a body", async () => {
+test("HTTP check: redirects are followed, and some become a GET without a body", async () => {
   for (const [code, method, then, body] of [
     [301, "POST", "GET", ""],
     [302, "PUT", "GET", ""],
@@ -129,17 +129,17 @@ test("redirects are followed, and some become a GET without a body", async () =>
   }
 });
 
-test("the redirect itself is returned when redirects are disabled", async () => {
+test("HTTP check: the redirect itself is returned when redirects are disabled", async () => {
   const { status, said } = await ask("/redirect/302/there", { followRedirects: false });
   assert.deepEqual([status, said.body], [302, "moved"]);
 });
 
-test("nine redirects are followed, and the tenth fails", async () => {
+test("HTTP check: nine redirects are followed, and the tenth fails", async () => {
   assert.equal((await ask("/hops/9")).status, 200);
   await assert.rejects(ask("/hops/10"), /stopped after 10 redirects/);
 });
 
-test("headers meant for one host are not sent to another after a redirect", async () => {
+test("HTTP check: headers meant for one host are not sent to another after a redirect", async () => {
   const port = new URL(plain).port;
   const headers: [string, string][] = [
     ["Host", "svc.test"],
@@ -152,14 +152,14 @@ test("headers meant for one host are not sent to another after a redirect", asyn
   assert.equal(said.headers["x-kept"], "1");
 });
 
-test("a request that cannot be made is rejected with the reason", async () => {
+test("HTTP check: a request that cannot be made is rejected with the reason", async () => {
   await assert.rejects(ask("http://127.0.0.1:1/"), /ECONNREFUSED|[Rr]efused|Unable to connect/);
   await assert.rejects(ask("ftp://127.0.0.1/"), /unsupported protocol scheme "ftp"/);
   await assert.rejects(ask("http://"), /Invalid URL/);
   await assert.rejects(ask("/", { headers: [["bad name", "x"]] }), Error);
 });
 
-test("a disconnect before the headers is an error, and one after them ends the body", async () => {
+test("HTTP check: a disconnect before the headers is an error, and one after them ends the body", async () => {
   const sockets = new Set<Socket>();
   const broken = createTcpServer((socket) => {
     sockets.add(socket);
@@ -178,7 +178,7 @@ test("a disconnect before the headers is an error, and one after them ends the b
   await assert.rejects(new Response(body).text());
 });
 
-test("a minimal response from a shell script is accepted, as in Go", async () => {
+test("HTTP check: a minimal response from a shell script is accepted, as in Go", async () => {
   const answers = [
     "HTTP/1.0 200 OK\n\nwell",
     "HTTP/1.1 200 OK\nContent-Type: text/plain\n\nwell",
@@ -196,7 +196,7 @@ test("a minimal response from a shell script is accepted, as in Go", async () =>
   }
 });
 
-test("an abort cancels a pending request or the reading of its response", async () => {
+test("HTTP check: an abort cancels a pending request or the reading of its response", async () => {
   const waiting = new AbortController();
   const request = httpProbeBy({}).request(asked("/silent", { signal: waiting.signal }));
   setTimeout(() => waiting.abort(), 20);
@@ -207,13 +207,13 @@ test("an abort cancels a pending request or the reading of its response", async 
   await assert.rejects(new Response(body).text());
 });
 
-test("an untrusted certificate is refused unless the check skips verification", async () => {
+test("HTTP check: an untrusted certificate is refused unless the check skips verification", async () => {
   await assert.rejects(ask(secure), /self.?signed|certificate|UnknownIssuer|CERT/i);
   const { status, said } = await ask(secure, { tlsSkipVerify: true });
   assert.deepEqual([status, said.url], [200, "/"]);
 });
 
-test("the TLS server name comes from the check or the URL, never from Host", async () => {
+test("HTTP check: the TLS server name comes from the check or the URL, never from Host", async () => {
   const names: (string | false | null)[] = [];
   const server = createTlsServer(certificate(), serve);
   server.on("secureConnection", (socket) =>
@@ -228,7 +228,7 @@ test("the TLS server name comes from the check or the URL, never from Host", asy
   assert.deepEqual(names, ["svc.test", "localhost"]);
 });
 
-test("proxies: HTTP_PROXY, HTTPS_PROXY and NO_PROXY work as in Go, and localhost is not proxied", () => {
+test("HTTP check proxies: HTTP_PROXY, HTTPS_PROXY and NO_PROXY work as in Go, and localhost is not proxied", () => {
   const proxies = { HTTP_PROXY: "http://a:1", https_proxy: "b:2" };
   for (const [url, noProxy, expected] of [
     ["http://web.test/", "", "http://a:1"],
@@ -264,7 +264,7 @@ test("proxies: HTTP_PROXY, HTTPS_PROXY and NO_PROXY work as in Go, and localhost
   assert.throws(() => proxyFor(new URL("http://web.test"), { HTTP_PROXY: "http://a:b" }), /must be a proxy address/);
 });
 
-test("proxies: plain requests are sent to the proxy, and TLS requests are tunnelled", async () => {
+test("HTTP check proxies: plain requests are sent to the proxy, and TLS requests are tunnelled", async () => {
   const seen: string[] = [];
   const proxy = createServer((request, response) => {
     seen.push(`${request.method} ${request.url} ${request.headers["proxy-authorization"]}`);

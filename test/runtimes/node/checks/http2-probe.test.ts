@@ -43,7 +43,7 @@ const to = (port: number, more: Partial<Http2Place> = {}): Http2Place => ({
   ...more,
 });
 
-test("a POST returns headers, trailers and body, with and without TLS", async () => {
+test("HTTP/2 check: a POST returns headers, trailers and body, with and without TLS", async () => {
   const places = [to(plain), to(plain, { address: `localhost:${plain}` }), to(secure, { tls: skip })];
   for (const place of places) {
     const { headers, body } = await http2Probe.post(place, "/a", { te: "trailers" }, Uint8Array.of(1, 2));
@@ -52,12 +52,12 @@ test("a POST returns headers, trailers and body, with and without TLS", async ()
   }
 });
 
-test("a ping is answered", async () => {
+test("HTTP/2 check: a ping is answered", async () => {
   await http2Probe.ping(to(plain));
   await http2Probe.ping(to(secure, { tls: skip }));
 });
 
-test("a closed port, an untrusted certificate and an abort are errors", async () => {
+test("HTTP/2 check: a closed port, an untrusted certificate and an abort are errors", async () => {
   await assert.rejects(http2Probe.ping(to(1)), Error);
   await assert.rejects(http2Probe.ping(to(secure, { tls: verify })), Error);
   for (const ask of [

@@ -42,7 +42,7 @@ test("a program's exit code, stdout and stderr are returned", async () => {
   assert.deepEqual(text(output).trim().split("\n").sort(), ["err", "out"]);
 });
 
-test("long output keeps its last bytes and its total length", async () => {
+test("a program's long output is cut to its last bytes, and its total length is reported", async () => {
   const { output, outputTotal } = await sh("i=0; while [ $i -lt 5000 ]; do echo line $i; i=$((i+1)); done", {
     outputBytes: 20,
   });

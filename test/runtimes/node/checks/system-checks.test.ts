@@ -31,7 +31,7 @@ async function run(target: object, environment: Record<string, string> = {}) {
   }
 }
 
-test("UDP: a reply or silence passes, a closed port fails, and Deno refuses the check", async () => {
+test("UDP check: a reply or silence passes, a closed port fails, and Deno refuses the check", async () => {
   if ("Deno" in globalThis) return assert.match(await run({ kind: "udp", address: "" }), /^critical: Deno does not/);
   const socket = createSocket("udp4");
   await once(socket.bind(0, "127.0.0.1"), "listening");
@@ -109,7 +109,7 @@ for (const network of ["unix", "tcp"])
     }
   });
 
-test("Docker: a missing engine and bad settings are explained", async () => {
+test("Docker check: a missing engine and bad settings are explained", async () => {
   const check = { kind: "docker", container: "web", args: ["true"] };
   assert.match(await run(check), /^critical: .*no such socket: start Docker, or set DOCKER_HOST/);
   assert.match(await run(check, { DOCKER_HOST: "nonsense" }), /^critical: .*DOCKER_HOST must be/);

@@ -67,7 +67,7 @@ function plant(dir: string, changes: Record<string, unknown>): string {
   return path;
 }
 
-test("data directory: it is created, and locked against a second agent until released", SLOW, async () => {
+test("the data directory is created, and locked against a second agent until it is released", SLOW, async () => {
   await inDir(async (parent) => {
     const dir = join(parent, "a", "b");
     const lock = await acquireDataDir(dir);
@@ -85,7 +85,7 @@ test("data directory: it is created, and locked against a second agent until rel
   });
 });
 
-test("data directory: another process holds the lock until it is killed", SLOW, async () => {
+test("data directory lock: another process holds the lock until it is killed", SLOW, async () => {
   await inDir(async (dir) => {
     const other = contender(dir);
     try {
@@ -103,7 +103,7 @@ test("data directory: another process holds the lock until it is killed", SLOW, 
   });
 });
 
-test("data directory: only one of many contenders takes over a dead holder's lock", SLOW, async () => {
+test("data directory lock: only one of many contenders takes over a dead holder's lock", SLOW, async () => {
   for (let round = 0; round < 20; round += 1) {
     await inDir(async (dir) => {
       await (await acquireDataDir(dir)).release();
@@ -118,7 +118,7 @@ test("data directory: only one of many contenders takes over a dead holder's loc
   }
 });
 
-test("data directory: a contender backs off if it was overtaken twice while creating its file", SLOW, async () => {
+test("data directory lock: a contender backs off if it was overtaken twice while creating its file", SLOW, async () => {
   await inDir(async (dir) => {
     await (await acquireDataDir(dir)).release();
     const link = fs.promises.link;
@@ -140,7 +140,7 @@ test("data directory: a contender backs off if it was overtaken twice while crea
   });
 });
 
-test("data directory: it never has two holders, however fast it is locked and released", SLOW, async () => {
+test("the data directory's lock never has two holders, however fast it is taken and released", SLOW, async () => {
   await inDir(async (dir) => {
     let holders = 0;
     let taken = 0;
@@ -167,7 +167,7 @@ test("data directory: it never has two holders, however fast it is locked and re
   });
 });
 
-test("data directory: only one of several concurrent processes gets the lock", SLOW, async () => {
+test("data directory lock: only one of several concurrent processes gets the lock", SLOW, async () => {
   await inDir(async (dir) => {
     const all = Array.from({ length: 5 }, () => contender(dir));
     const answers = await Promise.all(all.map(({ answer }) => answer));
@@ -176,7 +176,7 @@ test("data directory: only one of several concurrent processes gets the lock", S
   });
 });
 
-test("data directory: a lock whose PID was reused by another process is taken over", { skip: !hasProc }, async () => {
+test("a data directory lock is taken over if another process reuses its PID", { skip: !hasProc }, async () => {
   await inDir(async (dir) => {
     await acquireDataDir(dir);
     plant(dir, { start: "1" });
@@ -184,7 +184,7 @@ test("data directory: a lock whose PID was reused by another process is taken ov
   });
 });
 
-test("data directory: a lock from before a reboot is taken over", SLOW, async () => {
+test("data directory lock: a lock from before a reboot is taken over", SLOW, async () => {
   await inDir(async (dir) => {
     await acquireDataDir(dir);
     plant(dir, { boot: "another boot" });
@@ -192,7 +192,7 @@ test("data directory: a lock from before a reboot is taken over", SLOW, async ()
   });
 });
 
-test("data directory: a holder in another container keeps the lock while it touches its file", SLOW, async () => {
+test("data directory lock: a holder in another container keeps the lock while it touches its file", SLOW, async () => {
   await inDir(async (dir) => {
     // This process keeps touching the file, although the file names another container.
     const lock = await acquireDataDir(dir, { touchMs: 20 });
@@ -202,7 +202,7 @@ test("data directory: a holder in another container keeps the lock while it touc
   });
 });
 
-test("data directory: a silent holder in another container loses the lock", SLOW, async () => {
+test("data directory lock: a silent holder in another container loses the lock", SLOW, async () => {
   await inDir(async (dir) => {
     await acquireDataDir(dir, { touchMs: 1_000_000 });
     const path = plant(dir, { namespace: "another container", pid: process.pid });
@@ -220,7 +220,7 @@ test("data directory: a silent holder in another container loses the lock", SLOW
   });
 });
 
-test("data directory: an empty lock file is taken over after a wait", SLOW, async () => {
+test("data directory lock: an empty lock file is taken over after a wait", SLOW, async () => {
   await inDir(async (dir) => {
     fs.writeFileSync(join(dir, "agent.lock.4"), "");
     const lock = await acquireDataDir(dir, { silentMs: 300 });

@@ -95,13 +95,13 @@ async function outcome(disk: FaultDisk): Promise<string> {
   }
 }
 
-test("log damage: the fixture has several segments and loads", SLOW, async () => {
+test("the Raft log that the damage tests start from has several segments, and loads", SLOW, async () => {
   assert.ok(FILES.length >= 4, FILES.join(" "));
   assert.ok(recordsOf(LAST).length >= 4, "the last segment has records before its last one");
   assert.ok((await outcome(pristine.copy())) === WHOLE);
 });
 
-test("log damage: a last record that is torn at any byte is truncated", SLOW, async () => {
+test("damaged Raft log: a last record that is torn at any byte is truncated", SLOW, async () => {
   const { start, end } = recordsOf(LAST).at(-1) as { start: number; end: number };
   const payloadEnd = start + 16 + new DataView(bytesOf(LAST).buffer).getUint32(start + 4, true);
   for (let at = start; at < end; at += 1) {
@@ -118,7 +118,7 @@ test("log damage: a last record that is torn at any byte is truncated", SLOW, as
   }
 });
 
-test("log damage: a last record with unwritten sectors is truncated", SLOW, async () => {
+test("damaged Raft log: a last record with unwritten sectors is truncated", SLOW, async () => {
   const calls: Call[] = [append(entry(1, 1, "one")), append(entry(2, 1, filler(2500, 2)))];
   const source = new FaultDisk();
   await makeCalls(source, calls, { segmentBytes: 8192, allocateBytes: 4096 });
@@ -141,7 +141,7 @@ test("log damage: a last record with unwritten sectors is truncated", SLOW, asyn
   }
 });
 
-test("log damage: a truncated torn write leaves nothing to confuse the next start", SLOW, async () => {
+test("damaged Raft log: a truncated torn write leaves nothing to confuse the next start", SLOW, async () => {
   // If a record's first sector is lost but its later ones were written, the next record covers the gap.
   for (let length = 0; length < 520; length += 8) {
     const disk = new FaultDisk();
@@ -154,7 +154,7 @@ test("log damage: a truncated torn write leaves nothing to confuse the next star
   }
 });
 
-test("log damage: a record from a different history of the same log is detected", SLOW, async () => {
+test("damaged Raft log: a record from a different history of the same log is detected", SLOW, async () => {
   // Two diverging copies of one disk, with the same salt and offsets but different content.
   const options = { segmentBytes: 8192, allocateBytes: 4096 };
   const one = new FaultDisk();
@@ -172,7 +172,7 @@ test("log damage: a record from a different history of the same log is detected"
   assert.equal(error.offset, end);
 });
 
-test("log damage: any flipped bit is either detected or harmless", SLOW, async () => {
+test("damaged Raft log: any flipped bit is either detected or harmless", SLOW, async () => {
   for (const path of FILES) {
     const length = bytesOf(path).length;
     const used = (recordsOf(path).at(-1) as { end: number }).end;
@@ -187,7 +187,7 @@ test("log damage: any flipped bit is either detected or harmless", SLOW, async (
   }
 });
 
-test("log damage: a corrupt record before valid ones is not mistaken for a torn tail", SLOW, async () => {
+test("damaged Raft log: a corrupt record before valid ones is not mistaken for a torn tail", SLOW, async () => {
   for (const path of FILES) {
     const records = recordsOf(path);
     for (const [i, { start, end }] of records.entries()) {
@@ -206,7 +206,7 @@ test("log damage: a corrupt record before valid ones is not mistaken for a torn 
   }
 });
 
-test("log damage: a missing segment is reported by name", SLOW, async () => {
+test("damaged Raft log: a missing segment is reported by name", SLOW, async () => {
   for (const [i, path] of FILES.entries()) {
     const error = await assertDamaged(diskWith([path, null]), `without ${path}`);
     // If the first file is missing, the error names the next one and the entries that should precede it.
@@ -215,7 +215,7 @@ test("log damage: a missing segment is reported by name", SLOW, async () => {
   }
 });
 
-test("log damage: swapped segments are detected", SLOW, async () => {
+test("damaged Raft log: swapped segments are detected", SLOW, async () => {
   for (let a = 0; a < FILES.length; a += 1) {
     for (let b = a + 1; b < FILES.length; b += 1) {
       const [one, two] = [FILES[a] as string, FILES[b] as string];
@@ -225,7 +225,7 @@ test("log damage: swapped segments are detected", SLOW, async () => {
   }
 });
 
-test("log damage: an outdated copy of an earlier segment is detected", SLOW, async () => {
+test("damaged Raft log: an outdated copy of an earlier segment is detected", SLOW, async () => {
   // What each file was like after each call.
   const disk = new FaultDisk();
   const copies = new Map<string, Uint8Array[]>();
@@ -248,7 +248,7 @@ test("log damage: an outdated copy of an earlier segment is detected", SLOW, asy
   assert.ok(tried > 10);
 });
 
-test("log damage: a segment or header from another log is detected", SLOW, async () => {
+test("damaged Raft log: a segment or header from another log is detected", SLOW, async () => {
   const other = new FaultDisk();
   await makeCalls(other, CALLS);
   for (const path of FILES) {
@@ -260,7 +260,7 @@ test("log damage: a segment or header from another log is detected", SLOW, async
   }
 });
 
-test("log damage: a truncated file is detected, unless only zero padding was lost", SLOW, async () => {
+test("damaged Raft log: a truncated file is detected, unless only zero padding was lost", SLOW, async () => {
   for (const path of FILES) {
     const length = bytesOf(path).length;
     for (let to = 0; to < length; to += 1) {
@@ -272,7 +272,7 @@ test("log damage: a truncated file is detected, unless only zero padding was los
   }
 });
 
-test("log damage: user data that looks like a record does not make a torn write look corrupt", SLOW, async () => {
+test("damaged Raft log: user data that looks like a record does not make a torn write look corrupt", SLOW, async () => {
   // A value with forged records at the correct offsets, from an attacker who knows everything except the log's salt.
   const { end } = recordsOf(LAST).at(-1) as { end: number };
   const key = recordKey(new Uint8Array(8), FILES.length);
@@ -293,7 +293,7 @@ test("log damage: user data that looks like a record does not make a torn write 
   assert.ok((await outcome(disk)) === WHOLE);
 });
 
-test("log damage: a newer format gets its own error, not a corruption error", SLOW, async () => {
+test("damaged Raft log: a newer format gets its own error, not a corruption error", SLOW, async () => {
   const salt = new Uint8Array(8).fill(3);
   const state = { hardState: null, base: { index: 0, term: 0 }, last: 0 };
   const { bytes } = encodeHeader({ salt, sequence: 1, previousBytes: 0, state }, 0);
@@ -310,7 +310,7 @@ test("log damage: a newer format gets its own error, not a corruption error", SL
   );
 });
 
-test("log damage: loading fails with the name of an unreadable file", SLOW, async () => {
+test("damaged Raft log: loading fails with the name of an unreadable file", SLOW, async () => {
   for (const path of FILES) {
     const disk = pristine.copy();
     disk.before = (kind, at) => {

@@ -34,7 +34,7 @@ function vote(store: LogStore, term: number): Promise<OperationalError | null> {
   return failure(store.append({ entries: [], hardState: { term, vote: `server-${term}` } }));
 }
 
-test(`log faults: after a failed write or sync, every call fails and durable data is kept`, SLOW, async () => {
+test(`Raft log on disk: after a failed write or sync, every call fails and durable data is kept`, SLOW, async () => {
   for (const kind of ["write", "sync"] as const) {
     for (const code of ["EIO", "EROFS", "EDQUOT"]) {
       if (kind === "write" && code === "EDQUOT") continue;
@@ -61,7 +61,7 @@ test(`log faults: after a failed write or sync, every call fails and durable dat
   }
 });
 
-test(`log faults: an I/O error at any operation loses nothing that was acknowledged`, SLOW, async () => {
+test(`Raft log on disk: an I/O error at any operation loses nothing that was acknowledged`, SLOW, async () => {
   const calls = new RandomCalls(5, { dataBytesMax: 200, compactEvery: 9, resetEvery: 25 });
   const all = Array.from({ length: 60 }, () => calls.next());
   const kinds: OperationKind[] = ["write", "sync", "create", "open", "rename", "unlink", "sync-directory"];
@@ -100,7 +100,7 @@ test(`log faults: an I/O error at any operation loses nothing that was acknowled
   assert.ok(refusals > 100, `${refusals} refusals`);
 });
 
-test("log faults: short writes are continued", SLOW, async () => {
+test("Raft log on disk: short writes are continued", SLOW, async () => {
   const calls = new RandomCalls(11, { dataBytesMax: 300, compactEvery: 12, resetEvery: 50 });
   const disk = new FaultDisk();
   let turn = 0;
@@ -112,7 +112,7 @@ test("log faults: short writes are continued", SLOW, async () => {
   assert.ok(printLog(await loadAndGoOn(disk.copy())) === printLog(calls.model.state));
 });
 
-test("log faults: a write of zero bytes fails instead of looping forever", SLOW, async () => {
+test("Raft log on disk: a write of zero bytes fails instead of looping forever", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   disk.before = (kind) => (kind === "write" ? 0 : undefined);
@@ -120,7 +120,7 @@ test("log faults: a write of zero bytes fails instead of looping forever", SLOW,
   await store.close();
 });
 
-test("log faults: a full disk refuses new entries, and the store keeps its data", SLOW, async () => {
+test("Raft log on disk: a full disk refuses new entries, and the store keeps its data", SLOW, async () => {
   const options: LogStoreOptions = { segmentBytes: 4096, allocateBytes: 1024, reserveBytes: 512 };
   const disk = new FaultDisk();
   const { store } = await openOn(disk, options);
@@ -154,7 +154,7 @@ test("log faults: a full disk refuses new entries, and the store keeps its data"
   assert.equal(loaded.entries.length, 1);
 });
 
-test(`log faults: once the reserve is used up, votes are refused and earlier ones are kept`, SLOW, async () => {
+test(`Raft log on disk: once the reserve is used up, votes are refused and earlier ones are kept`, SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   disk.capacity = 0;
@@ -172,7 +172,7 @@ test(`log faults: once the reserve is used up, votes are refused and earlier one
   });
 });
 
-test(`log faults: at any capacity, nothing acknowledged is lost and nothing refused appears`, SLOW, async () => {
+test(`Raft log on disk: at any capacity, nothing acknowledged is lost and nothing refused appears`, SLOW, async () => {
   for (let capacity = 1100; capacity < 6000; capacity += 61) {
     const calls = new RandomCalls(capacity, { dataBytesMax: 250, compactEvery: 10, resetEvery: 40 });
     const disk = new FaultDisk();
@@ -199,7 +199,7 @@ test(`log faults: at any capacity, nothing acknowledged is lost and nothing refu
   }
 });
 
-test("log faults: an in-place write that fails on a full disk is rolled back", SLOW, async () => {
+test("Raft log on disk: an in-place write that fails on a full disk is rolled back", SLOW, async () => {
   // As on file systems that never write in place.
   for (const taken of [0, 1, 40, 100]) {
     const disk = new FaultDisk();
@@ -221,7 +221,7 @@ test("log faults: an in-place write that fails on a full disk is rolled back", S
   }
 });
 
-test("log faults: the store fails if a write to a full disk cannot be rolled back", SLOW, async () => {
+test("Raft log on disk: the store fails if a write to a full disk cannot be rolled back", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   assert.equal(await put(store, 1), null);
@@ -248,7 +248,7 @@ function fit(call: Call, model: LogModel): Call | null {
   return { type: "append", batch: { entries, hardState: call.batch.hardState } };
 }
 
-test("log faults: segments made obsolete by compaction or reset are deleted, also after a restart", SLOW, async () => {
+test("Raft log segments made obsolete by compaction or reset are deleted, also after a restart", SLOW, async () => {
   for (const how of ["compact", "reset"] as const) {
     const disk = new FaultDisk();
     const { store } = await openOn(disk);
@@ -267,7 +267,7 @@ test("log faults: segments made obsolete by compaction or reset are deleted, als
   }
 });
 
-test("log faults: close waits for a pending write, even after another failure", SLOW, async () => {
+test("Raft log on disk: close waits for a pending write, even after another failure", SLOW, async () => {
   const disk = new FaultDisk();
   const plain = await openOn(disk);
   for (let index = 1; index <= 20; index += 1) assert.equal(await put(plain.store, index), null);
@@ -315,7 +315,7 @@ test("log faults: close waits for a pending write, even after another failure", 
   assert.ok((await loadAndGoOn(disk.copy())).entries.length >= 1);
 });
 
-test("log faults: calls in the same tick share one record and one sync", SLOW, async () => {
+test("Raft log on disk: calls in the same tick share one record and one sync", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -327,7 +327,7 @@ test("log faults: calls in the same tick share one record and one sync", SLOW, a
   await store.close();
 });
 
-test("log faults: a record is written only after the previous one is durable", SLOW, async () => {
+test("Raft log on disk: a record is written only after the previous one is durable", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -345,7 +345,7 @@ test("log faults: a record is written only after the previous one is durable", S
   assert.equal((await loadAndGoOn(disk.powerCut([]))).entries.length, 60);
 });
 
-test("log faults: calls that arrive during a sync share the next one", SLOW, async () => {
+test("Raft log on disk: calls that arrive during a sync share the next one", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -364,7 +364,7 @@ test("log faults: calls that arrive during a sync share the next one", SLOW, asy
   assert.equal((await loadAndGoOn(disk.powerCut([]))).entries.length, 19);
 });
 
-test("log faults: calls after close are refused, and calls before load are a bug", SLOW, async () => {
+test("Raft log on disk: calls after close are refused, and calls before load are a bug", SLOW, async () => {
   const disk = new FaultDisk();
   const store = await openLogStore("/raft", { fileSystem: disk });
   assert.throws(() => store.append({ entries: [], hardState: { term: 1, vote: null } }), /loaded before/);
@@ -376,7 +376,7 @@ test("log faults: calls after close are refused, and calls before load are a bug
   await assertFails("shutting-down", store.compact(0, 0));
 });
 
-test("log faults: without a free file descriptor, the log continues in its current segment", SLOW, async () => {
+test("Raft log on disk: without a free file descriptor, the log continues in its current segment", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   disk.before = (what) => {
@@ -390,7 +390,7 @@ test("log faults: without a free file descriptor, the log continues in its curre
   assert.ok((await disk.list(DIR)).length > 1);
 });
 
-test("log faults: by default, the log reserves room for a thousand votes on a full disk", SLOW, async () => {
+test("Raft log on disk: by default, the log reserves room for a thousand votes on a full disk", SLOW, async () => {
   const disk = new FaultDisk();
   const store = await openLogStore(DIR, { fileSystem: disk });
   await store.load();
@@ -403,7 +403,7 @@ for (const [how, taken, atOnce, inAll] of [
   ["is synced in the same call", undefined, ["write", "sync"], ["write", "sync"]],
   ["that is cut short is finished before it is synced", 10, ["write", "write"], ["write", "write", "sync"]],
 ] as const)
-  test(`an urgent append ${how}`, async () => {
+  test(`an urgent append to the Raft log ${how}`, async () => {
     const disk = new FaultDisk();
     const { store } = await openOn(disk, {});
     const seen: string[] = [];

@@ -27,12 +27,12 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     });
   };
 
-  suiteTest("a new log is empty", async (session) => {
+  suiteTest("Raft log: a new log is empty", async (session) => {
     assert.deepEqual(await session.reopen(), { hardState: null, base: { index: 0, term: 0 }, entries: [] });
     assert.deepEqual(await session.reopen(), { hardState: null, base: { index: 0, term: 0 }, entries: [] });
   });
 
-  suiteTest("entries of every kind and size round-trip", async (session) => {
+  suiteTest("Raft log: entries of every kind and size round-trip", async (session) => {
     const { store } = await session.opened();
     const all = [
       entry(1, 1, "", "noop"),
@@ -53,7 +53,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     assert.equal(loaded.hardState, null);
   });
 
-  suiteTest("the latest hard state is kept, with or without a vote", async (session) => {
+  suiteTest("Raft log: the latest hard state is kept, with or without a vote", async (session) => {
     const { store } = await session.opened();
     await store.append({ entries: [], hardState: { term: 3, vote: "b9a5-ü" } });
     await store.append({ entries: [entry(1, 3)], hardState: null });
@@ -66,7 +66,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     assert.deepEqual((await session.reopen()).hardState, { term: 5, vote: "" });
   });
 
-  suiteTest("appending at an existing index replaces the log from that index on", async (session) => {
+  suiteTest("Raft log: appending at an existing index replaces the log from that index on", async (session) => {
     const { store } = await session.opened();
     await store.append({ entries: [entry(1), entry(2), entry(3), entry(4)], hardState: null });
     await store.append({ entries: [entry(3, 2, "new 3")], hardState: { term: 2, vote: null } });
@@ -78,7 +78,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     });
   });
 
-  suiteTest("compaction drops entries up to the index and keeps the rest", async (session) => {
+  suiteTest("Raft log: compaction drops entries up to the index and keeps the rest", async (session) => {
     const { store } = await session.opened();
     await store.append({ entries: [entry(1), entry(2), entry(3), entry(4)], hardState: { term: 1, vote: "a" } });
     await store.compact(2, 1);
@@ -95,7 +95,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     await session.expect(append(entry(6, 2)), { base: { index: 5, term: 2 }, hardState: { term: 1, vote: "a" } });
   });
 
-  suiteTest("reset drops every entry and continues after any given index", async (session) => {
+  suiteTest("Raft log: reset drops every entry and continues after any given index", async (session) => {
     const { store } = await session.opened();
     await store.append({ entries: [entry(1), entry(2), entry(3)], hardState: { term: 1, vote: "a" } });
     await store.reset(1000, 7);
@@ -109,7 +109,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     });
   });
 
-  suiteTest("indexes and terms up to 2^53 are exact", async (session) => {
+  suiteTest("Raft log: indexes and terms up to 2^53 are exact", async (session) => {
     const high = 2 ** 53 - 10;
     const { store } = await session.opened();
     await store.reset(high, high - 1);
@@ -120,7 +120,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     });
   });
 
-  suiteTest("all calls in the same tick take effect, in order", async (session) => {
+  suiteTest("Raft log: all calls in the same tick take effect, in order", async (session) => {
     const { store } = await session.opened();
     const model = new LogModel();
     const done: number[] = [];
@@ -145,13 +145,13 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     assert.equal(printLog(await session.reopen()), printLog(model.state));
   });
 
-  suiteTest("close waits for calls that were not awaited", async (session) => {
+  suiteTest("Raft log: close waits for calls that were not awaited", async (session) => {
     const { store } = await session.opened();
     for (let index = 1; index <= 50; index += 1) void store.append({ entries: [entry(index)], hardState: null });
     assert.equal((await session.reopen()).entries.length, 50);
   });
 
-  suiteTest("a gap or a compacted index is the caller's bug, and nothing is stored", async (session) => {
+  suiteTest("Raft log: a gap or a compacted index is the caller's bug, and nothing is stored", async (session) => {
     const { store } = await session.opened();
     await store.append({ entries: [entry(1), entry(2), entry(3)], hardState: null });
     await store.compact(2, 1);
@@ -165,7 +165,7 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     await session.expect(append(entry(3)), { base: { index: 2, term: 1 } });
   });
 
-  suiteTest("the store matches a model under random calls and reopening", async (session) => {
+  suiteTest("Raft log: the store matches a model under random calls and reopening", async (session) => {
     for (const seed of [1, 2, 3]) {
       const random = seeded(seed * 7919);
       const calls = new RandomCalls(seed, { dataBytesMax: 900, compactEvery: 12, resetEvery: 60 });

@@ -157,7 +157,7 @@ test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI,
   }
 });
 
-test("enrolment is the only call without a certificate, needs TLS, and must be allowed", async () => {
+test("enrolment is the only RPC call without a certificate, needs TLS, and must be allowed", async () => {
   const settings = { ...server.files, ...STRICT };
   const address = await serve(holder(settings, { auto_encrypt: { allow_tls: true } }));
   const newcomer = holder({ ca_file: ours.file });

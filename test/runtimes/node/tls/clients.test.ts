@@ -156,7 +156,7 @@ test("verify_incoming requires a valid client certificate", async () => {
   assert.match(await exchange(open(port, client)), /200 OK/);
 });
 
-test("versions, cipher suites and curves are enforced, or refused where the runtime cannot", async () => {
+test("TLS versions, cipher suites and curves are enforced, or refused where the runtime cannot", async () => {
   const limited = (settings: object) => serve(holder({ ...server.files, ...settings }));
   assert.equal(await exchange(open(await limited({ tls_min_version: "TLSv1_3" }), { maxVersion: "TLSv1.2" })), "");
   const suites = {

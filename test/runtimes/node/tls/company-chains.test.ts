@@ -181,7 +181,7 @@ function verifies(chain: (Made | Buffer)[], trusted: Made = a): boolean {
   return isUnusualButValid(socket, [new X509Certificate(trusted.pem)], "server");
 }
 
-test("the verifier refuses weak keys and signatures, and critical extensions that it does not know", () => {
+test("the TLS verifier refuses weak keys and signatures, and critical extensions that it does not know", () => {
   const rsa = make("C", a, CA, "-newkey rsa:2048");
   const signedBy = (issuer: Made, ...more: string[]) => verifies([make("agent", issuer, NAMES, ANY, ...more), issuer]);
   const withIssuer = (...more: string[]) => signedBy(make("C", a, CA, ...more));
@@ -201,7 +201,7 @@ test("the verifier refuses weak keys and signatures, and critical extensions tha
   for (const [what, isAccepted] of Object.entries(refused)) assert.equal(isAccepted, false, what);
 });
 
-test("the verifier checks the signature and the time of every link, and the root's limits", () => {
+test("the TLS verifier checks the signature and the time of every link, and the root's limits", () => {
   const damaged = (made: Made): Buffer =>
     derOf(made).map((byte, at, all) => byte ^ Number(at === all.length - 1)) as Buffer;
   const links = (...more: string[][]): Made[] => {

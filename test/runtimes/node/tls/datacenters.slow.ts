@@ -17,7 +17,7 @@ const STRICT = { verify_incoming: true, verify_server_hostname: true };
 const QUESTION = "\0\x21\0\x01\0\0\0\x01\0\0\0\0\0\0\x03dc1\x04node\x06consul\0\0\x01\0\x01";
 
 for (const runtime of RUNTIMES)
-  test(`three datacenters with verified TLS and an encrypt key, on ${runtime}`, { timeout: 300_000 }, async (t) => {
+  test(`three datacenters on ${runtime} work with verified TLS and a gossip key`, { timeout: 300_000 }, async (t) => {
     const { path: dir, remove } = temporaryDir();
     const authority = await testAuthority(dir);
     const create = async (datacenter: string) => {

@@ -10,7 +10,7 @@ import { fixture, holder } from "./support.ts";
 
 const { dir, ours, other, server, client } = await fixture();
 
-test("each configuration error names its setting", () => {
+test("each error in the TLS configuration names its setting", () => {
   const { files } = server;
   const [missing, truncated] = [join(dir, "missing"), join(dir, "truncated")];
   writeFileSync(truncated, ours.pem + other.pem.slice(0, 200));
@@ -78,7 +78,7 @@ test("a certificate that expires within ninety days is reported in the log and b
   await agent.running.stop();
 });
 
-test("the file watcher reports a settled change once, even behind a symbolic link", () => {
+test("the certificate file watcher reports a settled change once, even behind a symbolic link", () => {
   const link = join(dir, "current");
   symlinkSync(ours.file, link);
   const watch = new ConfigWatch(() => [link, dir]);
