@@ -164,7 +164,7 @@ test("no import goes against the order of the folders, so the core imports no fe
 });
 
 test("a feature imports only the features before it in the list", () => {
-  const order = /features: .* = \[(.*), onDemand\]/.exec(read("src/features/all.ts"))![1]!.split(", ");
+  const order = /features: .* = \[([\w\s,]*)onDemand/.exec(read("src/features/all.ts"))![1]!.match(/\w+/g)!;
   const rank = (path: string): number => order.indexOf(/^src\/features\/([\w-]+)\//.exec(path)?.[1] ?? "");
   const folders = readdirSync(join(root, "src/features")).filter((name) => !name.includes("."));
   assert.deepEqual(folders.toSorted(), order.toSorted());

@@ -1,6 +1,7 @@
 # The agent reads every .hcl and .json file in this folder.
-# Check them with: proconsul validate /etc/proconsul.d
-# Then start it with: systemctl enable --now proconsul
+# For a secure datacenter, run "proconsul init" or "proconsul init -join", and leave this file as it is.
+# Check the files with: proconsul validate /etc/proconsul.d
+# Then start the agent with: systemctl enable --now proconsul
 
 # The unit also passes this as a flag. To move the data, change both.
 data_dir = "/var/lib/proconsul"

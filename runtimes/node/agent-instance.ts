@@ -9,6 +9,7 @@ import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
 import { exposureWarning, lonelyAdvice, remoteExecWarning } from "../../src/config/start-advice.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
+import { FILES, secretSettings } from "../../src/features/setup/files.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
@@ -82,7 +83,7 @@ export class AgentInstance {
   readonly sink: LogSink;
   readonly #options: InstanceOptions;
   #config: AgentConfig;
-  /** The settings from auto_config. */
+  /** The settings from auto_config, or the secret ones of `init`. */
   #fromServers: ConfigSource[] = [];
   readonly #runtime: Runtime;
   readonly #listeners: Closable[] = [];
@@ -147,6 +148,7 @@ export class AgentInstance {
       sink.report({ type: "log", level: "info", module: "agent", message });
     this.#lastSeen = await trackLastSeen(this.#config, stores.blobs, warn);
     if (this.#config.enrolment.mode === "auto_config") await this.#autoConfigure(stores.blobs, sink);
+    if (this.#config.tls.isManaged) this.#addSettings(await secretSettings(stores.blobs), `repair ${FILES.settings}`);
     const advice = (await stores.blobs.read(CLUSTER_ID_BLOB)) === null ? lonelyAdvice(this.#config) : null;
     const config = await withNodeId(this.#config, stores.blobs);
     const platform = new NodePlatform({
@@ -232,15 +234,16 @@ export class AgentInstance {
 
   async #autoConfigure(blobs: Blobs, { report }: LogSink): Promise<void> {
     const tls = this.#tls as NodeTls;
-    this.#fromServers = [await settingsFromServers(this.#config, { blobs, report, peers: tls.peers as Peers })];
+    const source = await settingsFromServers(this.#config, { blobs, report, peers: tls.peers as Peers });
+    this.#addSettings([source], "delete auto-config.json to ask the servers again");
+  }
+
+  #addSettings(sources: ConfigSource[], remedy: string): void {
+    this.#fromServers = sources;
     const read = this.#readConfig();
-    if ("errors" in read)
-      throw new OperationalError(
-        "refused",
-        `${read.errors.join("; ")}; delete auto-config.json to ask the servers again`,
-      );
+    if ("errors" in read) throw new OperationalError("refused", `${read.errors.join("; ")}; ${remedy}`);
     this.#config = read.config;
-    tls.prepareReload(read.config)();
+    this.#tls?.prepareReload(read.config)();
   }
 
   async #consulDataDir(): Promise<ConsulDataDir | null> {

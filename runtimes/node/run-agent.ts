@@ -12,6 +12,7 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
 import { heapWatch } from "./heap-watch.ts";
+import { invitedConfigDir } from "./invited-start.ts";
 import { print } from "./log-output.ts";
 import { selfCommand } from "./self-command.ts";
 
@@ -31,6 +32,14 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     for (const error of read.errors) console.error(`==> ${error}`);
     for (const line of refusalAdvice(read.errors, flags, interfaceAddresses())) console.error(`    ${line}`);
     return 1;
+  }
+  if (!read.config.dev) {
+    const dir = await invitedConfigDir(read.config).catch((error: unknown) => error as Error);
+    if (dir instanceof Error) {
+      console.error(`==> PROCONSUL_INVITATION: ${dir.message}`);
+      return 1;
+    }
+    if (dir !== null && !flags.configPaths.includes(dir)) return runAgent([`-config-dir=${dir}`, ...args], runtime);
   }
   const { promise: ended, resolve: end } = deferred<number>();
   const starting = (config: AgentConfig, advice: string | null): void => {

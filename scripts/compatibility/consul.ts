@@ -88,7 +88,8 @@ export const CHECKS: Record<string, object> = {
 export const OTHER_KEYS: string[] = list(`
   addresses.dns_tls, audit.*, backup.*, connect.ca_secrets, feature_gates.*, gateway_token, journal.*, kv_replication,
   limits.http_max_request_body_size, migration.*, ports.dns_tls, ports.gateway, remote_datacenters, snapshot_agent,
-  syslog_address, telemetry.otlp_*, tls.internal_rpc.verify_gossip, ui_config.read_only, witness.*`);
+  syslog_address, telemetry.otlp_*, tls.internal_rpc.verify_gossip, tls.managed,
+  ui_config.read_only, witness.*`);
 
 /** How many keys remain. It is fixed, so that a new key of our own cannot be counted as one of Consul's. */
 export const KEY_COUNT = 359;

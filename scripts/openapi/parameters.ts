@@ -147,6 +147,7 @@ const PATH: Record<string, Parameter> = {
   "{method}": [STRING, "The auth method's name."],
   "{node}": [STRING, "The node's name."],
   "{policy}": [STRING, "The policy's ID."],
+  "{invitation}": [STRING, "The invitation's ID."],
   "{query}": [STRING, "The query's ID. To run or explain a query, its name also works."],
   "{role}": [STRING, "The role's ID."],
   "{rule}": [STRING, "The binding rule's ID."],

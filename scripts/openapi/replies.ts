@@ -11,6 +11,7 @@ import type { ServiceSummary } from "../../src/features/page/endpoints/service-s
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
+import type { ShownInvitation } from "../../src/types/invitation.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
@@ -139,6 +140,9 @@ export interface Replies {
   "GET /v1/operator/replication": api.ReplicationStatus;
   "GET /v1/operator/primary": api.PrimaryStatus | api.PrimaryMovePlan;
   "PUT /v1/operator/primary": api.PrimaryMove;
+  "PUT /v1/operator/invitation": ShownInvitation & Record<"Invitation", string>;
+  "GET /v1/operator/invitations": ShownInvitation[];
+  "DELETE /v1/operator/invitation/{invitation}": true;
   "GET /v1/operator/backup": Status<200 | 429, ResultOf<typeof backupStatus>>;
   "GET /v1/operator/migration": MigrationStatus;
   "PUT /v1/operator/migration/copy": MigrationOutcome;

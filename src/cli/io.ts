@@ -6,6 +6,7 @@ import type { ClientStorage } from "../client/storage.ts";
 import type { ClientFetch } from "../client/transport.ts";
 import type { InterfaceAddress } from "../config/address-template/network-interface.ts";
 import type { AgentConfig } from "../config/config-types.ts";
+import type { Peers } from "../platform.ts";
 import type { StateStore } from "../state/store.ts";
 import type { ArchiveAccess } from "../types/object-storage.ts";
 
@@ -86,6 +87,9 @@ export interface CliIo {
   /** Returns the host name and interface addresses. Absent if the runtime does not expose them. */
   machine?(): Promise<MachineInfo>;
 
+  /** Absent if the runtime cannot run an agent with TLS. */
+  installer?(): Promise<Installer>;
+
   /** Where this program's package can be installed from; null if there is no such package. Absent if unsupported. */
   ownPackage?(): Promise<PackageSource | null>;
 
@@ -100,6 +104,23 @@ export interface CliIo {
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;
+}
+
+/** What it takes to prepare a machine for an agent. Every method throws an error that names the path or the address. */
+export interface Installer extends MachineInfo {
+  absolute(path: string): string;
+  /** Creates a directory and its parents, unless it exists. */
+  makeDir(path: string, mode: number): Promise<void>;
+  /** The names in a directory. Empty if it does not exist. */
+  list(path: string): Promise<string[]>;
+  read(path: string): Promise<string>;
+  /** Replaces a file atomically and durably. It then belongs to the directory's owner. */
+  write(path: string, text: string, mode: number): Promise<void>;
+  remove(path: string): Promise<void>;
+  /** Completes a TLS handshake and sends nothing. Returns the certificates that it saw, unverified, in DER. */
+  chainAt(address: string): Promise<Uint8Array[]>;
+  /** Calls agents as one with this configuration would. */
+  peersOf(config: AgentConfig): Peers;
 }
 
 /** A package as npm can install it: by a git or HTTP URL, or from the bytes of a packed archive. */

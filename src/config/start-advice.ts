@@ -42,7 +42,7 @@ export function refusalAdvice(
 /** Returns a hint for a new agent that can neither join nor bootstrap a datacenter, otherwise null. */
 export function lonelyAdvice(config: AgentConfig): string | null {
   const { server, dev, bootstrap, bootstrapExpect, retryJoin } = config;
-  if (dev || retryJoin.addresses.length > 0) return null;
+  if (dev || retryJoin.addresses.length > 0 || config.tls.isManaged) return null;
   const join = "-retry-join=<address of a server>";
   if (!server)
     return `This client knows no server, so it cannot answer requests. Start it with ${join}, or as a first server: -server -bootstrap-expect=1`;

@@ -18,6 +18,7 @@ export function tlsSettingInUse({ ports, tls, anchor }: AgentConfig): string | n
     if (block.certFile !== "") return "tls.cert_file";
     if (hasAuthority(block)) return block.caFile === "" ? "tls.ca_path" : "tls.ca_file";
   }
+  if (tls.isManaged) return "tls.managed";
   if (tls.forChecks) return "enable_agent_tls_for_checks";
   return tls.enrols ? "auto_encrypt.tls or auto_config.enabled" : null;
 }
@@ -26,7 +27,7 @@ export function tlsSettingInUse({ ports, tls, anchor }: AgentConfig): string | n
 export function tlsRules(config: AgentConfig, errors: string[], warnings: string[]): void {
   const { tls, ports, anchor } = config;
   const { internalRpc: rpc, https } = tls;
-  const hasCertificate = (block: TlsListener): boolean => block.certFile !== "" || tls.enrols;
+  const hasCertificate = (block: TlsListener): boolean => block.certFile !== "" || tls.enrols || tls.isManaged;
   const verifying = (setting: string, block: TlsListener, needsCertificate: boolean): void => {
     if (!hasAuthority(block)) errors.push(`${setting} needs an authority: set ca_file or ca_path`);
     if (needsCertificate && !hasCertificate(block))
@@ -40,6 +41,12 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
       errors.push(`tls.${name}: set both cert_file and key_file, or neither`);
     if (block.verifyIncoming) verifying(`tls.${name}.verify_incoming`, block, true);
   }
+  if (tls.isManaged && (rpc.caFile === "" || !rpc.verifyServerHostname || !config.acl.enabled || config.dev))
+    errors.push(
+      'tls.managed needs ca_file, verify_server_hostname, ACLs and a data directory: keep the file of "init"',
+    );
+  if (tls.isManaged && tls.enrols)
+    errors.push("tls.managed cannot be used with auto_encrypt.tls or auto_config.enabled");
   if (tls.verifyGossip) verifying("tls.internal_rpc.verify_gossip", rpc, true);
   // An HTTPS anchor is verified against the system's authorities.
   if (rpc.verifyOutgoing && !anchor.startsWith("https:")) {

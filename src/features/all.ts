@@ -9,6 +9,7 @@ import { login } from "./login/index.ts";
 import { mesh } from "./mesh/index.ts";
 import { migration, type MigrationOptions } from "./migration/index.ts";
 import { page } from "./page/index.ts";
+import { setup } from "./setup/index.ts";
 
 /** The options of `createAgent`. */
 export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
@@ -16,4 +17,14 @@ export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, Mig
 const onDemand: Feature = { rest: lazy(async () => (await import("./rest.ts")).apis) };
 
 /** A later feature wraps a route around an earlier one. */
-export const features: readonly Feature<AgentOptions>[] = [login, ca, mesh, page, migration, backup, history, onDemand];
+export const features: readonly Feature<AgentOptions>[] = [
+  login,
+  ca,
+  mesh,
+  page,
+  migration,
+  backup,
+  history,
+  setup,
+  onDemand,
+];

@@ -7,6 +7,7 @@ import { loginApi } from "./login/api.ts";
 import { meshApi } from "./mesh/api.ts";
 import { migrationApi } from "./migration/api.ts";
 import { pageApi } from "./page/api.ts";
+import { setupApi } from "./setup/api.ts";
 
 /** In the order of all.ts. */
-export const apis: readonly Api[] = [loginApi, caApi, meshApi, pageApi, migrationApi, historyApi];
+export const apis: readonly Api[] = [loginApi, caApi, meshApi, pageApi, migrationApi, historyApi, setupApi];

@@ -36,7 +36,7 @@ export function callerRefusal(config: AgentConfig, caller: PeerCredential, path:
   if (path.startsWith(GOSSIP_PREFIX)) return gossipRefusal(config, caller, path);
   if (path === ENROLL_PATH) {
     if (caller.kind === "plain") return "enrolment requires TLS";
-    if (config.tls.allowsEnrolment) return null;
+    if (config.tls.allowsEnrolment || config.tls.isManaged) return null;
   }
   if (!config.tls.internalRpc.verifyIncoming) return null;
   const needsServer = SERVERS_ONLY.test(path);

@@ -7,6 +7,7 @@ export { autopilotSetCommand, configDeleteCommand, configSetCommand } from "./co
 export { coordinateCommand } from "./coordinate.ts";
 export { federationSetCommand, replicateCommand } from "./federation.ts";
 export { migrationCopyCommand, migrationSetCommand } from "./fence.ts";
+export { invitationCreateCommand, invitationDeleteCommand, invitationUseCommand } from "./invitation.ts";
 export { kvForgetCommand, kvReplicateCommand } from "./kv-replicate.ts";
 export {
   kvCasCommand,

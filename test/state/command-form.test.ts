@@ -14,6 +14,7 @@ import { LEVELS } from "../../src/version.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
+import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
 
 const LINK = "dc2\u0000two/\u0000two/";
 const primary = { Datacenter: "dc2", Epoch: 3, From: "dc1", Family: "dc1" };
@@ -110,6 +111,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "virtual-ip.start": { type: "virtual-ip.start", cidr: "240.0.0.0/4" },
   "virtual-ip.assign": { type: "virtual-ip.assign", service: "web", addresses: ["10.0.0.1"] },
   "timeline.start": { type: "timeline.start", id: "0123456789ab" },
+  ...INVITATION_COMMANDS,
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -140,6 +142,8 @@ function commandsBefore({ type }: Command): readonly Command[] {
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
   if (type === "timeline.start") return [VALID["level.set"]];
+  if (type === "invitation.create") return [{ type: "level.set", level: 3 }];
+  if (type.startsWith("invitation.")) return [{ type: "level.set", level: 3 }, VALID["invitation.create"]];
   const at = Object.keys(ACL_COMMANDS).indexOf(type);
   if (at >= 0) return [VALID["level.set"], ...Object.values(ACL_COMMANDS).slice(0, at)];
   return type === "replicate" ? [...BEFORE, ELSEWHERE] : BEFORE;
@@ -188,7 +192,7 @@ function* damaged(value: unknown, path: string[] = []): Generator<[path: string,
 
 for (const [type, valid] of Object.entries(VALID))
   test(`a damaged ${type} log command is either applied or refused with the field's name`, () => {
-    checkCommand(valid, 2);
+    checkCommand(valid, 3);
     const result = apply(valid);
     assert.ok(result.ok && result.value !== false, JSON.stringify(result));
     if (type === "txn") assert.equal((result.value as TxnOutcome).Errors, null);
@@ -197,7 +201,7 @@ for (const [type, valid] of Object.entries(VALID))
       // Encode and decode it, as if it came from another agent.
       const command = decode(encode(value)) as Command;
       try {
-        checkCommand(command, 2);
+        checkCommand(command, 3);
       } catch (error) {
         assert.ok(error instanceof OperationalError && error.code === "invalid-request", String(error));
         assert.ok(error.message.includes(`field ${path}`), `${path}: ${error.message}`);

@@ -22,6 +22,7 @@ import { loadRelease } from "../system/upgrades/released.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
+import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
 
 const rule = { From: "dc2", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" } as const;
 const LEVEL_1: Command[] = [
@@ -65,6 +66,8 @@ const COMMANDS: Command[] = [
   { type: "migration.set", epoch: 0, record: { ...NO_MIGRATION, Phase: "done" }, minIndex: 0, raisesIndexes: false },
   { type: "virtual-ip.start", cidr: "240.0.0.0/4" },
   { type: "timeline.start", id: "0123456789ab" },
+  INVITATION_COMMANDS["invitation.create"],
+  INVITATION_COMMANDS["invitation.use"],
 ];
 
 const log = new Log();

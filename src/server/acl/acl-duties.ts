@@ -1,4 +1,6 @@
 // The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
+import type { AclToken } from "../../types/acl.ts";
+import type { Unindexed } from "../../types/records.ts";
 import { ANONYMOUS_SECRET_ID, anonymousToken, builtinPolicies } from "../../acl/builtin.ts";
 import { ACL_LEVEL } from "../../acl/rights.ts";
 import { managementToken } from "../../endpoint/acl/token-writes.ts";
@@ -28,6 +30,8 @@ interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers
 
 /** Runs while this server leads with ACLs on. */
 export class AclDuties implements ServerPart {
+  /** More tokens that must exist before a new leader answers requests. */
+  firstTokens: readonly Unindexed<AclToken>[] = [];
   readonly #host: AclDutiesHost;
   #isActive = false;
   #isSetUpDue = false;
@@ -84,11 +88,15 @@ export class AclDuties implements ServerPart {
 
   get #isSetUp(): boolean {
     const { state, federation } = this.#host.server;
-    if (state.level < ACL_LEVEL) return false;
+    if (state.level < ACL_LEVEL || this.#missingToken !== undefined) return false;
     const secrets = [ANONYMOUS_SECRET_ID, this.#host.acl.tokens.initialManagement];
     return (
       !federation.isPrimary || secrets.every((secret) => secret === "" || state.aclTokenBySecret(secret).value !== null)
     );
+  }
+
+  get #missingToken(): Unindexed<AclToken> | undefined {
+    return this.firstTokens.find(({ SecretID }) => this.#host.server.state.aclTokenBySecret(SecretID).value === null);
   }
 
   #release(): void {
@@ -131,6 +139,8 @@ export class AclDuties implements ServerPart {
 
   #initialize(CreateTime: number): Command {
     const { acl, platform } = this.#host;
+    const token = this.#missingToken;
+    if (token !== undefined) return { type: "acl.token-set", token, isNew: true };
     const SecretID = acl.tokens.initialManagement;
     const fields = {
       AccessorID: uuid(platform.random(16)),

@@ -2,6 +2,7 @@
 // policy or role that was renamed or deleted.
 
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { Invitation } from "../../types/invitation.ts";
 import {
   aclDigest,
   aclPages,
@@ -16,6 +17,7 @@ import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-bind
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";
 import { ACL_ROLES_TOPIC, aclRoleTopic } from "../tables/acl-roles.ts";
 import { ACL_GLOBAL_TOKENS_TOPIC, ACL_TOKENS_TOPIC, aclTokenTopic } from "../tables/acl-tokens.ts";
+import { INVITATIONS_TOPIC } from "../tables/invitations.ts";
 import { FederationReads } from "./federation.ts";
 
 /** The ACL reads of `StateStore`. */
@@ -75,6 +77,10 @@ export class AclReads extends FederationReads {
       .flatMap((whole) => aclPages(whole, this.aclRange(whole)))
       .map(({ rows, ...range }) => ({ ...range, digest: aclDigest(rows) }));
     return this.read(digests, ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC, ...(withTokens ? [ACL_GLOBAL_TOKENS_TOPIC] : []));
+  }
+
+  invitations(): Read<readonly Invitation[]> {
+    return this.read(this.tables.invitations.all(), INVITATIONS_TOPIC);
   }
 
   aclAuthMethod(name: string): Read<AclAuthMethod | null> {

@@ -24,3 +24,4 @@ export { virtualIpRange } from "./virtual-ip-range.ts";
 export { virtualIps } from "./virtual-ips.ts";
 export { migration } from "./migration.ts";
 export { timeline } from "./timeline.ts";
+export { invitations } from "./invitations.ts";

@@ -1,0 +1,68 @@
+// Prepares a machine for an agent, on Node, Bun and Deno: its files, and its first calls to the servers.
+import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
+import { dirname, resolve } from "node:path";
+import type { TLSSocket } from "node:tls";
+import type { Installer } from "../../src/cli/io.ts";
+import type { Peers } from "../../src/platform.ts";
+import { OperationalError } from "../../src/types/error.ts";
+import { machineInfo } from "./config-files.ts";
+import { dial } from "./dialler.ts";
+import { readableError } from "./file-error.ts";
+import { NodeTls } from "./tls/agent-tls.ts";
+import { sentChain } from "./tls/deno-chain.ts";
+
+const HANDSHAKE_MS = 5000;
+
+/** The installer of this process. */
+export const nodeInstaller = (): Installer => ({
+  ...machineInfo(),
+  absolute: (path) => resolve(path),
+  makeDir: (path, mode) => naming(path, async () => void (await mkdir(path, { recursive: true, mode }))),
+  list: (path) =>
+    naming(path, () =>
+      readdir(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? [] : Promise.reject(error))),
+    ),
+  read: (path) => naming(path, () => readFile(path, "utf8")),
+  write: (path, text, mode) => naming(path, () => write(path, text, mode)),
+  remove: (path) => naming(path, () => rm(path, { force: true })),
+  async chainAt(address) {
+    const anybody = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
+    const socket = (await dial(address, { timeoutMs: HANDSHAKE_MS }, anybody)) as TLSSocket;
+    try {
+      return sentChain(socket.getPeerCertificate(true)).map(({ raw }) => new Uint8Array(raw));
+    } finally {
+      socket.end().unref();
+    }
+  },
+  peersOf: (config) => new NodeTls(config, () => {}).peers as Peers,
+});
+
+async function naming<T>(path: string, act: () => Promise<T>): Promise<T> {
+  try {
+    return await act();
+  } catch (error) {
+    const isDenied = (error as NodeJS.ErrnoException).code === "EACCES";
+    const advice = isDenied ? ": run it as root, or set -config-dir and -data-dir" : "";
+    throw new OperationalError("storage-failed", readableError(path, error).message + advice, { cause: error });
+  }
+}
+
+async function write(path: string, text: string, mode: number): Promise<void> {
+  const temporary = `${path}.tmp`;
+  // The agent's user may own the directory, so root must not follow a link that it finds there.
+  await rm(temporary, { force: true });
+  const file = await open(temporary, "wx", mode);
+  try {
+    await file.chmod(mode);
+    const { uid, gid } = await stat(dirname(path));
+    if (process.getuid?.() === 0) await file.chown(uid, gid);
+    await file.writeFile(text);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await rename(temporary, path);
+  if (process.platform === "win32") return;
+  const folder = await open(dirname(path), "r");
+  await folder.sync().finally(() => folder.close());
+}

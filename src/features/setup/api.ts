@@ -1,0 +1,11 @@
+// The feature's routes and endpoints.
+import type { Api } from "../../http/feature.ts";
+import { doctorRoutes } from "./doctor/routes.ts";
+import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
+import { invitationRoutes } from "./routes.ts";
+
+/** See `Feature.rest`. */
+export const setupApi: Api = {
+  routes: [...invitationRoutes, ...doctorRoutes],
+  endpoints: [invitationCreate, invitationDelete, invitationList, invitationUse],
+};

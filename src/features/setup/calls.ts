@@ -1,0 +1,65 @@
+// The two calls of a machine that has no valid certificate: to join, and to renew. They are not sealed, because a new
+// machine has no gossip key. So the caller must have verified the server by TLS.
+import { decode, encode } from "../../codec/value.ts";
+import type { Peers } from "../../platform.ts";
+import { decodeReply } from "../../rpc/envelope.ts";
+import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { concat, equal, utf8 } from "../../util/bytes.ts";
+import { loadPki } from "../ca/pki/index.ts";
+import type { SignedCertificate } from "./authority.ts";
+
+const MARK = utf8("setup/1\n");
+/** Covers an election. */
+const CALL_MS = 15_000;
+
+/** Shows an invitation. `wallMs` is the caller's clock. */
+export interface Join {
+  readonly secret: Uint8Array;
+  readonly node: string;
+  readonly csr: string;
+  readonly wallMs: number;
+}
+
+/** Asks for a client agent's next certificate. */
+export interface Renewal {
+  readonly token: string;
+  readonly node: string;
+  readonly csr: string;
+}
+
+/** The tokens that a machine gets, by their names in `acl.tokens`. */
+export type JoinTokens = Partial<Record<"agent" | "dns" | "replication", string>>;
+
+/** The reply to `Join`. */
+export interface Welcome {
+  readonly datacenter: string;
+  readonly primaryDatacenter: string;
+  /** The servers' gossip addresses: in the LAN pool, or in the WAN pool for a new datacenter. */
+  readonly members: readonly string[];
+  readonly gossipKey: string;
+  readonly tokens: JoinTokens;
+  /** What only a server gets. Null for a client agent. */
+  readonly server: { readonly authority: string; readonly caSecrets: readonly string[] } | null;
+  /** Null for a server, which signs its own. */
+  readonly certificate: SignedCertificate | null;
+}
+
+/** The encoded call, or null if the bytes are another feature's. */
+export const callIn = (bytes: Uint8Array): Uint8Array | null =>
+  equal(bytes.subarray(0, MARK.length), MARK) ? bytes.subarray(MARK.length) : null;
+
+async function call(peers: Peers, address: string, body: Join | Renewal): Promise<unknown> {
+  return decode(decodeReply(await peers.call(address, ENROLL_PATH, concat([MARK, encode(body)]), CALL_MS)));
+}
+
+/** @throws OperationalError */
+export const askToJoin = (peers: Peers, address: string, join: Join): Promise<Welcome> =>
+  call(peers, address, join) as Promise<Welcome>;
+
+/** @throws OperationalError */
+export const askToRenew = (peers: Peers, address: string, renewal: Renewal): Promise<SignedCertificate> =>
+  call(peers, address, renewal) as Promise<SignedCertificate>;
+
+/** A signing request that asks for the machine's address, so that its HTTPS port can be verified. */
+export const requestFor = async (key: string, address: string): Promise<string> =>
+  (await loadPki()).createRequest(key, { ipAddresses: [address] });

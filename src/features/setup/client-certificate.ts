@@ -1,0 +1,59 @@
+// The feature on a client agent. It renews with its node's token, so it can do so after its certificate has expired.
+import type { Agent } from "../../agent/agent.ts";
+import type { Part } from "../../agent/part.ts";
+import { OperationalError } from "../../types/error.ts";
+import { utf8 } from "../../util/bytes.ts";
+import { list, number, record, text } from "../../util/shape-check.ts";
+import { askInTurn } from "../ca/enrolment-call.ts";
+import { loadPki } from "../ca/pki/index.ts";
+import { askToRenew, requestFor } from "./calls.ts";
+import { FILES, type KeptCertificate, readOwn } from "./files.ts";
+import { renewing } from "./renewing.ts";
+
+const SERVERS_KEPT_MAX = 16;
+
+const form = record<KeptCertificate>({
+  chain: text,
+  key: text,
+  notBeforeMs: number,
+  notAfterMs: number,
+  servers: list(text),
+});
+
+/** @throws OperationalError if the saved certificate is missing or damaged. */
+export async function keepCertificate(agent: Agent): Promise<Part> {
+  const { config, platform, tokens, log } = agent;
+  let kept = parsed(await readOwn(platform.blobs, FILES.certificate));
+  let known = (): string[] => [];
+  const part = renewing(agent, kept, async () => {
+    const key = await (await loadPki()).generateKey();
+    const renewal = { token: tokens.agent, node: config.nodeName, csr: await requestFor(key, config.advertiseAddress) };
+    const servers = [...new Set([...known(), ...kept.servers])].slice(0, SERVERS_KEPT_MAX);
+    kept = { ...(await askInTurn(servers, (address) => askToRenew(platform.peers, address, renewal))), key, servers };
+    await platform.blobs
+      .write(FILES.certificate, utf8(JSON.stringify(kept)))
+      .catch((error: unknown) => log.error("failed to save the agent's certificate", { error }));
+    return kept;
+  });
+  return {
+    ...part,
+    start() {
+      // The pool has no members before the start.
+      known = () => agent.lan.servers.map(({ address }) => address);
+      part.start?.();
+    },
+  };
+}
+
+function parsed(file: string): KeptCertificate {
+  try {
+    const kept = JSON.parse(file) as KeptCertificate;
+    if (form(kept) === null) return kept;
+  } catch {
+    // The parser's message would quote the key.
+  }
+  throw new OperationalError(
+    "storage-failed",
+    `${FILES.certificate} in the data directory is damaged: set this machine up again with "proconsul init -join"`,
+  );
+}

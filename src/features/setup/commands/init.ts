@@ -1,0 +1,101 @@
+// `init`: sets this machine up for a secure datacenter. Not in Consul.
+import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import type { Installer } from "../../../cli/io.ts";
+import { privateIpv4 } from "../../../config/address-template/network-interface.ts";
+import { buildConfig } from "../../../config/agent-config.ts";
+import { agentFlagSpecs, parseAgentFlags } from "../../../config/agent-flags.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
+import { fileText } from "../../../config/file-text.ts";
+import { FILES } from "../files.ts";
+import { parseInvitation } from "../invitation-text.ts";
+
+const CONFIG_DIR = "/etc/proconsul.d";
+const DATA_DIR = "/var/lib/proconsul";
+const HTTP_PORT = 8500;
+const PORTS = ["http", "https", "dns", "server", "serf-lan", "serf-wan"];
+/** These mean what they mean for `agent`. */
+const AGENT_FLAGS = ["datacenter", "node", "bind", "advertise", ...PORTS.map((name) => `${name}-port`)];
+
+/** The command. */
+export const init: Command = {
+  name: "init",
+  synopsis: "Sets this machine up for a secure datacenter",
+  help: `Creates the keys of a new datacenter, and makes this machine its first server.
+ACLs deny by default, gossip is encrypted, and agents use mutual TLS.
+
+    $ proconsul init
+
+Every other machine joins with an invitation from "proconsul invite create":
+
+    $ proconsul init -join=-
+
+It starts no agent, and changes nothing on a machine that has data or keys.`,
+  flags: [
+    ...agentFlagSpecs.filter(({ name }) => AGENT_FLAGS.includes(name)),
+    {
+      name: "config-dir",
+      type: "string",
+      placeholder: "path",
+      usage: `Where to write init.hcl. The default is ${CONFIG_DIR}.`,
+    },
+    {
+      name: "data-dir",
+      type: "string",
+      placeholder: "path",
+      usage: `Where to keep the keys and the data. The default is ${DATA_DIR}.`,
+    },
+    {
+      name: "join",
+      type: "string",
+      placeholder: "invitation",
+      usage: 'Joins with an invitation: "-" reads it from standard input, and "@FILE" from a file.',
+    },
+  ],
+  async run(call) {
+    const { flags, io } = call;
+    if (io.installer === undefined) throw new CliError("init needs Node, Bun or Deno");
+    if (flags.has("join") && flags.has("datacenter"))
+      throw new UsageError("-datacenter cannot be used with -join: the invitation names it");
+    const invitation = flags.has("join")
+      ? parseInvitation(fileText(await call.readOperand(flags.string("join"))))
+      : null;
+    const host = await io.installer();
+    const configDir = host.absolute(flags.string("config-dir") || CONFIG_DIR);
+    const config = configOf(call, host);
+    const given = PORTS.filter((name) => flags.has(`${name}-port`));
+    const ports = Object.fromEntries(given.map((name) => [name.replace("-", "_"), flags.number(`${name}-port`)]));
+    const { AGENT_FILE, initialize } = await import("../init/initialize.ts");
+    const { isServer, datacenter, caFile } = await initialize({ config, ports, configDir, invitation }, host, io);
+
+    const token = `${config.dataDir}/${FILES.managementToken}`;
+    if (invitation === null) {
+      call.print(`Wrote ${configDir}/${AGENT_FILE} and the keys of datacenter ${datacenter}.`);
+      call.print(`The management token is in ${token}. Keep a copy elsewhere.`);
+    } else call.print(`Joined ${datacenter} as ${isServer ? "server" : "client agent"} ${config.nodeName}.`);
+    const isPackaged = configDir === CONFIG_DIR && config.dataDir === DATA_DIR;
+    const start = `proconsul agent -config-dir=${forShell(configDir)}`;
+    call.print(`Start the agent:\n  ${isPackaged ? `systemctl enable --now proconsul   # or: ${start}` : start}`);
+    if (invitation !== null) return 0;
+    const { http } = config.ports;
+    const address = http === HTTP_PORT || http <= 0 ? "" : ` CONSUL_HTTP_ADDR=127.0.0.1:${http}`;
+    call.print(
+      `Then let the command line reach it:\n  export CONSUL_HTTP_TOKEN_FILE=${forShell(token)} CONSUL_CACERT=${forShell(caFile)}${address}`,
+    );
+    return 0;
+  },
+};
+
+/** What an agent with these flags would make of this machine. @throws CliError */
+function configOf({ flags }: Invocation, host: Installer): AgentConfig {
+  const words = AGENT_FLAGS.filter((name) => flags.has(name)).map((name) => `-${name}=${String(flags.get(name))}`);
+  const parsed = parseAgentFlags([...words, `-data-dir=${host.absolute(flags.string("data-dir") || DATA_DIR)}`]);
+  if ("error" in parsed) throw new UsageError(parsed.error);
+  const result = buildConfig({ sources: [], flags: parsed, hostname: host.hostname, interfaces: host.interfaces });
+  if (!("errors" in result)) return result.config;
+  if (!result.errors.some((error) => /private IPv4 address/.test(error))) throw new CliError(result.errors.join("\n"));
+  const found = privateIpv4(host.interfaces ?? []);
+  const has = found.length === 0 ? "no private address" : `several private addresses: ${found.join(", ")}`;
+  throw new CliError(`This machine has ${has}. Set -advertise to the one at which other agents reach it.`);
+}
+
+const forShell = (word: string): string => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);

@@ -1,0 +1,109 @@
+// `invite`: creates, lists and deletes the invitations with which machines join. Not in Consul.
+import { type Command, UsageError } from "../../../cli/command.ts";
+import { attempt } from "../../../cli/error-text.ts";
+import { columns } from "../../../cli/table.ts";
+import { segment } from "../../../client/transport.ts";
+import type { ShownInvitation } from "../../../types/invitation.ts";
+import { formatDuration } from "../../../util/duration.ts";
+
+const PATH = "operator/invitation";
+
+const roleOf = ({ Server, Datacenter }: ShownInvitation): string =>
+  Datacenter !== "" ? `first server of ${Datacenter}` : Server ? "server" : "client agent";
+
+const create: Command = {
+  name: "invite create",
+  synopsis: "Creates an invitation",
+  help: `Prints an invitation for "proconsul init -join". By default it admits one
+client agent, and is valid for one hour. It needs acl = "write".
+
+    $ proconsul invite create -server -uses=2
+
+An invitation for a server grants everything. It is shown only once.
+
+With -datacenter and the name of a datacenter that does not exist yet, it admits
+that datacenter's first server.`,
+  http: true,
+  flags: [
+    { name: "server", type: "bool", usage: "Admits servers instead of client agents." },
+    { name: "uses", type: "int", usage: "How many machines it admits. The default is 1." },
+    { name: "ttl", type: "duration", usage: "How long it is valid. The default is 1h, and a server's limit is 24h." },
+    { name: "node", type: "string", usage: "Admits only a machine with this node name." },
+  ],
+  async run(call) {
+    const { flags } = call;
+    for (const name of ["uses", "ttl"])
+      if (flags.number(name, 1) <= 0) throw new UsageError(`-${name} must be above 0`);
+    const { transport } = await call.client();
+    // For every other command, the flag selects a datacenter that exists.
+    const named = flags.string("datacenter");
+    const here = { datacenter: "" };
+    const known = named === "" ? [] : (await transport.read<string[]>("catalog/datacenters", here)).value;
+    const isNew = named !== "" && !known.includes(named);
+    const body = {
+      Server: flags.bool("server") || isNew,
+      Datacenter: isNew ? named : "",
+      Node: flags.string("node"),
+      Uses: flags.number("uses", 1),
+      TTL: flags.has("ttl") ? formatDuration(flags.number("ttl")) : "",
+    };
+    const made = await attempt("Failed to create the invitation", () =>
+      transport.write<ShownInvitation & { Invitation: string }>("PUT", PATH, isNew ? here : {}, {}, body),
+    );
+    // Only the invitation goes to standard output, so that it can be piped.
+    call.print(made.Invitation);
+    call.warn(`It admits ${made.Uses} × ${roleOf(made)} until ${made.ExpirationTime}. Its ID is ${made.ID}.`);
+    return 0;
+  },
+};
+
+const list: Command = {
+  name: "invite list",
+  synopsis: "Lists the invitations, and who used them",
+  http: true,
+  flags: [{ name: "format", type: "string", usage: 'The output format: "pretty" or "json".' }],
+  async run(call) {
+    const format = call.flags.string("format", "pretty");
+    if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
+    const { transport } = await call.client();
+    const { value } = await attempt("Failed to list the invitations", () =>
+      transport.read<ShownInvitation[]>(`${PATH}s`, call.reads),
+    );
+    const rows = value.map((each) => [
+      each.ID,
+      roleOf(each),
+      `${each.UsedBy.length} of ${each.Uses}`,
+      each.ExpirationTime,
+      each.CreatedBy,
+      each.UsedBy.map(({ Node }) => Node).join(", "),
+    ]);
+    if (format === "json") call.print(JSON.stringify(value, null, 4));
+    else if (rows.length === 0) call.warn("There are no invitations.");
+    else call.print(columns([["ID", "For", "Used", "Expires", "Made by", "Used by"], ...rows]));
+    return 0;
+  },
+};
+
+const remove: Command = {
+  name: "invite delete",
+  synopsis: "Deletes an invitation",
+  operands: "[options] ID",
+  help: "Machines that have used it stay, and so do their tokens.",
+  http: true,
+  async run(call) {
+    const id = call.operand("ID");
+    if (id.startsWith("pci1_")) throw new UsageError('Give the ID from "proconsul invite list", not the invitation');
+    const { transport } = await call.client();
+    await attempt("Failed to delete the invitation", () => transport.write("DELETE", `${PATH}/${segment(id)}`));
+    call.print(`Deleted invitation ${id}.`);
+    return 0;
+  },
+};
+
+/** The group and its commands. */
+export const inviteCommands: readonly Command[] = [
+  { name: "invite", synopsis: "Invites machines to a secure datacenter" },
+  create,
+  list,
+  remove,
+];

@@ -1,0 +1,82 @@
+// Creates, lists, deletes and spends invitations. Not in Consul.
+import { toRead, toWrite } from "../../acl/rights.ts";
+import type { AgentAction } from "../../agent/actions/action.ts";
+import { type CommandEndpoint, everything, keyOf, noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
+import { refused, valueOf } from "../../server/consensus/proposal-errors.ts";
+import { noInvitation } from "../../state/invitation.ts";
+import { fold } from "../../state/key.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
+import type { Join, JoinTokens } from "./calls.ts";
+
+/** What `invite create` asks for. */
+export interface InvitationRequest extends InvitationTerms {
+  ttlMs: number;
+}
+
+/** What the leader grants to a machine. */
+export interface Admitted extends Pick<InvitationTerms, "Server" | "Datacenter"> {
+  readonly tokens: JoinTokens;
+}
+
+/** The leader's side of invitations. */
+export interface Inviter {
+  create(request: InvitationRequest, accessor: string): Promise<{ invitation: Invitation; text: string }>;
+  use(join: Omit<Join, "wallMs">): Promise<Admitted>;
+}
+
+/** By agent. Only a server that `init` set up has one. */
+export const inviters: WeakMap<object, Inviter> = new WeakMap();
+
+function inviterOf(agent: object): Inviter {
+  const inviter = inviters.get(agent);
+  if (inviter !== undefined) return inviter;
+  throw new OperationalError(
+    "refused",
+    'Invitations need servers that were set up by "proconsul init", and the leader was not',
+  );
+}
+
+const ON_LEADER = { kind: "action", at: "leader", isWrite: true } as const;
+
+/** Needs `acl = "write"`, because an invitation for a server grants everything. */
+export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invitation; text: string }> = {
+  ...ON_LEADER,
+  name: "invitation.create",
+  needs: () => [toWrite("acl")],
+  run: (agent, request, { asker }) => inviterOf(agent).create(request, agent.gate.peek(asker)?.accessorId ?? ""),
+};
+
+/** The invitation's secret stands in for a token. */
+export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
+  ...ON_LEADER,
+  name: "invitation.use",
+  isClosedAtGateway: true,
+  needs: noToken,
+  run: (agent, join) => inviterOf(agent).use(join),
+};
+
+/** All invitations, without the hashes of their secrets. */
+export const invitationList: QueryEndpoint<null, readonly Invitation[]> = {
+  kind: "query",
+  name: "invitation.list",
+  needs: () => [toRead("acl")],
+  visible: everything,
+  run(state) {
+    const read = state.invitations();
+    return { ...read, value: read.value.map((each) => ({ ...each, SecretHash: "" })) };
+  },
+  key: () => keyOf("invitation.list"),
+};
+
+/** Deletes an invitation by its ID. */
+export const invitationDelete: CommandEndpoint<string, true> = {
+  kind: "command",
+  name: "invitation.delete",
+  needs: () => [toWrite("acl")],
+  prepare({ state }, id) {
+    // Below level 3 there is none, and the command would be refused for its level.
+    if (!state.invitations().value.some(({ ID }) => ID === fold(String(id)))) throw refused(noInvitation(String(id)));
+    return { command: { type: "invitation.delete", id }, reply: (result) => valueOf(result) as true };
+  },
+};

@@ -1,0 +1,58 @@
+// What `init` keeps in the data directory. Every file holds a secret, or permits something.
+import type { ConfigSource } from "../../config/merge.ts";
+import type { Blobs } from "../../platform.ts";
+import { OperationalError } from "../../types/error.ts";
+import { text } from "../../util/bytes.ts";
+
+/** The names of the files. */
+export const FILES = {
+  /** The settings that are secret, such as the gossip key and the agent's tokens. */
+  settings: "init-settings.json",
+  /** On a server: the agents' authority, and then its key. */
+  authority: "agent-authority.pem",
+  /** On a client agent: a `KeptCertificate`. */
+  certificate: "agent-certificate.json",
+  /** Lets this server start a new group, once. */
+  mayFound: "may-found",
+  /** For the operator. The agent reads it only while it founds the datacenter. */
+  managementToken: "management.token",
+  /** Exists while `init` has not finished. It holds the machine's key, so that a repeat spends no second use. */
+  unfinished: "init-unfinished",
+} as const;
+
+/** A certificate with its key. Times are epoch milliseconds. */
+export interface HeldCertificate {
+  /** The agent's certificate, and then the authority's. */
+  readonly chain: string;
+  readonly key: string;
+  readonly notBeforeMs: number;
+  readonly notAfterMs: number;
+}
+
+/** A client agent's certificate, and the `host:port` of the servers that can renew it. */
+export interface KeptCertificate extends HeldCertificate {
+  readonly servers: readonly string[];
+}
+
+/** @throws OperationalError that says how to set the machine up again. */
+export async function readOwn(blobs: Blobs, name: string): Promise<string> {
+  const bytes = await blobs.read(name);
+  if (bytes !== null) return text(bytes);
+  throw new OperationalError(
+    "refused",
+    `tls.managed: the data directory has no ${name}. If it was wiped, delete init.hcl and tls/agent-ca.pem, empty the ` +
+      'directory, and join again with "proconsul init -join"',
+  );
+}
+
+/** The settings that init.hcl leaves out. The agent's own files override them. @throws as `readOwn` */
+export async function secretSettings(blobs: Blobs): Promise<ConfigSource[]> {
+  const sources: ConfigSource[] = [
+    { name: FILES.settings, format: "json", text: await readOwn(blobs, FILES.settings) },
+  ];
+  // Later starts leave it out, so that the token stays deleted once the operator has replaced it.
+  const token = (await blobs.read(FILES.mayFound)) && (await blobs.read(FILES.managementToken));
+  if (token === null) return sources;
+  const settings = { acl: { tokens: { initial_management: text(token).trim() } } };
+  return [...sources, { name: FILES.managementToken, format: "json", text: JSON.stringify(settings) }];
+}

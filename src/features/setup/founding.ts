@@ -1,0 +1,46 @@
+// Starts a new group on the server where `init` ran first, and creates that server's own tokens. The permission is a
+// file that is then deleted, so a server that loses its log cannot found a second datacenter.
+import { ACL_LEVEL } from "../../acl/rights.ts";
+import type { Agent } from "../../agent/agent.ts";
+import { serverAddress } from "../../agent/pool/member-address.ts";
+import type { ServerPart } from "../../server/part.ts";
+import { FILES } from "./files.ts";
+import { newToken } from "./tokens.ts";
+
+const RETRY_MS = 1000;
+
+/** The part for a server that has the permission. */
+export function founding(agent: Agent): ServerPart {
+  const { config, platform, server, timers, log, datacenter } = agent;
+  const { aclDuties } = server;
+  const { tokens } = config.acl;
+  const holder = { node: config.nodeName, datacenter, origin: "init" };
+  aclDuties.firstTokens = (["agent", "dns"] as const).map((kind) => newToken(kind, holder, platform, tokens[kind]));
+  let isBusy = false;
+  const finish = async (): Promise<void> => {
+    // The caller may be in the middle of applying an entry.
+    await Promise.resolve();
+    await aclDuties.settingUp;
+    // Without the file, the next start would create none of them.
+    const secrets = [tokens.agent, tokens.dns, tokens.initialManagement].filter((secret) => secret !== "");
+    if (secrets.some((secret) => server.state.aclTokenBySecret(secret).value === null))
+      throw new Error("its tokens are not stored yet");
+    aclDuties.firstTokens = [];
+    await platform.blobs.delete(FILES.mayFound);
+  };
+  const step = (): void => {
+    if (isBusy || !server.leading || server.state.level < ACL_LEVEL) return;
+    isBusy = true;
+    finish().catch(async (error: unknown) => {
+      log.warn("failed to finish the new datacenter, will retry", { error });
+      await timers.sleep(RETRY_MS);
+      isBusy = false;
+      step();
+    });
+  };
+  return {
+    started: () => server.bootstrap({ servers: [{ id: config.nodeId, address: serverAddress(config), voter: true }] }),
+    led: step,
+    commandDone: step,
+  };
+}

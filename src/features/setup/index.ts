@@ -1,0 +1,21 @@
+// A secure datacenter in one command: `init`, invitations, certificates that renew themselves, and `doctor`.
+// See DESIGN.md.
+import type { Feature } from "../../http/feature.ts";
+import { lazy } from "../../util/lazy.ts";
+
+const loadServer = lazy(() => import("./server.ts"));
+const loadClient = lazy(() => import("./client-certificate.ts"));
+
+/** The feature. */
+export const setup: Feature = {
+  gatewayRoutes: [
+    [/^invitation\.create$/, "operator/invitation"],
+    [/^invitation\.list$/, "operator/invitations"],
+    [/^invitation\.delete$/, "operator/invitation/*"],
+  ],
+  async attach(agent) {
+    const { tls, server } = agent.config;
+    if (!tls.isManaged) return null;
+    return server ? (await loadServer()).attachServer(agent) : (await loadClient()).keepCertificate(agent);
+  },
+};

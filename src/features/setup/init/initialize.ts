@@ -1,0 +1,145 @@
+// Sets a machine up, as the first server or by an invitation. No agent runs meanwhile. init.hcl is written last, and
+// until then a marker lets the same command start over.
+import type { Installer } from "../../../cli/io.ts";
+import { buildConfig } from "../../../config/agent-config.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { encodeBase64 } from "../../../util/base64.ts";
+import { uuid } from "../../../util/bytes.ts";
+import { loadPki } from "../../ca/pki/index.ts";
+import { checkHolder } from "../../ca/signing-request.ts";
+import { AgentAuthority, newAuthority, type SigningHost } from "../authority.ts";
+import { requestFor, type Welcome } from "../calls.ts";
+import { FILES, type KeptCertificate } from "../files.ts";
+import type { InvitationText } from "../invitation-text.ts";
+import { agentFile, type Machine } from "./agent-file.ts";
+import { type JoinClock, pinnedAuthority, welcomeFor } from "./joining.ts";
+
+/** The files in the configuration directory. */
+export const AGENT_FILE = "init.hcl";
+/** In a folder, because an agent warns about other files among its settings. */
+const CA_DIR = "tls";
+const CA_FILE = `${CA_DIR}/agent-ca.pem`;
+const SECRET = 0o600;
+const PUBLIC = 0o644;
+const KEY_BYTES = 32;
+
+/** What to set up. */
+export interface InitRequest extends Pick<Machine, "config" | "ports" | "followsAddress"> {
+  /** An absolute path, like `config.dataDir`. */
+  readonly configDir: string;
+  /** Null founds a new datacenter. */
+  readonly invitation: InvitationText | null;
+}
+
+/** @throws OperationalError. After a refusal for existing data, nothing has changed. */
+export async function initialize(
+  request: InitRequest,
+  host: Installer,
+  clock: JoinClock & SigningHost,
+): Promise<Machine> {
+  const { config, configDir, invitation } = request;
+  const inData = (name: string): string => `${config.dataDir}/${name}`;
+  checkHolder({ kind: "node", name: config.nodeName });
+  const isRepeat = await checkUnused(request, host);
+  const base = { ...request, caFile: `${configDir}/${CA_FILE}`, join: [], joinWan: [] };
+  const { datacenter, domain } = invitation ?? config;
+  const first: Machine = { ...base, isServer: invitation === null, datacenter, primaryDatacenter: datacenter, domain };
+  const asCaller = checked(first, host);
+  const pinned = invitation && (await pinnedAuthority(invitation, host, clock));
+
+  await host.makeDir(config.dataDir, 0o700);
+  await host.makeDir(configDir, 0o755);
+  await host.makeDir(`${configDir}/${CA_DIR}`, 0o755);
+  const key = isRepeat ? await host.read(inData(FILES.unfinished)) : await (await loadPki()).generateKey();
+  await host.write(inData(FILES.unfinished), key, SECRET);
+  // An earlier attempt may have had another role.
+  for (const name of Object.values(FILES)) if (name !== FILES.unfinished) await host.remove(inData(name));
+
+  let welcome: Welcome;
+  if (invitation === null || pinned === null) {
+    const authority = await AgentAuthority.open(await newAuthority(clock), clock);
+    await host.write(first.caFile, authority.certificate, PUBLIC);
+    await host.write(inData(FILES.managementToken), `${uuid(clock.random(16))}\n`, SECRET);
+    const [gossipKey = "", caSecret = ""] = [1, 2].map(() => encodeBase64(clock.random(KEY_BYTES)));
+    const server = { authority: authority.pem, caSecrets: [caSecret] };
+    welcome = {
+      datacenter,
+      primaryDatacenter: datacenter,
+      members: [],
+      gossipKey,
+      tokens: {},
+      server,
+      certificate: null,
+    };
+  } else {
+    await host.write(first.caFile, pinned, PUBLIC);
+    const join = { node: config.nodeName, csr: await requestFor(key, config.advertiseAddress) };
+    welcome = await welcomeFor(invitation, host.peersOf(asCaller), join, clock);
+  }
+
+  const isFounder = invitation === null || welcome.datacenter !== invitation.datacenter;
+  const { server, certificate, members, primaryDatacenter } = welcome;
+  const machine: Machine = {
+    ...first,
+    isServer: server !== null,
+    datacenter: welcome.datacenter,
+    primaryDatacenter,
+    ...(isFounder ? { joinWan: members } : { join: members }),
+  };
+  checked(machine, host);
+  // A founder creates these two once it leads.
+  const tokens = {
+    ...(isFounder && { agent: uuid(clock.random(16)), dns: uuid(clock.random(16)) }),
+    ...welcome.tokens,
+  };
+  const secrets = {
+    encrypt: welcome.gossipKey,
+    acl: { tokens },
+    ...(server && { connect: { ca_secrets: server.caSecrets } }),
+  };
+  await host.write(inData(FILES.settings), `${JSON.stringify(secrets, null, 2)}\n`, SECRET);
+  if (server !== null) await host.write(inData(FILES.authority), server.authority, SECRET);
+  if (certificate !== null) {
+    const kept: KeptCertificate = { ...certificate, key, servers: invitation?.servers ?? [] };
+    await host.write(inData(FILES.certificate), JSON.stringify(kept), SECRET);
+  }
+  if (isFounder) await host.write(inData(FILES.mayFound), "", SECRET);
+  await host.write(`${configDir}/${AGENT_FILE}`, agentFile(machine), PUBLIC);
+  await host.remove(inData(FILES.unfinished));
+  return machine;
+}
+
+/** Returns true if an earlier `init` was interrupted. @throws OperationalError if there are data or keys. */
+async function checkUnused({ config: { dataDir }, configDir }: InitRequest, host: Installer): Promise<boolean> {
+  const stored = await host.list(dataDir);
+  const isRepeat = stored.includes(FILES.unfinished);
+  const own: readonly string[] = isRepeat ? Object.values(FILES) : [];
+  const isLeftOver = (name: string): boolean =>
+    own.includes(name) || name.endsWith(".tmp") || name === "lost+found" || `${dataDir}/${name}` === configDir;
+  const present = [
+    ...(await host.list(configDir)),
+    ...(await host.list(`${configDir}/${CA_DIR}`)).map((name) => `${CA_DIR}/${name}`),
+  ];
+  const configured = isRepeat ? [] : [AGENT_FILE, CA_FILE].filter((name) => present.includes(name));
+  const found = [
+    ...configured.map((name) => `${configDir}/${name}`),
+    ...stored.filter((name) => !isLeftOver(name)).map((name) => `${dataDir}/${name}`),
+  ];
+  if (found.length === 0) return isRepeat;
+  throw new OperationalError(
+    "conflict",
+    `${found[0]} exists, so this machine has been set up before. Nothing was changed. ` +
+      "To set up another agent, use -config-dir and -data-dir.",
+  );
+}
+
+/** The configuration that the machine's file gives. @throws OperationalError if an agent would refuse it. */
+function checked(machine: Machine, { hostname, interfaces }: Installer): AgentConfig {
+  const sources = [
+    { name: AGENT_FILE, format: "hcl", text: agentFile({ ...machine, followsAddress: false }) } as const,
+  ];
+  const result = buildConfig({ sources, flags: null, hostname, interfaces });
+  if ("errors" in result) throw new OperationalError("invalid-request", result.errors.join("; "));
+  return result.config;
+}

@@ -1,0 +1,77 @@
+// Shows an invitation to its servers. The secret goes only to a server that the pinned authority has signed.
+import { sha256 } from "@noble/hashes/sha2.js";
+import type { Installer } from "../../../cli/io.ts";
+import type { Peers } from "../../../platform.ts";
+import { type ErrorCode, OperationalError } from "../../../types/error.ts";
+import { encodeBase64 } from "../../../util/base64.ts";
+import { equal } from "../../../util/bytes.ts";
+import { messageOf } from "../../../util/reason-of.ts";
+import { loadPki } from "../../ca/pki/index.ts";
+import { askToJoin, type Join, type Welcome } from "../calls.ts";
+import type { InvitationText } from "../invitation-text.ts";
+
+/** How long to go on while the servers have no leader, or a reply is lost. */
+const PATIENCE_MS = 60_000;
+const PAUSE_MS = 500;
+/** Another attempt would get the same answer. */
+const FINAL: ReadonlySet<ErrorCode> = new Set(["permission-denied", "conflict", "invalid-request"]);
+
+/** The clocks of the joining machine. */
+export interface JoinClock {
+  now(): number;
+  wall(): number;
+  sleep(ms: number): Promise<void>;
+}
+
+const pemOf = (der: Uint8Array): string =>
+  `-----BEGIN CERTIFICATE-----\n${encodeBase64(der).replaceAll(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
+
+/** Finds the pinned authority's certificate in a server's handshake. @throws OperationalError */
+export async function pinnedAuthority(
+  { servers, authorityHash }: InvitationText,
+  host: Installer,
+  clock: JoinClock,
+): Promise<string> {
+  const reasons: string[] = [];
+  for (const address of servers) {
+    const chain = await host.chainAt(address).catch((error: unknown) => void reasons.push(messageOf(error)));
+    if (chain === undefined) continue;
+    const authority = chain.find((der) => equal(sha256(der), authorityHash));
+    if (authority === undefined) {
+      reasons.push(`${address} has a certificate of another authority`);
+      continue;
+    }
+    // The server's own check of the clock comes only after a handshake, which this would fail.
+    const { notBeforeMs, notAfterMs } = (await loadPki()).readCertificate(pemOf(chain[0]!));
+    const offMs = Math.max(notBeforeMs - clock.wall(), clock.wall() - notAfterMs);
+    if (offMs <= 0) return pemOf(authority);
+    const way = clock.wall() < notBeforeMs ? "behind" : "ahead of";
+    reasons.push(`this machine's clock is at least ${Math.ceil(offMs / 1000)} s ${way} that of ${address}`);
+  }
+  throw new OperationalError("unreachable", `Cannot join, and the invitation was not sent: ${reasons.join("; ")}`);
+}
+
+/** Asks each server in turn, until one decides. A repeat spends no second use. @throws OperationalError */
+export async function welcomeFor(
+  { servers, secret }: InvitationText,
+  peers: Peers,
+  join: Pick<Join, "node" | "csr">,
+  clock: JoinClock,
+): Promise<Welcome> {
+  for (const untilMs = clock.now() + PATIENCE_MS; ; await clock.sleep(PAUSE_MS)) {
+    const reasons: string[] = [];
+    for (const address of servers) {
+      try {
+        return await askToJoin(peers, address, { ...join, secret, wallMs: clock.wall() });
+      } catch (error) {
+        if (!(error instanceof OperationalError) || FINAL.has(error.code)) throw error;
+        reasons.push(error.message.includes(address) ? error.message : `${address}: ${error.message}`);
+      }
+    }
+    if (clock.now() >= untilMs)
+      throw new OperationalError(
+        "unreachable",
+        `No server has decided, so run the same command again: ${reasons.join("; ")}`,
+      );
+  }
+}

@@ -1,0 +1,62 @@
+// An invitation as people pass it on: `pci1_`, and then in base64url the authority's hash, the secret, where the servers
+// are, and a checksum.
+import { sha256 } from "@noble/hashes/sha2.js";
+import { OperationalError } from "../../types/error.ts";
+import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
+
+/** What an invitation says. */
+export interface InvitationText {
+  /** The SHA-256 of the authority's certificate, in DER. */
+  readonly authorityHash: Uint8Array;
+  readonly secret: Uint8Array;
+  readonly datacenter: string;
+  readonly domain: string;
+  /** The servers' `host:port`. */
+  readonly servers: readonly string[];
+}
+
+/** The length of a secret. */
+export const SECRET_BYTES = 32;
+const PREFIX = "pci1_";
+const HASH_BYTES = 32;
+const CHECKSUM_BYTES = 4;
+
+const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, CHECKSUM_BYTES);
+
+/** What the store keeps of a secret or a public key. */
+export const digestOf = (bytes: Uint8Array): string => hex(sha256(bytes));
+
+/** One word, without characters that a shell reads. */
+export function formatInvitation({ authorityHash, secret, datacenter, domain, servers }: InvitationText): string {
+  const body = concat([authorityHash, secret, utf8([datacenter, domain, ...servers].join(" "))]);
+  const encoded = encodeBase64(concat([body, checksumOf(body)]));
+  return PREFIX + encoded.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+}
+
+/** Line breaks and spaces from copying are ignored. @throws OperationalError, which never shows the text. */
+export function parseInvitation(given: string): InvitationText {
+  const word = given.replaceAll(/\s/g, "");
+  if (/^pci\d+_/.test(word) && !word.startsWith(PREFIX))
+    throw invalid("This invitation comes from a newer version: upgrade this program");
+  if (!word.startsWith(PREFIX))
+    throw invalid(`This is not an invitation, which starts with ${PREFIX}: get one with "proconsul invite create"`);
+  const bytes = bytesOf(word.slice(PREFIX.length));
+  const body = bytes.subarray(0, -CHECKSUM_BYTES);
+  const [datacenter = "", domain = "", ...servers] = text(body.subarray(HASH_BYTES + SECRET_BYTES)).split(" ");
+  if (!equal(checksumOf(body), bytes.subarray(-CHECKSUM_BYTES)) || servers.length === 0)
+    throw invalid("The invitation is incomplete or has a wrong character: copy all of it again");
+  const secret = body.slice(HASH_BYTES, HASH_BYTES + SECRET_BYTES);
+  return { authorityHash: body.slice(0, HASH_BYTES), secret, datacenter, domain, servers };
+}
+
+function bytesOf(encoded: string): Uint8Array {
+  try {
+    const plain = encoded.replaceAll("-", "+").replaceAll("_", "/");
+    return decodeBase64(plain.padEnd(4 * Math.ceil(plain.length / 4), "="));
+  } catch {
+    return new Uint8Array(0);
+  }
+}
+
+const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);

@@ -1,0 +1,148 @@
+// The leader's side of invitations: it makes them, and spends their uses.
+import type { Agent } from "../../agent/agent.ts";
+import { serversOf } from "../../agent/pool/known-servers.ts";
+import { serverAddress } from "../../agent/pool/member-address.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { refused } from "../../server/consensus/proposal-errors.ts";
+import { isRefusal } from "../../state/command-descriptor.ts";
+import { admission } from "../../state/invitation.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { Invitation } from "../../types/invitation.ts";
+import { utf8, uuid } from "../../util/bytes.ts";
+import { quote } from "../../util/quote.ts";
+import { flag, integer, record, text } from "../../util/shape-check.ts";
+import { loadPki, type Subject } from "../ca/pki/index.ts";
+import { checkHolder } from "../ca/signing-request.ts";
+import type { AgentAuthority } from "./authority.ts";
+import type { Join, JoinTokens } from "./calls.ts";
+import type { Admitted, InvitationRequest, Inviter } from "./endpoints.ts";
+import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
+import { newToken } from "./tokens.ts";
+
+const INVITATION_LEVEL = 3;
+const DAY_MS = 24 * 3_600_000;
+const CLIENT_DAYS_MAX = 365;
+/** Each use rewrites the invitation's row. */
+const USES_MAX = 1000;
+const SERVERS_NAMED_MAX = 5;
+const CSR_LENGTH_MAX = 16 * 1024;
+
+const requestForm = record<InvitationRequest>({
+  Server: flag,
+  Datacenter: text,
+  Node: text,
+  Uses: integer,
+  ttlMs: integer,
+});
+const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);
+
+/** Parses a signing request and checks its signature. @throws OperationalError */
+export async function subjectOf(csr: unknown): Promise<Subject> {
+  if (typeof csr !== "string" || csr.length > CSR_LENGTH_MAX) throw malformedCall();
+  const subject = await (await loadPki()).readRequest(csr);
+  if (subject.keyKind?.type !== "ec") throw invalid("the key of an agent must be an EC key");
+  return subject;
+}
+
+/** The inviter of one server. It works only while that server leads. */
+export class ServerInviter implements Inviter {
+  readonly #agent: Agent;
+  readonly #authority: AgentAuthority;
+
+  constructor(agent: Agent, authority: AgentAuthority) {
+    this.#agent = agent;
+    this.#authority = authority;
+  }
+
+  async create(request: InvitationRequest, CreatedBy: string): Promise<{ invitation: Invitation; text: string }> {
+    const { config, platform, server, serverRole, lan, datacenter } = this.#agent;
+    this.#check(request);
+    await serverRole.forming.reachLevel(INVITATION_LEVEL, "invitations");
+    const { Server, Datacenter, Node, Uses, ttlMs } = request;
+    const secret = platform.random(SECRET_BYTES);
+    const CreateTime = Math.floor(platform.wall());
+    const invitation = {
+      ID: uuid(platform.random(16)),
+      SecretHash: digestOf(secret),
+      Server,
+      Datacenter,
+      Node,
+      Uses,
+      CreatedBy,
+      CreateTime,
+      ExpirationTime: CreateTime + ttlMs,
+      UsedBy: [],
+    };
+    await server.write({ type: "invitation.create", invitation }, "invitation created");
+    const known = serversOf(lan.pool.members, datacenter).map(({ address }) => address);
+    const servers = [...new Set([serverAddress(config), ...known])].slice(0, SERVERS_NAMED_MAX);
+    return {
+      invitation: { ...invitation, SecretHash: "", CreateIndex: 0, ModifyIndex: 0 },
+      text: formatInvitation({
+        authorityHash: this.#authority.hash,
+        secret,
+        datacenter,
+        domain: config.domain,
+        servers,
+      }),
+    };
+  }
+
+  #check(request: InvitationRequest): void {
+    if (requestForm(request) !== null) throw malformedCall();
+    const { Server, Datacenter, Node, Uses, ttlMs } = request;
+    if (Uses < 1 || Uses > USES_MAX) throw invalid(`An invitation has 1 to ${USES_MAX} uses`);
+    if (ttlMs <= 0 || ttlMs > (Server ? 1 : CLIENT_DAYS_MAX) * DAY_MS)
+      throw invalid(
+        `The TTL must be above 0, and at most 24h for a server or ${CLIENT_DAYS_MAX} days for a client agent`,
+      );
+    if (Node !== "") checkHolder({ kind: "node", name: Node });
+    if (Uses > 1 && (Node !== "" || Datacenter !== ""))
+      throw invalid("An invitation for one node or a new datacenter has one use");
+    if (Datacenter === "") return;
+    const { isPrimary, primary } = this.#agent.server.federation;
+    if (!Server || !/^[a-z\d_-]{1,64}$/.test(Datacenter))
+      throw invalid("A datacenter's name has up to 64 lower-case letters, digits, dashes and underscores");
+    if (!isPrimary) throw invalid(`Only the primary, ${quote(primary.Datacenter)}, can invite a new datacenter`);
+    if (this.#agent.datacenters().includes(Datacenter))
+      throw invalid(
+        `The datacenter ${quote(Datacenter)} exists. To add a server to it, create the invitation at one of its agents`,
+      );
+  }
+
+  async use(join: Omit<Join, "wallMs">): Promise<Admitted> {
+    const { platform, server, datacenter } = this.#agent;
+    if (!(join?.secret instanceof Uint8Array)) throw malformedCall();
+    const { secret, node, csr } = join;
+    checkHolder({ kind: "node", name: node });
+    const secretHash = digestOf(secret);
+    const find = (): Invitation | null =>
+      server.state.invitations().value.find((each) => each.SecretHash === secretHash) ?? null;
+    // A stranger must cost neither a check of a signature nor an entry in the log.
+    const keyHash = find() === null ? "" : digestOf(utf8((await subjectOf(csr)).publicKey));
+    const { state } = server;
+    const [invitation, joiner] = [find(), { node, keyHash, nowMs: Math.floor(platform.wall()) }];
+    const store = {
+      invitations: state.invitations().value,
+      hasNode: (name: string) => state.node(name).value !== null,
+    };
+    const decided = admission(invitation, joiner, store);
+    if (isRefusal(decided)) throw refused(decided);
+    const { ID, Server, Datacenter } = invitation as Invitation;
+    const kinds: (keyof JoinTokens)[] = Datacenter === "" ? ["agent", "dns"] : ["replication"];
+    const holder = { node, datacenter: Datacenter || datacenter, origin: `invitation ${ID}` };
+    const tokens = kinds.map((kind) => newToken(kind, holder, platform));
+    // A repeat goes through the log too, so that a deposed leader cannot admit anybody.
+    const accessors = (await server.write(
+      { type: "invitation.use", secretHash, ...joiner, tokens },
+      "invitation used",
+    )) as string[];
+    const secrets = kinds.map((kind, at) => [kind, server.state.aclToken(accessors[at] ?? "").value?.SecretID]);
+    if (secrets.some(([, each]) => each === undefined))
+      throw new OperationalError(
+        "permission-denied",
+        `the tokens of ${quote(node)} from invitation ${ID} were deleted`,
+      );
+    return { Server, Datacenter, tokens: Object.fromEntries(secrets) };
+  }
+}

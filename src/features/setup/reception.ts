@@ -1,0 +1,113 @@
+// A server's answers to machines that join or renew. Anybody can make these calls, so every field is checked.
+import { ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
+import { toWrite } from "../../acl/rights.ts";
+import { authorize } from "../../agent/actions/action.ts";
+import type { Agent } from "../../agent/agent.ts";
+import { serverTags } from "../../agent/pool/member-tags.ts";
+import { decode, encode } from "../../codec/value.ts";
+import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
+import { malformedCall } from "../../rpc/legacy-calls.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
+import { OperationalError } from "../../types/error.ts";
+import { joinHostPort, plainAddress } from "../../util/ip-address.ts";
+import { TokenBucket } from "../../util/token-bucket.ts";
+import { checkHolder } from "../ca/signing-request.ts";
+import type { AgentAuthority, SignedCertificate } from "./authority.ts";
+import type { Join, Renewal, Welcome } from "./calls.ts";
+import { invitationUse } from "./endpoints.ts";
+import { subjectOf } from "./inviter.ts";
+
+const SKEW_MAX_MS = 60_000;
+const REFUSALS_PER_SECOND = 2;
+const REFUSALS_AT_ONCE = 32;
+/** Past the rate, a refusal takes this long. A valid invitation never waits, so strangers cannot keep it out. */
+const REFUSAL_DELAY_MS = 2000;
+
+/** Answers those calls. */
+export class Reception {
+  readonly #agent: Agent;
+  readonly #authority: AgentAuthority;
+  readonly #refusals: TokenBucket;
+
+  constructor(agent: Agent, authority: AgentAuthority) {
+    this.#agent = agent;
+    this.#authority = authority;
+    this.#refusals = new TokenBucket(REFUSALS_PER_SECOND, REFUSALS_AT_ONCE, agent.platform.now());
+  }
+
+  /** Errors become replies, so it never rejects. */
+  async answer(body: Uint8Array, from: string): Promise<Uint8Array> {
+    const { encryption, log, platform, timers } = this.#agent;
+    let isJoin = false;
+    try {
+      const call = callOf(body);
+      isJoin = "secret" in call;
+      return encodeAnswer(encode(await ("secret" in call ? this.#join(call, from) : this.#renew(call, from))));
+    } catch (error) {
+      if (!(error instanceof OperationalError)) {
+        log.error("a call to join or renew failed: this is a bug", { error });
+        return encodeError(new OperationalError("refused", "Internal error: the server's log has the details"));
+      }
+      encryption.refusals.note(from, error.message);
+      if (error.code !== "permission-denied") return encodeError(error);
+      if (!this.#refusals.take(platform.now())) await timers.sleep(REFUSAL_DELAY_MS);
+      // Only the log says which it was.
+      const vague = 'The invitation is expired, used up or unknown: get a new one with "proconsul invite create"';
+      return encodeError(isJoin ? new OperationalError("permission-denied", vague) : error);
+    }
+  }
+
+  async #join({ secret, node, csr, wallMs }: Join, from: string): Promise<Welcome> {
+    const { config, platform, route, server, encryption, lan, wan, log, datacenter } = this.#agent;
+    const aheadMs = Number(wallMs) - platform.wall();
+    if (!(Math.abs(aheadMs) <= SKEW_MAX_MS))
+      throw new OperationalError(
+        "conflict",
+        `This machine's clock is ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? "ahead of" : "behind"} the server's: set it, and try again`,
+      );
+    const { Server, Datacenter, tokens } = await route.act(
+      newRequest(invitationUse, { secret, node, csr }, askedBy("")),
+    );
+    const inLan = lan.pool.members.filter((member) => member.status === "alive" && serverTags(member) !== null);
+    const inWan = (wan?.members ?? []).filter(({ Name }) => Name.endsWith(`.${datacenter}`));
+    log.info("a machine has used an invitation", { node, from, server: Server, datacenter: Datacenter || datacenter });
+    return {
+      datacenter: Datacenter || datacenter,
+      primaryDatacenter: server.federation.primary.Datacenter,
+      members:
+        Datacenter === ""
+          ? inLan.map(({ address }) => address)
+          : inWan.map(({ Addr, Port }) => joinHostPort(Addr, Port)),
+      gossipKey: encryption.keys[0] ?? "",
+      tokens,
+      server: Server ? { authority: this.#authority.pem, caSecrets: config.connect.caSecrets } : null,
+      certificate: Server ? null : await this.#sign(csr, from),
+    };
+  }
+
+  async #renew({ token, node, csr }: Renewal, from: string): Promise<SignedCertificate> {
+    checkHolder({ kind: "node", name: node });
+    // The anonymous token may have been given rights, but a certificate needs a secret.
+    if (typeof token !== "string" || token === "" || token === ANONYMOUS_SECRET_ID)
+      throw new OperationalError("permission-denied", "Permission denied: a renewal needs the node's token");
+    await this.#agent.route.act(newRequest(authorize, [toWrite("node", node)], askedBy(token)));
+    return this.#sign(csr, from);
+  }
+
+  /** With another machine's address, an agent could pose as that machine's HTTPS port. */
+  async #sign(csr: string, from: string): Promise<SignedCertificate> {
+    const { publicKey, ipAddresses } = await subjectOf(csr);
+    const own = ipAddresses.filter((address) => address === plainAddress(from));
+    return this.#authority.forClient(this.#agent.config, publicKey, own);
+  }
+}
+
+function callOf(body: Uint8Array): Join | Renewal {
+  try {
+    const call = decode(body);
+    if (typeof call === "object" && call !== null) return call as Join | Renewal;
+  } catch {
+    // Reported below.
+  }
+  throw malformedCall();
+}

@@ -1,0 +1,54 @@
+// Keeps an agent's certificate valid, whoever signs it.
+import type { Agent } from "../../agent/agent.ts";
+import type { Part } from "../../agent/part.ts";
+import { backoffMs } from "../../util/backoff.ts";
+import { isDue } from "./authority.ts";
+import type { HeldCertificate } from "./files.ts";
+
+/** The wall clock can jump, so it is read again this often. */
+const CHECK_MS = 60_000;
+const RETRY_MS = 1000;
+
+/**
+ * The part that presents `first`, and replaces it with the result of `next` whenever it is due. An agent starts even if
+ * that fails, because it may be up before its servers.
+ */
+export function renewing(agent: Agent, first: HeldCertificate, next: () => Promise<HeldCertificate>): Part {
+  const { platform, timers, log, random } = agent;
+  const stopping = new AbortController();
+  let held = first;
+  let failures = 0;
+  const use = (certificate: HeldCertificate): void => {
+    platform.tls?.setCertificate(certificate.chain, certificate.key);
+    held = certificate;
+  };
+  const renew = async (): Promise<void> => {
+    try {
+      if (!isDue(held, platform.wall())) return;
+      use(await next());
+      failures = 0;
+      log.info("renewed the agent's certificate", { expires: new Date(held.notAfterMs).toISOString() });
+    } catch (error) {
+      failures++;
+      if (!stopping.signal.aborted) log.warn("failed to renew the agent's certificate, will retry", { error });
+    }
+  };
+  const run = async (): Promise<void> => {
+    for (;;) {
+      const pauseMs = failures === 0 ? CHECK_MS : backoffMs(failures - 1, RETRY_MS, CHECK_MS);
+      await timers.sleep(pauseMs * (0.5 + random.float() / 2), stopping.signal);
+      if (stopping.signal.aborted) return;
+      await renew();
+    }
+  };
+  return {
+    async load() {
+      const nowMs = platform.wall();
+      // Gossip needs a valid certificate. One that is merely due does not hold up the start.
+      if (nowMs >= held.notBeforeMs && nowMs < held.notAfterMs) use(held);
+      else await renew();
+    },
+    start: () => void run(),
+    stop: () => stopping.abort(),
+  };
+}

@@ -1,0 +1,28 @@
+// The feature on a server. A client agent never loads this.
+import type { Agent } from "../../agent/agent.ts";
+import type { Part } from "../../agent/part.ts";
+import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { AgentAuthority } from "./authority.ts";
+import { callIn } from "./calls.ts";
+import { inviters } from "./endpoints.ts";
+import { FILES, readOwn } from "./files.ts";
+import { founding } from "./founding.ts";
+import { ServerInviter } from "./inviter.ts";
+import { Reception } from "./reception.ts";
+import { renewing } from "./renewing.ts";
+
+/** @throws OperationalError if the authority's file is missing or damaged. */
+export async function attachServer(agent: Agent): Promise<Part> {
+  const { config, platform, server } = agent;
+  const authority = await AgentAuthority.open(await readOwn(platform.blobs, FILES.authority), platform);
+  inviters.set(agent, new ServerInviter(agent, authority));
+  const reception = new Reception(agent, authority);
+  const { unsealed } = agent.network;
+  const other = unsealed.get(ENROLL_PATH);
+  unsealed.set(ENROLL_PATH, (bytes, from) => {
+    const call = callIn(bytes);
+    return call === null ? (other?.(bytes, from) ?? null) : reception.answer(call, from);
+  });
+  if ((await platform.blobs.read(FILES.mayFound)) !== null) server.add(founding(agent));
+  return renewing(agent, await authority.forServer(config), () => authority.forServer(config));
+}

@@ -1,0 +1,46 @@
+// The tokens that `init` and invitations give to machines.
+import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
+import { tokenHash } from "../../acl/hash.ts";
+import { POLICY_TEMPLATES } from "../../acl/templates.ts";
+import type { AclToken } from "../../types/acl.ts";
+import type { Unindexed } from "../../types/records.ts";
+import { uuid } from "../../util/bytes.ts";
+import { quote } from "../../util/quote.ts";
+import type { SigningHost } from "./authority.ts";
+import type { JoinTokens } from "./calls.ts";
+
+/** Whose token it is. `origin` says in its description where it came from. */
+export interface TokenHolder {
+  readonly node: string;
+  readonly datacenter: string;
+  readonly origin: string;
+}
+
+/** A new token of one kind. */
+export function newToken(
+  kind: keyof JoinTokens,
+  { node, datacenter, origin }: TokenHolder,
+  host: SigningHost,
+  SecretID: string = uuid(host.random(16)),
+): Unindexed<AclToken> {
+  const { TemplateID, TemplateName } = POLICY_TEMPLATES.get("builtin/dns")!;
+  const fields = {
+    agent: {
+      Description: `Agent token of node ${quote(node)}, from ${origin}`,
+      NodeIdentities: [{ NodeName: node, Datacenter: datacenter }],
+      Local: true,
+    },
+    dns: {
+      Description: `DNS token of node ${quote(node)}, from ${origin}`,
+      TemplatedPolicies: [{ TemplateID, TemplateName }],
+      Local: true,
+    },
+    // Replicating tokens needs acl = "write", which can grant itself everything else.
+    replication: {
+      Description: `Replication token of datacenter ${quote(datacenter)}, from ${origin}`,
+      Policies: [{ ID: GLOBAL_MANAGEMENT_ID, Name: "global-management" }],
+      Local: false,
+    },
+  }[kind];
+  return { AccessorID: uuid(host.random(16)), SecretID, ...fields, CreateTime: host.wall(), Hash: tokenHash(fields) };
+}

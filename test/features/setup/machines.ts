@@ -1,0 +1,151 @@
+// Machines for the tests of `init`. Each has its own folders and ports, and runs the real command.
+import assert from "node:assert/strict";
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { TestContext } from "node:test";
+import { toolFile } from "../../support/built.ts";
+import { eventually } from "../../support/eventually.ts";
+import {
+  childEnvironment,
+  freePorts,
+  type RuntimeName,
+  runtimeCommand,
+} from "../../system/conformance/agent-process.ts";
+
+const PORTS = ["http", "https", "dns", "server", "serf-lan", "serf-wan"];
+const MOVED_CLOCK = new URL("moved-clock.ts", import.meta.url).href;
+
+export interface Ran {
+  code: number | null;
+  out: string;
+  err: string;
+}
+
+export class Machine {
+  readonly name: string;
+  readonly runtime: RuntimeName;
+  readonly dir = mkdtempSync(join(tmpdir(), "proconsul-init-"));
+  readonly configDir = join(this.dir, "etc");
+  readonly dataDir = join(this.dir, "data");
+  ports: Record<string, number> = {};
+  /** What the agent has printed since its last start. */
+  log = "";
+  /** Added to the wall clock of its processes. Only Node obeys it. */
+  aheadMs = 0;
+  #agent: ChildProcess | null = null;
+
+  private constructor(name: string, runtime: RuntimeName) {
+    this.name = name;
+    this.runtime = runtime;
+  }
+
+  static async create(t: TestContext, name: string, runtime: RuntimeName = "node"): Promise<Machine> {
+    const machine = new Machine(name, runtime);
+    const free = await freePorts(PORTS.length);
+    machine.ports = Object.fromEntries(PORTS.map((each, at) => [each, free[at]]));
+    t.after(async () => {
+      await machine.kill();
+      rmSync(machine.dir, { recursive: true, force: true });
+    });
+    return machine;
+  }
+
+  /** The flags that let many machines share this host. */
+  get flags(): string[] {
+    const ports = PORTS.map((name) => `-${name}-port=${this.ports[name]}`);
+    return [`-node=${this.name}`, "-bind=127.0.0.1", `-data-dir=${this.dataDir}`, ...ports];
+  }
+
+  get token(): string {
+    return readFileSync(join(this.dataDir, "management.token"), "utf8").trim();
+  }
+
+  #spawn(words: readonly string[], env: Record<string, string>): ChildProcess {
+    const [program, ...first] = runtimeCommand(this.runtime);
+    const clock = this.aheadMs === 0 ? [] : [`--import=${MOVED_CLOCK}`];
+    const more = { CONSUL_HTTP_ADDR: `127.0.0.1:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
+    return spawn(program, [...first, ...clock, toolFile(), ...words], { cwd: this.dir, env: childEnvironment(more) });
+  }
+
+  async run(words: readonly string[], { input = "", env = {} } = {}): Promise<Ran> {
+    const child = this.#spawn(words, env);
+    const ran: Ran = { code: null, out: "", err: "" };
+    child.stdout!.on("data", (chunk) => (ran.out += chunk));
+    child.stderr!.on("data", (chunk) => (ran.err += chunk));
+    child.stdin!.on("error", () => {}).end(input);
+    [ran.code] = await once(child, "close");
+    return ran;
+  }
+
+  /** Runs `init`, or `init -join=-` with an invitation. */
+  init(invitation?: string, ...more: string[]): Promise<Ran> {
+    const joining = invitation === undefined ? [] : ["-join=-"];
+    return this.run(["init", `-config-dir=${this.configDir}`, ...this.flags, ...joining, ...more], {
+      input: invitation,
+    });
+  }
+
+  /** Like `init`, and then starts the agent. */
+  async setUp(invitation?: string): Promise<Ran> {
+    const ran = await this.init(invitation);
+    assert.equal(ran.code, 0, ran.err);
+    this.start();
+    return ran;
+  }
+
+  start(words = [`-config-dir=${this.configDir}`], env = {}): void {
+    this.log = "";
+    const agent = (this.#agent = this.#spawn(["agent", ...words], env));
+    for (const stream of [agent.stdout!, agent.stderr!]) stream.on("data", (chunk) => (this.log += chunk));
+    const kill = (): void => void agent.kill("SIGKILL");
+    process.once("exit", kill);
+    agent.once("exit", () => process.off("exit", kill));
+  }
+
+  async kill(): Promise<void> {
+    const agent = this.#agent;
+    if (agent === null || agent.exitCode !== null || agent.signalCode !== null) return;
+    agent.kill("SIGKILL");
+    await once(agent, "exit");
+  }
+
+  /** A request to the agent's HTTP port. The status is 0 if nothing listens. */
+  async api(method: string, path: string, token: string, body?: object) {
+    const options = { method, headers: { "X-Consul-Token": token }, body: body && JSON.stringify(body) };
+    const reply = await fetch(`http://127.0.0.1:${this.ports.http}/v1/${path}`, options).catch(() => null);
+    const text = (await reply?.text()) ?? "";
+    return { status: reply?.status ?? 0, text, json: reply?.ok && text !== "" ? JSON.parse(text) : null };
+  }
+
+  /** Waits for a condition, and shows the agent's log if it never holds. */
+  async until(what: string, holds: () => unknown): Promise<void> {
+    await eventually(what, async () => Boolean(await holds()), 60_000).catch((error: Error) => {
+      throw new Error(`${error.message}\n${this.log}`);
+    });
+  }
+
+  /** Waits until these nodes, and no others, pass their gossip check in the catalog. */
+  untilNodes(token: string, names: readonly string[]): Promise<void> {
+    return this.until(`${this.name} sees ${names.join(", ")}`, async () => {
+      const { json } = await this.api("GET", "health/state/passing?filter=CheckID==serfHealth", token);
+      return json?.map(({ Node }) => Node).join() === names.toSorted().join();
+    });
+  }
+
+  async invite(token: string, ...flags: string[]): Promise<string> {
+    const ran = await this.run(["invite", "create", ...flags], { env: { CONSUL_HTTP_TOKEN: token } });
+    assert.equal(ran.code, 0, ran.err);
+    return ran.out;
+  }
+}
+
+/** The first server of a new datacenter, once it leads. */
+export async function founder(t: TestContext, runtime: RuntimeName = "node"): Promise<Machine> {
+  const machine = await Machine.create(t, "s1", runtime);
+  await machine.setUp();
+  await machine.untilNodes(machine.token, ["s1"]);
+  return machine;
+}
