@@ -370,11 +370,10 @@ export class AgentInstance {
   }
 
   /** Logs configuration warnings that are new. */
-  #warn({ agent }: RunningAgent, ofFiles: readonly string[], { limits }: AgentConfig): void {
-    const complaint = this.#room.complaint(limits.httpMaxConnsPerClient);
-    const warnings = [...ofFiles, complaint, exposureWarning(agent.config), remoteExecWarning(agent.config)].filter(
-      (line) => line !== null,
-    );
+  #warn({ agent }: RunningAgent, ofFiles: readonly string[], config: AgentConfig): void {
+    const complaint = this.#room.complaint(config.limits.httpMaxConnsPerClient);
+    const exposure = exposureWarning(agent.config, agent.encryption.enabled, config);
+    const warnings = [...ofFiles, complaint, exposure, remoteExecWarning(agent.config)].filter((line) => line !== null);
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }

@@ -1,6 +1,7 @@
 // Hints for first-time users who start an agent without a required setting.
 import type { AgentFlags } from "./agent-flags.ts";
 import type { AgentConfig } from "./config-types.ts";
+import { describeExposure, exposureOf } from "./exposure.ts";
 import { type InterfaceAddress, privateIpv4 } from "./address-template/network-interface.ts";
 
 /** Returns hints for these start-up errors, or none if the errors are clear enough. */
@@ -50,15 +51,11 @@ export function lonelyAdvice(config: AgentConfig): string | null {
   return `This server waits for others and has no leader until they join. Start it with -bootstrap-expect=1 if it is the first, else with ${join}`;
 }
 
-/** Returns a warning for an agent that other machines can reach while ACLs are off, otherwise null. */
-export function exposureWarning({ dev, acl, addresses, bindAddress }: AgentConfig): string | null {
-  if (dev || acl.enabled) return null;
-  const api = [...addresses.http, ...addresses.https].flatMap((address) =>
-    address.type === "tcp" ? [address.host] : [],
-  );
-  const exposed = new Set([...api, bindAddress].filter((host) => !/^(127\.|::1$|::ffff:127\.)/i.test(host)));
-  if (exposed.size === 0) return null;
-  return `ACLs ARE OFF and this agent listens on ${[...exposed].join(", ")}: whoever can send it requests can read and change everything. Set acl { enabled = true, default_policy = "deny" }`;
+/** Returns a warning for an agent with ports that anybody on the network can use, otherwise null. See `exposureOf`. */
+export function exposureWarning(config: AgentConfig, hasKey: boolean, reloaded: AgentConfig = config): string | null {
+  const open = config.dev ? null : describeExposure(exposureOf(config, hasKey, reloaded));
+  if (open === null) return null;
+  return `THIS AGENT IS OPEN TO THE NETWORK. ${open.problem} "proconsul init" sets up a secure datacenter. In this one, set ${open.settings}`;
 }
 
 /** Returns a warning for an agent that runs anybody's commands, otherwise null. */

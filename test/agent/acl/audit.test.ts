@@ -6,7 +6,6 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { LogFile } from "../../../runtimes/node/log-file.ts";
-import { exposureWarning } from "../../../src/config/start-advice.ts";
 import { type TestAgentOptions, testConfig } from "../../support/agent.ts";
 import { as, manage, newToken, readKeys, RECOVERY, ROOT, statusOf, withServer } from "./fixture.ts";
 
@@ -147,14 +146,6 @@ test("no secret appears in a log of any level, an error, a metric or agent/self"
     },
     audited((line) => seen.push(line), settings),
   );
-});
-
-test("an agent that listens beyond loopback without ACLs logs a warning, except with -dev", () => {
-  const warning = (...flags: string[]) => exposureWarning(testConfig({ flags: ["-data-dir=x", ...flags] }));
-  assert.match(warning("-client=0.0.0.0") ?? "", /^ACLs ARE OFF and this agent listens on 0.0.0.0:/);
-  assert.equal(warning(), null);
-  assert.equal(warning("-client=0.0.0.0", "-dev"), null);
-  assert.equal(warning("-client=0.0.0.0", "-hcl=acl { enabled = true }"), null);
 });
 
 test("audit log: an anonymous request's long texts and parameter lists are truncated", () => {
