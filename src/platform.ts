@@ -403,10 +403,19 @@ export interface HostFacts {
   runtime?(): Record<string, string | number>;
   /** Resident memory and heap, in bytes. */
   memory(): { rss: number; heapUsed: number; heapTotal: number };
+  /** How many files the process may open, or null if that is not known. */
+  openFilesMax?(): number | null;
+  heap?(): HeapUse;
   /** Absent if the runtime does not measure these things. */
   readonly engine?: EngineFacts | undefined;
   /** Reads the machine's resource usage. The disk is the one that holds `directory`. */
   usage?(directory: string): Promise<HostUsage>;
+}
+
+/** The heap's use, and the size at which the process runs out of memory, in bytes. */
+export interface HeapUse {
+  readonly used: number;
+  readonly limit: number;
 }
 
 /** Measurements of the JavaScript engine. */

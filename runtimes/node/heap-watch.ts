@@ -1,5 +1,7 @@
 // Warns when the heap is nearly full. Garbage collection then dominates, and a start can take a minute, not seconds.
+import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
+import type { HeapUse } from "../../src/platform.ts";
 
 /** The heap usage that triggers the warning, and the usage below which it is re-armed. */
 const FULL = 0.8;
@@ -12,12 +14,22 @@ const YOUNG_BYTES = 192 * MIB;
 /** The heap's usage and limit, in bytes. */
 export type HeapFacts = Pick<ReturnType<typeof getHeapStatistics>, "used_heap_size" | "heap_size_limit">;
 
+const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFacts): HeapUse => ({
+  used,
+  limit: Math.max(whole - YOUNG_BYTES, whole / 8),
+});
+
+/** Implements `HostFacts.heap`. Bun's heap has no limit of its own, so there the process is held against its machine. */
+export function heapUse(): HeapUse {
+  if (!("Bun" in globalThis)) return oldGeneration(getHeapStatistics());
+  return { used: process.memoryUsage.rss(), limit: Math.min(totalmem(), process.constrainedMemory() || Infinity) };
+}
+
 /** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
 export function heapWatch(warn: (message: string) => void, facts: () => HeapFacts = getHeapStatistics): () => void {
   let isSaid = false;
   return () => {
-    const { used_heap_size: used, heap_size_limit: whole } = facts();
-    const limit = Math.max(whole - YOUNG_BYTES, whole / 8);
+    const { used, limit } = oldGeneration(facts());
     const part = used / limit;
     if (part < ROOM_AGAIN) isSaid = false;
     if (isSaid || part < FULL) return;

@@ -34,7 +34,9 @@ import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-peers.ts";
 import { http2ProbeBy } from "./checks/http2-probe.ts";
 import { httpProbeBy } from "./checks/http-probe.ts";
+import { descriptorLimit } from "./descriptors.ts";
 import { recurse } from "./dns.ts";
+import { heapUse } from "./heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
 import { engineFacts, hostUsage } from "./host-usage.ts";
@@ -84,6 +86,8 @@ export class NodePlatform implements Platform {
     facts: hostFacts,
     runtime: runtimeFacts,
     memory: () => this.#memory(),
+    openFilesMax: () => [descriptorLimit()].find(Number.isFinite) ?? null,
+    heap: heapUse,
     engine: engineFacts,
     usage: hostUsage,
   };

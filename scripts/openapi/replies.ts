@@ -9,6 +9,7 @@ import type { CatalogOverview, ListedService } from "../../src/features/page/end
 import type { uiKeyCounts, uiLocks } from "../../src/features/page/endpoints/keys.ts";
 import type { ServiceSummary } from "../../src/features/page/endpoints/service-summary.ts";
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
+import type { AgentFacts } from "../../src/features/setup/doctor/facts.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
@@ -43,6 +44,7 @@ export interface Replies {
     string
   >;
   "GET /v1/agent/host": shown.HostInfo;
+  "GET /v1/agent/doctor": AgentFacts;
   "GET /v1/agent/monitor": Text;
   "GET /v1/agent/metrics": MetricsSummary | Text;
   "GET /v1/agent/metrics/stream": MetricsSummary;

@@ -17,6 +17,7 @@ export const cliFeatures: CliFeatures = {
     ["migrate", async () => (await import("./migration/commands/migrate.ts")).migrateCommands],
     ["migrate check", async () => (await import("./migration/commands/migrate-check.ts")).migrateCheck],
     ["ui", async () => (await import("./page/commands/ui.ts")).ui],
+    ["doctor", async () => (await import("./setup/doctor/command.ts")).doctor],
     ["init", async () => (await import("./setup/commands/init.ts")).init],
     ["invite", async () => (await import("./setup/commands/invite.ts")).inviteCommands],
   ],

@@ -1,11 +1,11 @@
 // The feature's routes and endpoints.
 import type { Api } from "../../http/feature.ts";
-import { doctorRoutes } from "./doctor/routes.ts";
+import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
 import { invitationRoutes } from "./routes.ts";
 
 /** See `Feature.rest`. */
 export const setupApi: Api = {
   routes: [...invitationRoutes, ...doctorRoutes],
-  endpoints: [invitationCreate, invitationDelete, invitationList, invitationUse],
+  endpoints: [invitationCreate, invitationDelete, invitationList, invitationUse, serverClock],
 };

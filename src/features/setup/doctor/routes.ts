@@ -1,5 +1,114 @@
-// The route behind `doctor`.
+// The route behind `doctor`: the facts that no other route has. It judges nothing, and reveals no secret.
+import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
+import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
+import type { Agent } from "../../../agent/agent.ts";
+import { exposureOf } from "../../../config/exposure.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
+import { callAction } from "../../../rpc/call.ts";
+import { newRequest } from "../../../rpc/request.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { AgentFacts, ServerClock, TokenState } from "./facts.ts";
+
+const DNS_NEEDS = (["node", "service"] as const).map((resource): Need => ({ ...toRead(resource), scope: "any" }));
+
+/** A server's wall clock. */
+export const serverClock: AgentAction<null, number> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  isClosedAtGateway: true,
+  timeoutMs: 3000,
+  name: "doctor.clock",
+  needs: () => [toRead("operator")],
+  run: ({ platform }) => platform.wall(),
+};
+
+function clocksOf({ config, platform, lan, network }: Agent, asker: string): Promise<ServerClock[]> {
+  const request = newRequest(serverClock, null, { asker, datacenter: "" });
+  const ask = async (peer: Agent["lan"]["servers"][number]): Promise<ServerClock> => {
+    const Node = lan.pool.members.find(({ tags }) => tags.id === peer.id)?.name ?? peer.address;
+    const clock = { Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
+    if (peer.id === config.nodeId) return clock;
+    const startedMs = platform.now();
+    try {
+      const wallMs = await callAction({ client: network.client, peer, leaderOnly: false, holdMs: 0 }, request);
+      const RoundTripMs = Math.ceil(platform.now() - startedMs);
+      return { ...clock, RoundTripMs, OffsetMs: Math.round(wallMs - platform.wall() + RoundTripMs / 2) };
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      return { ...clock, OffsetMs: null, Error: error.message };
+    }
+  };
+  return Promise.all(lan.servers.map(ask));
+}
+
+async function stateOf({ resolver }: Agent, secret: string, needs: readonly Need[]): Promise<TokenState> {
+  if (resolver === null || needs.length === 0) return "unused";
+  try {
+    await resolver.load(secret, "cached");
+    const rights = resolver.rightsOf(secret);
+    // Such rights come from `down_policy`, or from a store that has no tokens yet.
+    if (rights.token === null) return "unknown";
+    if (needs.every((need) => rights.meets(need))) return "good";
+    return secret === "" ? "missing" : "weak";
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    return error.code === "permission-denied" ? "invalid" : "unknown";
+  }
+}
+
+const agentFacts: AgentAction<null, AgentFacts> = {
+  ...LOCAL_READ,
+  name: "agent.doctor",
+  needs: (_args, { config }) => [toRead("agent", config.nodeName)],
+  async run(agent, _args, { asker }) {
+    const { config, platform, tokens } = agent;
+    const { host } = platform;
+    const isWorker = platform.tables !== undefined;
+    const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
+    const [own, dns, Clocks, usage] = await Promise.all([
+      stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
+      stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
+      clocksOf(agent, asker),
+      host?.usage?.(config.dataDir),
+    ]);
+    const [heap, disk] = [host?.heap?.(), usage?.disk];
+    return {
+      Node: config.nodeName,
+      Datacenter: config.datacenter,
+      TimeMs: platform.wall(),
+      Managed: config.tls.isManaged,
+      OnWorkers: isWorker || config.anchor !== "",
+      Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
+      Tokens: { Agent: own, DNS: dns },
+      Certificates: (platform.tls?.expiries() ?? []).map(({ kind, file, expiresAtMs }) => ({
+        Kind: kind,
+        File: file,
+        ExpiresMs: expiresAtMs,
+      })),
+      Clocks,
+      OpenFilesMax: host?.openFilesMax?.() ?? null,
+      Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,
+      DataDir: config.dataDir,
+      // Blocks that are reserved for root do not count as room.
+      Disk: disk
+        ? {
+            Bytes: { Used: disk.used, Limit: disk.used + disk.available },
+            Inodes: { Used: disk.inodesUsed, Limit: disk.inodes },
+          }
+        : null,
+      SnapshotEveryMs: config.backup?.snapshotEveryMs ?? 0,
+    };
+  },
+};
 
 /** The routes. */
-export const doctorRoutes: readonly RouteRow[] = [];
+export const doctorRoutes: readonly RouteRow[] = [
+  {
+    method: "GET",
+    path: "/v1/agent/doctor",
+    params: [],
+    summary: "Reads the facts that `doctor` judges; not in Consul",
+    handle: (c) => c.replyOf(agentFacts, null),
+  },
+];

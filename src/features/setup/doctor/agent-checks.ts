@@ -1,0 +1,133 @@
+// The checks of the agent that was asked, and of its machine.
+import { describeExposure } from "../../../config/exposure.ts";
+import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
+import { DAY_MS, type Finding, forShell, RESTART, type Verdict } from "./finding.ts";
+
+const CERTIFICATE_DAYS = 30;
+/** A managed certificate is renewed when 15 days are left. */
+const MANAGED_DAYS = 10;
+const CRITICAL_DAYS = 7;
+const OPEN_FILES_MIN = 4096;
+const DISK_FULL = 0.9;
+const HEAP_FULL = 0.8;
+const CRITICALLY_FULL = 0.95;
+const MIB = 1024 * 1024;
+
+const notTold = (what: string): Verdict => [new Unknown(`This runtime does not report ${what}`)];
+const partOf = ({ Used, Limit }: Fill): number => (Limit > 0 ? Used / Limit : 0);
+const percent = (part: number): string => `${Math.floor(part * 100)}%`;
+
+/** Ports that anybody on the network can use. */
+export function ports({ Exposure }: AgentFacts): Verdict {
+  if (Exposure === null) return [new Unknown("A Worker has no ports: its own settings decide who may call it")];
+  const open = describeExposure(Exposure);
+  if (open === null) return [];
+  const Remedy = `In this datacenter, set ${open.settings}. For a new one:`;
+  return [{ Severity: "critical", Problem: open.problem, Remedy, Commands: ["proconsul init"] }];
+}
+
+function token(kind: "agent" | "dns", state: TokenState, harm: string, grant: string): Verdict {
+  const name = kind === "dns" ? "DNS token" : "agent token";
+  if (state === "good" || state === "unused") return [];
+  if (state === "unknown") return [new Unknown(`No server could resolve the ${name}`)];
+  const fault = { missing: "is not set", invalid: "no longer resolves", weak: "lacks rights" }[state];
+  return [
+    {
+      Severity: "critical",
+      Problem: `The ${name} ${fault}, so ${harm}.`,
+      Remedy: `Give the agent a new one. To outlast a restart, it must also be in acl.tokens.${kind}, unless acl.enable_token_persistence is on.`,
+      Commands: [`proconsul acl token create ${grant}`, `proconsul acl set-agent-token ${kind} <SecretID>`],
+    },
+  ];
+}
+
+/** The token with which the agent writes its node. */
+export const agentToken = ({ Tokens, Node, Datacenter }: AgentFacts): Verdict =>
+  token(
+    "agent",
+    Tokens.Agent,
+    "the agent cannot update its node in the catalog",
+    `-node-identity=${forShell(`${Node}:${Datacenter}`)}`,
+  );
+
+/** The token with which the agent answers DNS questions. */
+export const dnsToken = ({ Tokens }: AgentFacts): Verdict =>
+  token("dns", Tokens.DNS, "DNS finds no services", "-templated-policy=builtin/dns");
+
+/** Certificates and authorities near their end. */
+export function certificates({ Certificates, TimeMs, Managed }: AgentFacts): Verdict {
+  return Certificates.flatMap(({ Kind, File, ExpiresMs }): Finding[] => {
+    const days = (ExpiresMs - TimeMs) / DAY_MS;
+    const renews = File === "";
+    // A certificate from `auto_encrypt` or `auto_config` may be good for only an hour.
+    if (days > (renews ? (Managed ? MANAGED_DAYS : 0) : CERTIFICATE_DAYS)) return [];
+    const Severity = days <= CRITICAL_DAYS ? "critical" : "warning";
+    const ends = `${days > 0 ? "expires" : "expired"} at ${new Date(ExpiresMs).toISOString().replace(/\.\d+/, "")}`;
+    if (renews) {
+      const Remedy =
+        "The log says why. A client agent needs a server and its token. A restart makes the agent try at once.";
+      const Problem = `The agent's certificate ${ends}, and has not been renewed.`;
+      return [{ Severity, Problem, Remedy, Commands: [RESTART] }];
+    }
+    const isAuthority = Kind === "ca";
+    return [
+      {
+        Severity,
+        Problem: `The ${isAuthority ? "authority" : "certificate"} in ${File} ${ends}.`,
+        Remedy: isAuthority
+          ? "Create a new authority, add it to every agent's ca_file, and reload. Then replace the certificates."
+          : "Create a new one (with -client for a client agent), put it in the place of the old files, and reload.",
+        Commands: [isAuthority ? "proconsul tls ca create" : "proconsul tls cert create -server", "proconsul reload"],
+      },
+    ];
+  });
+}
+
+/** The limit on open files. */
+export function openFiles({ OpenFilesMax }: AgentFacts): Verdict {
+  if (OpenFilesMax === null) return notTold("its limit on open files");
+  if (OpenFilesMax >= OPEN_FILES_MIN) return [];
+  return [
+    {
+      Severity: "warning",
+      Problem: `The agent may open only ${OpenFilesMax} files, and each connection takes one.`,
+      Remedy: "Under systemd, set LimitNOFILE=65536. Otherwise run this in the shell that starts the agent.",
+      Commands: ["ulimit -n 65536"],
+    },
+  ];
+}
+
+/** The file system of the data directory. */
+export function disk({ Disk, DataDir, Exposure }: AgentFacts): Verdict {
+  // A Worker has no directory, but it does store data.
+  if (DataDir === "" && Exposure !== null) return [];
+  if (Disk === null) return notTold("the use of its disk");
+  const [bytes, inodes] = [partOf(Disk.Bytes), partOf(Disk.Inodes)];
+  const part = Math.max(bytes, inodes);
+  if (part < DISK_FULL) return [];
+  const mount = `"$(df --output=target ${forShell(DataDir)} | tail -n 1)"`;
+  return [
+    {
+      Severity: part >= CRITICALLY_FULL ? "critical" : "warning",
+      Problem: `The disk of ${DataDir} has used ${percent(part)} of its ${inodes > bytes ? "inodes" : "space"}.`,
+      Remedy: "Enlarge it, or delete files outside the data directory. No restart is needed. This shows the largest.",
+      Commands: [`du -x ${inodes > bytes ? "--inodes" : "-h"} -d 2 ${mount} | sort -h | tail`],
+    },
+  ];
+}
+
+/** The JavaScript heap. */
+export function heap({ Heap }: AgentFacts): Verdict {
+  if (Heap === null) return notTold("the limit of its heap");
+  const part = partOf(Heap);
+  if (part < HEAP_FULL) return [];
+  const limit = Math.round(Heap.Limit / MIB);
+  return [
+    {
+      Severity: part >= CRITICALLY_FULL ? "critical" : "warning",
+      Problem: `The heap has used ${percent(part)} of its ${limit} MiB, which makes everything slow.`,
+      Remedy: "Restart the agent with this in its environment. On Bun, give the machine more memory instead.",
+      Commands: [`export NODE_OPTIONS=--max-old-space-size=${2 * limit}`],
+    },
+  ];
+}

@@ -1,0 +1,50 @@
+// `doctor`: says what an experienced operator would find. Not in Consul.
+import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { stringifyJson } from "../../../util/json.ts";
+import { gather } from "./gather.ts";
+import { judge, type Report } from "./judge.ts";
+
+/** The command. */
+export const doctor: Command = {
+  name: "doctor",
+  synopsis: "Finds what is unsafe or about to fail, and says how to mend it",
+  help: `Checks an agent, its machine and its datacenter. It prints the worst finding
+first, each with its remedy, and changes nothing. The token needs agent:read,
+operator:read and node:read.
+
+The exit code is 0 if all is well, and 2 if there are findings. It is 1 if
+there are none, but the agent could not be asked or a check could not be made.`,
+  flags: [
+    { name: "format", type: "string", placeholder: "format", usage: '"pretty" or "json". The default is pretty.' },
+  ],
+  http: true,
+  async run(call) {
+    const format = call.flags.string("format", "pretty");
+    if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
+    // The report would mix this agent with the servers of another datacenter.
+    if (call.flags.has("datacenter"))
+      throw new UsageError("-datacenter cannot be used: set -http-addr to an agent of that datacenter");
+    const report = judge(await gather(await call.client(), call.io));
+    if (format === "json") call.print(stringifyJson(report, true).trimEnd());
+    else print(call, report);
+    if (report.Findings.length > 0) return 2;
+    return report.Unchecked.length > 0 ? 1 : 0;
+  },
+};
+
+function print(call: Invocation, { Findings, Unchecked, Passed }: Report): void {
+  for (const { Severity, Check, Problem, Remedy, Commands } of Findings) {
+    call.printRow(`${Severity.toUpperCase()} ${Check}: ${Problem}`);
+    call.printRow(`  ${Remedy}`);
+    for (const command of Commands) call.printRow(`    $ ${command}`);
+    call.print("");
+  }
+  for (const reason of new Set(Unchecked.map(({ Reason }) => Reason))) {
+    const checks = Unchecked.filter(({ Reason }) => Reason === reason).map(({ Check }) => Check);
+    call.printRow(`COULD NOT CHECK ${checks.join(", ")}: ${reason}`);
+    call.print("");
+  }
+  const unchecked = new Set(Unchecked.map(({ Check }) => Check)).size;
+  if (Findings.length + unchecked === 0) call.print(`All is well: ${Passed.length} checks passed.`);
+  else call.print(`Findings: ${Findings.length}. Could not check: ${unchecked}. Passed: ${Passed.length}.`);
+}

@@ -1,0 +1,161 @@
+// The checks of the datacenter. Any of its agents gives the same results.
+import { type Facts, type GroupFacts, Unknown } from "./facts.ts";
+import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+
+const SKEW_MS = 2000;
+/** Half of what agents with a gossip key accept. */
+const CRITICAL_SKEW_MS = 30_000;
+/** How `rpc/sealed-peers.ts` words its refusal of a call whose time is too far off. */
+const REFUSED_FOR_SKEW = /clocks differ/;
+const PROOF_AGE_MS = 2 * DAY_MS;
+const SERVERS_MIN = 3;
+
+type Voters = GroupFacts["Servers"];
+
+/** A witness is among the voters. */
+function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: number) => Verdict): Verdict {
+  if (!(agent instanceof Unknown) && agent.OnWorkers)
+    return [new Unknown("Cloudflare keeps the copies of a datacenter on Workers")];
+  if (group instanceof Unknown) return [group];
+  const voters = group.Servers.filter(({ Voter }) => Voter);
+  return voters.length === 0
+    ? [new Unknown("The leader has not judged its servers yet")]
+    : judge(voters, group.FailureTolerance);
+}
+
+function addServers({ agent }: Facts, voters: Voters, count: number): Pick<Finding, "Remedy" | "Commands"> {
+  const what = count === 1 ? "one server" : `${count} servers`;
+  if (!(agent instanceof Unknown) && agent.Managed)
+    return {
+      Remedy: `Add ${what}. Run the second command on each new machine, with the invitation from the first.`,
+      Commands: [`proconsul invite create -server -uses=${count}`, "proconsul init -join=-"],
+    };
+  const known = voters.find(({ Address }) => !Address.includes("://"))?.Address.replace(/:\d+$/, "") ?? "";
+  return {
+    Remedy: `Add ${what}, with the settings of the others. Run this on each new machine.`,
+    Commands: [`proconsul agent -server -config-dir=<directory> -retry-join=${forShell(known)}`],
+  };
+}
+
+/** Whether the datacenter survives the loss of a server. */
+export const failureTolerance = (facts: Facts): Verdict =>
+  ofVoters(facts, (voters, tolerance) => {
+    if (tolerance > 0) return [];
+    const sick = voters.filter(({ Healthy }) => !Healthy).map(({ Name, Address }) => Name || Address);
+    if (sick.length > 0 && voters.length >= SERVERS_MIN)
+      return [
+        {
+          Severity: "critical",
+          Problem: `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`,
+          Remedy: "Run this on each of those. If one is gone for good, replace it.",
+          Commands: [RESTART],
+        },
+      ];
+    const has = voters.length === 1 ? "only one server" : `only ${voters.length} voting servers`;
+    const Problem = `The datacenter has ${has}, so one failure stops it.`;
+    return [{ Severity: "warning", Problem, ...addServers(facts, voters, Math.max(1, SERVERS_MIN - voters.length)) }];
+  });
+
+/** An even number of voters. */
+export const serverCount = (facts: Facts): Verdict =>
+  ofVoters(facts, (voters) => {
+    if (voters.length % 2 === 1) return [];
+    const Problem = `${voters.length} servers vote, and they survive no more failures than ${voters.length - 1} would.`;
+    return [{ Severity: "warning", Problem, ...addServers(facts, voters, 1) }];
+  });
+
+/** The servers' clocks against each other. */
+export function clocks({ agent, group }: Facts): Verdict {
+  if (agent instanceof Unknown) return [agent];
+  const { Clocks } = agent;
+  // The agent asks only the servers that it believes to be alive. A witness has no clock that matters.
+  const listed = group instanceof Unknown ? [] : group.Servers.filter(({ Name }) => Name !== "witness");
+  const unasked = listed.filter(({ Name }) => !Clocks.some(({ Node }) => Node === Name));
+  if (agent.OnWorkers || (listed.length === 1 && Clocks.length <= 1)) return [];
+
+  const skewed = (Severity: Finding["Severity"], Problem: string): Finding => ({
+    Severity,
+    Problem: `${Problem} Agents with a gossip key refuse each other from 60 s.`,
+    Remedy: "Turn time synchronization on, on every server.",
+    Commands: ["timedatectl set-ntp true"],
+  });
+  const verdict = Clocks.filter(({ OffsetMs }) => OffsetMs === null).map(({ Node, Error }) =>
+    REFUSED_FOR_SKEW.test(Error)
+      ? skewed("critical", `${Node} refuses calls from ${agent.Node}, because their clocks differ.`)
+      : new Unknown(`${Node} did not tell its time: ${Error}`),
+  );
+  const names = some(unasked.map(({ Name, Address }) => Name || Address));
+  if (unasked.length > 0) verdict.push(new Unknown(`The agent cannot reach ${names}`));
+  else if (group instanceof Unknown && Clocks.length < 2) verdict.push(group);
+
+  const read = Clocks.flatMap(({ OffsetMs, ...rest }) => (OffsetMs === null ? [] : [{ ...rest, OffsetMs }]));
+  read.sort((a, b) => a.OffsetMs - b.OffsetMs);
+  const [behind, ahead] = [read[0], read.at(-1)];
+  if (behind === undefined || ahead === undefined || behind === ahead) return verdict;
+  const skewMs = ahead.OffsetMs - behind.OffsetMs;
+  if (skewMs < SKEW_MS) return verdict;
+  // A slow reply must not look like a wrong clock.
+  if (skewMs - (ahead.RoundTripMs + behind.RoundTripMs) / 2 < SKEW_MS)
+    return [...verdict, new Unknown("The servers answered too slowly to compare their clocks")];
+  const problem = `The clock of ${ahead.Node} is ${Math.round(skewMs / 1000)} s ahead of that of ${behind.Node}.`;
+  return [...verdict, skewed(skewMs >= CRITICAL_SKEW_MS ? "critical" : "warning", problem)];
+}
+
+/** Whether there is a backup that is known to restore. */
+export function backups({ agent, backup }: Facts): Verdict {
+  if (backup instanceof Unknown) return [backup];
+  const known = agent instanceof Unknown ? null : agent;
+  if (backup === null) {
+    const Problem = "There is no continuous backup.";
+    if (known?.OnWorkers) {
+      const Remedy = "Give the Worker an archive, as the manual's page on backups describes, and deploy it.";
+      return [{ Severity: "warning", Problem, Remedy, Commands: ["npx wrangler deploy"] }];
+    }
+    const Remedy =
+      'Give every server the same key and backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" }, and restart them one at a time. Keep a copy of the key elsewhere.';
+    return [{ Severity: "warning", Problem, Remedy, Commands: ["proconsul keygen > backup.key", RESTART] }];
+  }
+  if (!backup.Healthy)
+    return [
+      {
+        Severity: "critical",
+        Problem: `The backup to ${backup.To} is failing: ${backup.Reason}.`,
+        Remedy: "Make sure that every server can write to the storage. Then check the archive.",
+        Commands: ["proconsul backup verify"],
+      },
+    ];
+  const { ProvenAgeMs: ageMs } = backup;
+  if (ageMs !== null && ageMs <= Math.max(PROOF_AGE_MS, 2 * (known?.SnapshotEveryMs ?? 0))) return [];
+  return [
+    {
+      Severity: "warning",
+      Problem:
+        ageMs === null
+          ? `No snapshot in ${backup.To} has been proven to restore.`
+          : `The newest proven snapshot in ${backup.To} is ${Math.floor(ageMs / DAY_MS)} days old.`,
+      Remedy: "Prove it, with -key-file if the archive has a key.",
+      Commands: ["proconsul backup verify -unproven"],
+    },
+  ];
+}
+
+/** Whether all live agents run one version. */
+export function versions({ members }: Facts): Verdict {
+  if (members instanceof Unknown) return [members];
+  const { alive, isPartial } = members;
+  const builds = [...new Set(alive.map(({ build }) => build))].sort();
+  if (builds.length < 2)
+    return isPartial || alive.length === 0 ? [new Unknown("The token needs node:read on every node")] : [];
+  const groups = builds.map((each) => {
+    const names = alive.filter(({ build }) => build === each).map(({ name }) => name);
+    return `${each.replace(/^.*:proconsul-/, "") || "unknown"} (${some(names)})`;
+  });
+  return [
+    {
+      Severity: "warning",
+      Problem: `The agents run different versions: ${some(groups)}.`,
+      Remedy: "Install the newest on the others, and restart them one at a time, servers first.",
+      Commands: [RESTART],
+    },
+  ];
+}

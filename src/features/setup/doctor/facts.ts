@@ -1,0 +1,81 @@
+// What `doctor` knows before it judges.
+import type { Exposure } from "../../../config/exposure.ts";
+import type { BackupStatus } from "../../../types/backup.ts";
+
+/**
+ * Whether one of the agent's own tokens does its job. `unused`: ACLs or DNS are off. `invalid`: it does not resolve.
+ * `weak`: it lacks a right. `unknown`: no server could say.
+ */
+export type TokenState = "good" | "unused" | "missing" | "invalid" | "weak" | "unknown";
+
+/** A server's clock, against that of the agent that was asked. */
+export interface ServerClock {
+  Node: string;
+  /** Positive if it is ahead. Null if the server did not say. */
+  OffsetMs: number | null;
+  /** The offset may be wrong by half of this. */
+  RoundTripMs: number;
+  /** Why the server did not say, or "". */
+  Error: string;
+}
+
+/** A used part of a whole. */
+export interface Fill {
+  Used: number;
+  Limit: number;
+}
+
+/** The reply of GET /v1/agent/doctor, which Consul does not have. Null means that the runtime cannot tell. */
+export interface AgentFacts {
+  Node: string;
+  Datacenter: string;
+  /** The agent's clock, in epoch milliseconds. */
+  TimeMs: number;
+  /** `init` set this agent up. */
+  Managed: boolean;
+  /** The datacenter's server is a Durable Object. */
+  OnWorkers: boolean;
+  Exposure: Exposure | null;
+  Tokens: { Agent: TokenState; DNS: TokenState };
+  /** `File` is empty for a certificate that renews itself. */
+  Certificates: { Kind: "cert" | "ca"; File: string; ExpiresMs: number }[];
+  Clocks: ServerClock[];
+  OpenFilesMax: number | null;
+  /** In bytes. */
+  Heap: Fill | null;
+  /** Empty if the agent stores nothing. */
+  DataDir: string;
+  Disk: { Bytes: Fill; Inodes: Fill } | null;
+  /** This agent's `backup.snapshot_every`, or 0. */
+  SnapshotEveryMs: number;
+}
+
+/** What `doctor` reads of /v1/operator/autopilot/health. */
+export interface GroupFacts {
+  FailureTolerance: number;
+  Servers: { Name: string; Address: string; Voter: boolean; Healthy: boolean }[];
+}
+
+/** What `doctor` reads of /v1/agent/members. */
+export interface MemberFacts {
+  alive: { name: string; build: string }[];
+  /** ACLs hid some. */
+  isPartial: boolean;
+}
+
+/** Stands for facts that could not be had, and says why. */
+export class Unknown {
+  readonly why: string;
+  constructor(why: string) {
+    this.why = why;
+  }
+}
+
+/** Everything that the checks read. */
+export interface Facts {
+  readonly agent: AgentFacts | Unknown;
+  readonly group: GroupFacts | Unknown;
+  readonly members: MemberFacts | Unknown;
+  /** Null if backups are off. */
+  readonly backup: BackupStatus | null | Unknown;
+}

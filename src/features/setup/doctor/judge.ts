@@ -1,0 +1,50 @@
+// From facts to a report. It is a pure function.
+import { agentToken, certificates, disk, dnsToken, heap, openFiles, ports } from "./agent-checks.ts";
+import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
+import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
+import type { Finding, Verdict } from "./finding.ts";
+
+/** The output of `doctor -format=json`. */
+export interface Report {
+  /** The worst first. */
+  readonly Findings: (Finding & { Check: string })[];
+  readonly Unchecked: { Check: string; Reason: string }[];
+  readonly Passed: string[];
+}
+
+type Check = (facts: Facts) => Verdict;
+
+const ofAgent =
+  (check: (agent: AgentFacts) => Verdict): Check =>
+  ({ agent }) =>
+    agent instanceof Unknown ? [agent] : check(agent);
+
+/** Among findings of one severity, an earlier check is the worse. */
+const CHECKS: Readonly<Record<string, Check>> = {
+  ports: ofAgent(ports),
+  disk: ofAgent(disk),
+  heap: ofAgent(heap),
+  certificates: ofAgent(certificates),
+  "failure-tolerance": failureTolerance,
+  "agent-token": ofAgent(agentToken),
+  "dns-token": ofAgent(dnsToken),
+  backup: backups,
+  clocks,
+  "open-files": ofAgent(openFiles),
+  "server-count": serverCount,
+  versions,
+};
+
+/** Runs every check. */
+export function judge(facts: Facts): Report {
+  const report: Report = { Findings: [], Unchecked: [], Passed: [] };
+  for (const [Check, check] of Object.entries(CHECKS)) {
+    const verdict = check(facts);
+    if (verdict.length === 0) report.Passed.push(Check);
+    for (const each of verdict)
+      if (each instanceof Unknown) report.Unchecked.push({ Check, Reason: each.why });
+      else report.Findings.push({ Check, ...each });
+  }
+  report.Findings.sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical"));
+  return report;
+}

@@ -1,0 +1,297 @@
+// `doctor` against agents in this process. Each finding is provoked, and then mended.
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { cipher } from "../../../runtimes/node/cipher.ts";
+import { type AgentConfig, buildConfig } from "../../../src/config/agent-config.ts";
+import { exposureOf } from "../../../src/config/exposure.ts";
+import { type AgentFacts, type Facts, Unknown } from "../../../src/features/setup/doctor/facts.ts";
+import { judge, type Report } from "../../../src/features/setup/doctor/judge.ts";
+import { agentFile } from "../../../src/features/setup/init/agent-file.ts";
+import type { RunningAgent } from "../../../src/index.ts";
+import type { AgentTls, CertificateExpiry, HostFacts } from "../../../src/platform.ts";
+import { FakeIo, run, until } from "../../cli/fake-io.ts";
+import { never } from "../../client/fake-agent.ts";
+import { Cluster } from "../../server/cluster.ts";
+import { startTestAgent, type TestAgentOptions, testConfig } from "../../support/agent.ts";
+import { runCli } from "../../support/commands.ts";
+import { BACKUP, KEY_A, MemoryObjects } from "../backup/support.ts";
+
+const ROOT = "aaaaaaaa-0000-0000-0000-000000000000";
+const ACLS = { acl: { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT } } };
+const START_MS = Date.UTC(2030, 0, 1);
+const DAY_MS = 86_400_000;
+const MIB = 1024 * 1024;
+
+/** A machine whose numbers a test can change. */
+class Machine implements HostFacts {
+  readonly hostname = "test";
+  files = 65_536;
+  heapMib = { used: 100, limit: 1000 };
+  disk = { size: 100, used: 10, available: 90, inodes: 100, inodesUsed: 1 };
+  facts = () => ({});
+  memory = () => ({ rss: 1, heapUsed: 1, heapTotal: 1 });
+  openFilesMax = () => this.files;
+  heap = () => ({ used: this.heapMib.used * MIB, limit: this.heapMib.limit * MIB });
+  usage = async () => ({ uptimeSeconds: 1, memory: { total: 1, available: 1, free: 1 }, cores: [], disk: this.disk });
+}
+
+async function cli(running: RunningAgent, line: string, token = ROOT, more: object = {}) {
+  const io = Object.assign(new FakeIo(line.replace(/^proconsul /, "").split(" ")), more);
+  io.env.CONSUL_HTTP_TOKEN = token;
+  Object.defineProperty(io, "fetch", {
+    value: (url: string, init: RequestInit) => running.fetch(new Request(url, init), "127.0.0.1"),
+  });
+  return { code: await runCli(io), out: io.out, err: io.err };
+}
+
+const examine = async (running: RunningAgent, token = ROOT): Promise<Report> =>
+  JSON.parse((await cli(running, "doctor -format=json", token)).out);
+const checksOf = (rows: readonly { Check: string }[]): string[] => rows.map(({ Check }) => Check);
+
+function finding(report: Report, check: string, problem: RegExp): Report["Findings"][number] {
+  const found = report.Findings.find(({ Check }) => Check === check);
+  assert.ok(found, `no finding of ${check} in ${JSON.stringify(report)}`);
+  assert.match(found.Problem, problem);
+  return found;
+}
+
+const passes = (report: Report, check: string): void =>
+  assert.ok(report.Passed.includes(check), `${check} has not passed in ${JSON.stringify(report)}`);
+
+async function single(t: TestContext, options: TestAgentOptions = {}) {
+  const agent = await startTestAgent(options);
+  t.after(() => agent.stop());
+  await agent.advance(3000);
+  return agent;
+}
+
+async function several(t: TestContext, size: number, options: Cluster["options"] = {}) {
+  const cluster = await Cluster.start(size, { platformOf: () => ({ host: new Machine() }), ...options });
+  t.after(() => cluster.stop());
+  const leader = await cluster.untilLeader();
+  await cluster.advance(4000);
+  return { cluster, leader, report: () => cluster.run(examine(leader.running!)) };
+}
+
+async function factsOf(t: TestContext, agent: Partial<AgentFacts>, rest: Partial<Facts> = {}): Promise<Facts> {
+  const own = (await (await single(t)).fetch("GET", "/v1/agent/doctor")).json();
+  const unknown = new Unknown("not asked");
+  return { agent: { ...own, ...agent }, group: unknown, members: unknown, backup: unknown, ...rest };
+}
+
+test("doctor: open ports come first, and the file that init writes closes them", async (t) => {
+  const flags = ["-dev", "-client=0.0.0.0", "-bind=10.0.0.1"];
+  const { running } = await single(t, { flags });
+  const report = await examine(running);
+  assert.deepEqual(checksOf(report.Findings), ["ports", "failure-tolerance", "backup"]);
+  assert.deepEqual(finding(report, "ports", /API listens on 0\.0\.0\.0.*act as a server/).Commands, ["proconsul init"]);
+  const { code, out } = await cli(running, "doctor");
+  assert.equal(code, 2);
+  assert.match(out, /^CRITICAL ports: .*\n {2}In this datacenter, set acl .*\n {4}\$ proconsul init\n/);
+
+  const mended = await single(t, { flags, settings: { ...ACLS, encrypt: KEY_A }, platform: { cipher } });
+  passes(await examine(mended.running), "ports");
+  const config = testConfig({ flags: ["-data-dir=/x", "-bind=10.0.0.1"] });
+  const names = { datacenter: "dc1", primaryDatacenter: "dc1", domain: config.domain, caFile: "ca.pem" };
+  const text = agentFile({ ...names, config, ports: {}, isServer: true, join: [], joinWan: [] });
+  const built = buildConfig({ sources: [{ name: "init.hcl", format: "hcl", text }], flags: null, hostname: "h" });
+  assert.deepEqual(exposureOf((built as { config: AgentConfig }).config, true), { API: [], Agents: [] });
+});
+
+test("doctor: a token that is missing, deleted or too weak is mended by the printed commands", async (t) => {
+  const { running, fetch } = await single(t, { settings: ACLS });
+  const mend = async (check: string, problem: RegExp) => {
+    const [create = "", set = ""] = finding(await examine(running), check, problem).Commands;
+    const made = JSON.parse((await cli(running, `${create} -format=json`)).out);
+    assert.equal((await cli(running, set.replace("<SecretID>", made.SecretID))).code, 0);
+    passes(await examine(running), check);
+    const facts = await fetch("GET", "/v1/agent/doctor", undefined, { "x-consul-token": ROOT });
+    assert.ok(facts.status === 200 && !facts.text.includes(made.SecretID) && !facts.text.includes(ROOT));
+    return made;
+  };
+  for (const kind of ["agent", "dns"]) {
+    const { AccessorID } = await mend(`${kind}-token`, /is not set/);
+    await cli(running, `acl token delete -accessor-id=${AccessorID}`);
+    await mend(`${kind}-token`, /no longer resolves/);
+    const weak = (await fetch("PUT", "/v1/acl/token", {}, { "x-consul-token": ROOT })).json();
+    await cli(running, `acl set-agent-token ${kind} ${weak.SecretID}`);
+    await mend(`${kind}-token`, /lacks rights/);
+  }
+});
+
+test("doctor: without rights nothing passes", async (t) => {
+  const { running } = await single(t, { settings: ACLS });
+  const { code, out } = await cli(running, "doctor", "");
+  assert.equal(code, 1);
+  assert.match(out, /COULD NOT CHECK ports, .*agent:read[^]*Findings: 0\. Could not check: 12\. Passed: 0\./);
+});
+
+test("doctor: a certificate near its end is found, but not one that renews itself in time", async (t) => {
+  let held: CertificateExpiry[] = [];
+  const tls = { expiries: () => held } as unknown as AgentTls;
+  const { running } = await single(t, { platform: { tls } });
+  const after = (kind: "cert" | "ca", file: string, days: number): Promise<Report> => {
+    held = [{ kind, file, expiresAtMs: START_MS + days * DAY_MS }];
+    return examine(running);
+  };
+  assert.equal(finding(await after("cert", "a.pem", 29), "certificates", /a\.pem expires/).Severity, "warning");
+  assert.equal(finding(await after("ca", "ca.pem", -1), "certificates", /authority.* expired/).Severity, "critical");
+  passes(await after("cert", "a.pem", 31), "certificates");
+  passes(await after("cert", "", 1), "certificates");
+  finding(await after("cert", "", 0), "certificates", /not been renewed/);
+
+  const managed = async (days: number): Promise<Report> => {
+    const Certificates = [{ Kind: "cert" as const, File: "", ExpiresMs: days * DAY_MS }];
+    return judge(await factsOf(t, { Managed: true, TimeMs: 0, Certificates }));
+  };
+  passes(await managed(14), "certificates");
+  finding(await managed(9), "certificates", /not been renewed/);
+});
+
+test("doctor: few open files, a full disk and a full heap are found, the critical one first", async (t) => {
+  const host = new Machine();
+  const { running } = await single(t, { platform: { host }, config: { dataDir: "/var/my data" } });
+  host.files = 1024;
+  host.heapMib.used = 960;
+  host.disk = { ...host.disk, used: 88, available: 7 };
+  const report = await examine(running);
+  assert.deepEqual(checksOf(report.Findings).slice(0, 2), ["heap", "disk"]);
+  assert.match(finding(report, "disk", /92% of its space/).Commands.join(), /'\/var\/my data'/);
+  const numberIn = (check: string, problem: RegExp): number =>
+    Number(/\d+$/.exec(finding(report, check, problem).Commands.join())?.[0]);
+  host.files = numberIn("open-files", /only 1024 files/);
+  host.heapMib.limit = numberIn("heap", /96% of its 1000 MiB/);
+  host.disk = { ...new Machine().disk, inodesUsed: 99 };
+  finding(await examine(running), "disk", /99% of its inodes/);
+  host.disk = new Machine().disk;
+  for (const check of ["open-files", "heap", "disk"]) passes(await examine(running), check);
+});
+
+test("doctor: a backup that is unproven or failing is found", async (t) => {
+  const storage = new MemoryObjects();
+  const agent = await single(t, {
+    config: { backup: { ...BACKUP, verifies: false } },
+    platform: { openArchive: async () => storage.place(() => START_MS) },
+  });
+  const { running } = agent;
+  const [prove = ""] = finding(await examine(running), "backup", /No snapshot .* proven/).Commands;
+  const proved = await cli(running, prove, ROOT, { archive: async () => storage.access(), wall: () => START_MS });
+  assert.equal(proved.code, 0, proved.err);
+  for (let minutes = 0; minutes < 70 && !(await examine(running)).Passed.includes("backup"); minutes++)
+    await agent.advance(60_000);
+  passes(await examine(running), "backup");
+
+  const backup = { ...(await agent.fetch("GET", "/v1/operator/backup")).json(), ProvenAgeMs: 3 * DAY_MS };
+  finding(judge(await factsOf(t, {}, { backup })), "backup", /3 days old/);
+  passes(judge(await factsOf(t, { SnapshotEveryMs: 7 * DAY_MS }, { backup })), "backup");
+
+  storage.before = () => Promise.reject(new Error("no route to the bucket"));
+  await agent.fetch("PUT", "/v1/kv/a", "1");
+  await agent.advance(120_000);
+  finding(await examine(running), "backup", /failing: .*no route to the bucket/);
+  storage.before = () => {};
+  await agent.advance(120_000);
+  passes(await examine(running), "backup");
+});
+
+test("doctor: two servers lack tolerance and are even, until a third joins", async (t) => {
+  const { cluster, report } = await several(t, 2);
+  const before = await report();
+  assert.match(finding(before, "failure-tolerance", /only 2/).Commands.join(), /-server .*-retry-join=10\.0\.0\.\d$/);
+  finding(before, "server-count", /2 servers vote/);
+  await cluster.join();
+  await cluster.advance(16_000);
+  const after = await report();
+  assert.deepEqual([checksOf(after.Findings), after.Unchecked], [["backup"], []]);
+});
+
+test("doctor: with a backup all is well, until a server is down or the leader is lost", async (t) => {
+  const storage = new MemoryObjects();
+  const options = { config: { backup: BACKUP }, archiveOf: () => storage.place(() => START_MS) };
+  const { cluster, leader, report } = await several(t, 3, options);
+  await cluster.advance(6000);
+  const well = { code: 0, out: "All is well: 12 checks passed.\n", err: "" };
+  assert.deepEqual(await cluster.run(cli(leader.running!, "doctor")), well);
+  const [one, other] = cluster.nodes.filter((node) => node !== leader);
+  await one!.crash();
+  await cluster.advance(5000);
+  const down = await report();
+  assert.equal(finding(down, "failure-tolerance", new RegExp(`Not healthy: ${one!.name}`)).Severity, "critical");
+  assert.deepEqual(checksOf(down.Unchecked), ["clocks"]);
+  await one!.restart();
+  await cluster.advance(5000);
+  passes(await report(), "failure-tolerance");
+
+  for (const node of [one!, other!]) await node.crash();
+  await cluster.advance(5000);
+  const alone = await report();
+  assert.deepEqual([...new Set(checksOf(alone.Unchecked))], ["failure-tolerance", "backup", "clocks", "server-count"]);
+});
+
+test("doctor: a wrong clock is found from a client agent too, even if it makes a server refuse calls", async (t) => {
+  const skews = new Map<string, number>();
+  const { cluster, leader, report } = await several(t, 3, {
+    config: { encrypt: KEY_A },
+    cipherOf: () => cipher,
+    platformOf: (node) => ({ wall: () => START_MS + node.cluster.nowMs + (skews.get(node.name) ?? 0) }),
+  });
+  const client = await cluster.join("client");
+  await cluster.advance(1000);
+  const { name } = cluster.servers.find((node) => node !== leader)!;
+  skews.set(name, 5000);
+  finding(await cluster.run(examine(client.running!)), "clocks", new RegExp(`clock of ${name} is 5 s ahead`));
+  skews.set(name, -90_000);
+  assert.equal(finding(await report(), "clocks", /clocks differ/).Severity, "critical");
+  skews.set(name, 1000);
+  passes(await report(), "clocks");
+});
+
+test("doctor: a slow reply is not taken for a wrong clock", async (t) => {
+  const clock = { OffsetMs: 0, RoundTripMs: 0, Error: "" };
+  const Clocks = [
+    { ...clock, Node: "a" },
+    { ...clock, Node: "b", OffsetMs: 2100, RoundTripMs: 2900 },
+  ];
+  assert.ok(checksOf(judge(await factsOf(t, { Clocks })).Unchecked).includes("clocks"));
+});
+
+test("doctor: a witness counts, servers from init grow by invitation, and a Worker's copies are unknown", async (t) => {
+  const voters = (...names: string[]) => names.map((Name) => ({ Name, Address: "", Voter: true, Healthy: true }));
+  const witnessed = { FailureTolerance: 1, Servers: voters("a", "b", "witness") };
+  passes(judge(await factsOf(t, {}, { group: witnessed })), "server-count");
+  const group = { FailureTolerance: 0, Servers: voters("a") };
+  const { Commands } = finding(judge(await factsOf(t, { Managed: true }, { group })), "failure-tolerance", /only one/);
+  assert.deepEqual(Commands, ["proconsul invite create -server -uses=2", "proconsul init -join=-"]);
+  const worker = judge(await factsOf(t, { OnWorkers: true, Exposure: null }, { group }));
+  assert.deepEqual(worker.Findings, []);
+  assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "clocks"]);
+});
+
+test("doctor: at an agent without its route, mixed versions are found among the live members", async () => {
+  const ask = async (...members: [build: string, status: number][]) => {
+    const listed = members.map(([build, Status], at) => ({ Name: `n${at}`, Status, Tags: { build } }));
+    const { code, out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
+    return { code, report: JSON.parse(out) as Report };
+  };
+  const mixed = await ask(["1.22.0:proconsul-0.2.0", 1], ["1.22.0:proconsul-0.1.0", 1]);
+  finding(mixed.report, "versions", /0\.1\.0 \(n1\), 0\.2\.0 \(n0\)/);
+  const { code, report } = await ask(["1.22.0:proconsul-0.2.0", 1], ["1.22.0:proconsul-0.1.0", 3]);
+  assert.deepEqual([mixed.code, code, report.Findings, report.Passed], [2, 1, [], ["versions"]]);
+  assert.match(report.Unchecked[0]!.Reason, /Consul, or an older version/);
+});
+
+test("doctor: no agent, a silent one, another program and wrong flags all end with 1", async () => {
+  const refused = await run("doctor", () => Promise.reject(new TypeError("ECONNREFUSED")));
+  assert.match(`${refused.code} ${refused.out}${refused.err}`, /^1 Error asking the agent: .*connection refused/);
+  const io = new FakeIo(["doctor"], never);
+  const ended = runCli(io);
+  await until(() => io.agent.asked.length === 4);
+  io.advance(20_000);
+  assert.deepEqual([await ended, io.err], [1, "Error asking the agent: No answer in 20 s\n"]);
+  for (const body of ["<html>", "{}", "[]"])
+    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 12\./);
+  for (const flag of ["-format=yaml", "-datacenter=dc2"]) {
+    const { code, lines } = await run(`doctor ${flag}`);
+    assert.deepEqual([code, lines], [1, []]);
+  }
+});
