@@ -19,7 +19,7 @@ const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFac
   limit: Math.max(whole - YOUNG_BYTES, whole / 8),
 });
 
-/** Implements `HostFacts.heap`. Bun's heap has no limit of its own, so there the process is held against its machine. */
+/** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
 export function heapUse(): HeapUse {
   if (!("Bun" in globalThis)) return oldGeneration(getHeapStatistics());
   return { used: process.memoryUsage.rss(), limit: Math.min(totalmem(), process.constrainedMemory() || Infinity) };

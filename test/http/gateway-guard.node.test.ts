@@ -110,6 +110,7 @@ test("every RPC endpoint names an existing HTTP route, or is only for agents", (
     "ca.first-trust-domain",
     "ca.introduce",
     "datacenter.list",
+    "doctor.clock",
     "federation.get",
     "federation.identify",
     "federation.status",

@@ -17,7 +17,9 @@ export interface Finding {
 /** An empty list is a pass. */
 export type Verdict = readonly (Finding | Unknown)[];
 
+/** A day. */
 export const DAY_MS: number = 24 * 3_600_000;
+/** The command that restarts a packaged agent. */
 export const RESTART = "systemctl restart proconsul";
 const NAMES_MAX = 5;
 
