@@ -57,6 +57,8 @@ const builds: Options[] = [
     ...shared,
     entry: libraryEntries,
     esbuildPlugins: [withoutComments, sharedJson],
+    // The chunks import each other thousands of times, so their names are short. Comments in them name the sources.
+    esbuildOptions: (options) => void (options.chunkNames = "[hash]"),
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
     dts: { banner: '/// <reference lib="esnext.disposable" />' },
   },

@@ -24,6 +24,9 @@ const FOR_MACHINES: readonly [path: RegExp, ...names: string[]][] = [
   // An object is a server, and the only one of its datacenter.
   [/ca.client-certificate\.ts$/, "ClientCertificate"],
   [/journal.transfer\.ts$/, "JournalTransfer"],
+  // It has no TLS of its own, so it refuses `tls.managed`.
+  [/setup.server\.ts$/, "attachServer"],
+  [/setup.client-certificate\.ts$/, "keepCertificate"],
   // It has no files to serve.
   [/hono.dist.utils.mime\.js$/, "getMimeType"],
 ];

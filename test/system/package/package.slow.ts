@@ -69,7 +69,7 @@ describe("package", () => {
   test("installing the package prints no warning", () => assert.equal(built.warnings, ""));
 
   test("package: every lazily loaded file can be imported", async () => {
-    const chunks = built.files.filter((path) => /-[A-Z\d]{8}\.js$/.test(path));
+    const chunks = built.files.filter((path) => /[-/][A-Z\d]{8}\.js$/.test(path));
     assert.ok(chunks.some((path) => path.startsWith("dist/k8s-")));
     const program = chunks.map((path) => `await import("./node_modules/proconsul/${path}");`).join("");
     const { code, err } = await runProgram(["node", "--input-type=module", "-e", program], built.dir);
