@@ -20,6 +20,8 @@ function write(folder: string, declarations: Declarations): void {
     const comparable = text
       .replaceAll("#private;", "")
       .replaceAll(OPAQUE, "type $1 = any;\ndeclare class Hidden$1 {")
+      // Every level adds log commands, and programs only pass them on.
+      .replace(/^type Command =/m, "type Command = any;\ntype HiddenCommand =")
       // In 0.1.0, `snapshot.restore` gave nothing.
       .replace("Promise<LeftOut[]>", "Promise<any>")
       // A later version may report new words here.
