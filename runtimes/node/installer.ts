@@ -1,5 +1,5 @@
 // Prepares a machine for an agent, on Node, Bun and Deno: its files, and its first calls to the servers.
-import { mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
+import { chmod, mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { TLSSocket } from "node:tls";
 import type { Installer } from "../../src/cli/io.ts";
@@ -17,7 +17,11 @@ const HANDSHAKE_MS = 5000;
 export const nodeInstaller = (): Installer => ({
   ...machineInfo(),
   absolute: (path) => resolve(path),
-  makeDir: (path, mode) => naming(path, async () => void (await mkdir(path, { recursive: true, mode }))),
+  makeDir: (path, mode) =>
+    naming(path, async () => {
+      // Under a strict umask, the agent's user could not enter a folder that root has made.
+      if ((await mkdir(path, { recursive: true, mode })) !== undefined) await chmod(path, mode);
+    }),
   list: (path) =>
     naming(path, () =>
       readdir(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? [] : Promise.reject(error))),

@@ -1,6 +1,6 @@
 // Lets a container join by `PROCONSUL_INVITATION` and just run `agent`. What `init` would write to the configuration
 // directory goes to a folder of the data directory, which is the only place that lasts.
-import { existsSync, readdirSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/config-types.ts";
@@ -17,9 +17,11 @@ export async function invitedConfigDir(config: AgentConfig): Promise<string | nu
   if (config.dataDir === "" || config.tls.isManaged) return null;
   const dataDir = resolve(config.dataDir);
   const configDir = `${dataDir}/${FOLDER}`;
-  const stored = existsSync(dataDir) ? readdirSync(dataDir) : [];
-  const isDone = stored.includes(FILES.settings) && !stored.includes(FILES.unfinished);
-  if (isDone && stored.includes(FOLDER)) return configDir;
+  const has = (name: string): boolean => existsSync(`${dataDir}/${name}`);
+  if (has(FILES.settings) && !has(FILES.unfinished) && has(FOLDER)) return configDir;
+  // Without the settings of `init`, the agent would start unprotected.
+  if (given === "" && has(FILES.unfinished))
+    throw new Error(`"proconsul init" has not finished in ${dataDir}: repeat it, or set PROCONSUL_INVITATION again`);
   if (given === "") return null;
   const [{ initialize }, { parseInvitation }, { nodeInstaller }] = await Promise.all([
     import("../../src/features/setup/init/initialize.ts"),

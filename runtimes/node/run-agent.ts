@@ -36,7 +36,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   if (!read.config.dev) {
     const dir = await invitedConfigDir(read.config).catch((error: unknown) => error as Error);
     if (dir instanceof Error) {
-      console.error(`==> PROCONSUL_INVITATION: ${dir.message}`);
+      console.error(`==> ${dir.message}`);
       return 1;
     }
     if (dir !== null && !flags.configPaths.includes(dir)) return runAgent([`-config-dir=${dir}`, ...args], runtime);

@@ -98,7 +98,11 @@ export function admission(
   if (Node !== "" && Node !== node)
     return { code: "conflict", message: `The invitation is for the node ${quote(Node)}: set -node` };
   // The names of a new datacenter are its own.
-  if (Datacenter !== "") return null;
+  if (Datacenter !== "") {
+    const isFounded = store.invitations.some((other) => other.Datacenter === Datacenter && other.UsedBy.length > 0);
+    const message = `Another invitation has founded ${quote(Datacenter)}. If that server is gone, delete that invitation`;
+    return isFounded ? { code: "conflict", message } : null;
+  }
   const isHeld = (other: Invitation): boolean =>
     other.Datacenter === "" &&
     other.UsedBy.some((use) => fold(use.Node) === fold(node) && nowMs < use.Time + NAME_HELD_MS);

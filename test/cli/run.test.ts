@@ -135,6 +135,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   exec: [1, Infinity],
   "force-leave": [1, 1],
   join: [1, Infinity],
+  "invite delete": [1, 1],
   "kv delete": [1, 1],
   "kv export": [0, 1],
   history: [0, 2],

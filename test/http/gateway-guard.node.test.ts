@@ -114,6 +114,7 @@ test("every RPC endpoint names an existing HTTP route, or is only for agents", (
     "federation.get",
     "federation.identify",
     "federation.status",
+    "invitation.use",
     "keyring.all-pools",
     "mesh.proxy-defaults",
     "mesh.settings",

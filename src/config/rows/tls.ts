@@ -82,7 +82,7 @@ class TlsBlockRows {
   // Not in Consul, whose gossip never uses TLS.
   /** Requires TLS and a certificate for gossip, in both directions. */
   verifyGossip: Row<boolean> = bool("tls.internal_rpc.verify_gossip", { reload });
-  /** Uses the keys that [`init`](../operating/init.md) put in the data directory, and renews the agent's certificate. */
+  /** Uses the keys that [`init`](../operating/init.md) created, and renews the agent's certificate. */
   isManaged: Row<boolean> = bool("tls.managed");
   // ---- Services, checks and watches
   /** Uses the agent's certificate and CA for checks. */

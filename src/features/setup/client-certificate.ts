@@ -4,7 +4,7 @@ import type { Part } from "../../agent/part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { list, number, record, text } from "../../util/shape-check.ts";
-import { askInTurn } from "../ca/enrolment-call.ts";
+import { askInTurn, configuredServers } from "../ca/enrolment-call.ts";
 import { loadPki } from "../ca/pki/index.ts";
 import { askToRenew, requestFor } from "./calls.ts";
 import { FILES, type KeptCertificate, readOwn } from "./files.ts";
@@ -25,11 +25,18 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
   const { config, platform, tokens, log } = agent;
   let kept = parsed(await readOwn(platform.blobs, FILES.certificate));
   let known = (): string[] => [];
+  const configured = configuredServers(config, platform, log);
   const part = renewing(agent, kept, async () => {
     const key = await (await loadPki()).generateKey();
     const renewal = { token: tokens.agent, node: config.nodeName, csr: await requestFor(key, config.advertiseAddress) };
     const servers = [...new Set([...known(), ...kept.servers])].slice(0, SERVERS_KEPT_MAX);
-    kept = { ...(await askInTurn(servers, (address) => askToRenew(platform.peers, address, renewal))), key, servers };
+    // With an expired certificate there is no gossip, so only `retry_join` finds servers that have moved.
+    const candidates = [...new Set([...servers, ...(await configured())])];
+    kept = {
+      ...(await askInTurn(candidates, (address) => askToRenew(platform.peers, address, renewal))),
+      key,
+      servers,
+    };
     await platform.blobs
       .write(FILES.certificate, utf8(JSON.stringify(kept)))
       .catch((error: unknown) => log.error("failed to save the agent's certificate", { error }));

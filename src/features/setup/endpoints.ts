@@ -5,7 +5,7 @@ import { type CommandEndpoint, everything, keyOf, noToken, type QueryEndpoint } 
 import { refused, valueOf } from "../../server/consensus/proposal-errors.ts";
 import { noInvitation } from "../../state/invitation.ts";
 import { fold } from "../../state/key.ts";
-import { OperationalError } from "../../types/error.ts";
+import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
 import type { Join, JoinTokens } from "./calls.ts";
 
@@ -28,11 +28,11 @@ export interface Inviter {
 /** By agent. Only a server that `init` set up has one. */
 export const inviters: WeakMap<object, Inviter> = new WeakMap();
 
-function inviterOf(agent: object): Inviter {
+function inviterOf(agent: object, refusal: ErrorCode): Inviter {
   const inviter = inviters.get(agent);
   if (inviter !== undefined) return inviter;
   throw new OperationalError(
-    "refused",
+    refusal,
     'Invitations need servers that were set up by "proconsul init", and the leader was not',
   );
 }
@@ -44,7 +44,8 @@ export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invi
   ...ON_LEADER,
   name: "invitation.create",
   needs: () => [toWrite("acl")],
-  run: (agent, request, { asker }) => inviterOf(agent).create(request, agent.gate.peek(asker)?.accessorId ?? ""),
+  run: (agent, request, { asker }) =>
+    inviterOf(agent, "refused").create(request, agent.gate.peek(asker)?.accessorId ?? ""),
 };
 
 /** The invitation's secret stands in for a token. */
@@ -53,7 +54,7 @@ export const invitationUse: AgentAction<Omit<Join, "wallMs">, Admitted> = {
   name: "invitation.use",
   isClosedAtGateway: true,
   needs: noToken,
-  run: (agent, join) => inviterOf(agent).use(join),
+  run: (agent, join) => inviterOf(agent, "permission-denied").use(join),
 };
 
 /** All invitations, without the hashes of their secrets. */

@@ -1,5 +1,5 @@
-// An invitation as people pass it on: `pci1_`, and then in base64url the authority's hash, the secret, where the servers
-// are, and a checksum.
+// An invitation as people pass it on: `pci1_`, and then in base64url the authority's hash, the secret, where the
+// servers are, and a checksum.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../types/error.ts";
 import { decodeBase64, encodeBase64 } from "../../util/base64.ts";

@@ -87,10 +87,13 @@ export class Reception {
 
   async #renew({ token, node, csr }: Renewal, from: string): Promise<SignedCertificate> {
     checkHolder({ kind: "node", name: node });
-    // The anonymous token may have been given rights, but a certificate needs a secret.
-    if (typeof token !== "string" || token === "" || token === ANONYMOUS_SECRET_ID)
-      throw new OperationalError("permission-denied", "Permission denied: a renewal needs the node's token");
-    await this.#agent.route.act(newRequest(authorize, [toWrite("node", node)], askedBy(token)));
+    const { route, resolver } = this.#agent;
+    const denied = new OperationalError("permission-denied", "Permission denied: a renewal needs the node's token");
+    // The anonymous token, `down_policy` and `default_policy` can give rights, but a certificate needs a real token.
+    if (typeof token !== "string" || token === "" || token === ANONYMOUS_SECRET_ID) throw denied;
+    await route.act(newRequest(authorize, [toWrite("node", node)], askedBy(token)));
+    await resolver?.load(token, "cached");
+    if (!resolver?.rightsOf(token).token) throw denied;
     return this.#sign(csr, from);
   }
 

@@ -76,6 +76,19 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
     }
   });
 
+  await t.test("doctor finds only the missing backup", async () => {
+    const env = { CONSUL_HTTP_TOKEN: token };
+    await s1.until("one server may fail", async () => {
+      return (await s1.api("GET", "operator/autopilot/health", token)).json?.FailureTolerance === 1;
+    });
+    for (const machine of [s1, s2, s3, c1]) {
+      const { code, out } = await machine.run(["doctor"], { env });
+      // These depend on the machine that runs the test.
+      const found = out.match(/(?<=^(?:WARNING|CRITICAL) )(?!disk|open-files)[\w-]+/gm);
+      assert.deepEqual([code, found], [2, ["backup"]], out);
+    }
+  });
+
   await t.test("secret files have mode 0600, and only servers have the authority's key", () => {
     for (const { name, dataDir } of all) {
       const files = readdirSync(dataDir).filter((file) => /^(?:init|agent-|management|may)/.test(file));
@@ -170,6 +183,7 @@ test("init refuses bad input, and changes or spends nothing", async (t) => {
   machine.aheadMs = -2 * DAY_MS;
   await refuses(machine.init(invitation), /clock is at least \d+ s behind/);
   machine.aheadMs = 0;
+  await refuses(machine.run(["agent", ...machine.flags]), /"proconsul init" has not finished/);
 
   // The one use is still there. An init that is killed after its last call finishes when it is repeated.
   writeFileSync(join(machine.dir, "key"), readFileSync(join(machine.dataDir, "init-unfinished")));

@@ -73,6 +73,15 @@ test("an unknown secret, a late call and a taken name spend no use", () => {
   log.value(useBy(2));
 });
 
+test("two invitations cannot both found one datacenter", () => {
+  const terms = { Server: true, Datacenter: "dc2" };
+  const log = invited(terms);
+  log.value({ type: "invitation.create", invitation: { ...INVITATION, ...terms, ID: "second", SecretHash: "second" } });
+  const tokens = log.value(useBy(1));
+  assert.match(log.refusal(useBy(2, 2, { secretHash: "second" })), /has founded "dc2"/);
+  assert.deepEqual(log.value(useBy(1, 3)), tokens);
+});
+
 test("at most 256 invitations are kept, and expired ones make room", () => {
   const log = invited();
   const create = (number: number, CreateTime: number) =>

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { fileURLToPath } from "node:url";
 import type { TestContext } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventually } from "../../support/eventually.ts";
@@ -16,7 +17,7 @@ import {
 } from "../../system/conformance/agent-process.ts";
 
 const PORTS = ["http", "https", "dns", "server", "serf-lan", "serf-wan"];
-const MOVED_CLOCK = new URL("moved-clock.ts", import.meta.url).href;
+const MOVED_CLOCK = fileURLToPath(new URL("moved-clock.ts", import.meta.url));
 
 export interface Ran {
   code: number | null;
@@ -33,7 +34,7 @@ export class Machine {
   ports: Record<string, number> = {};
   /** What the agent has printed since its last start. */
   log = "";
-  /** Added to the wall clock of its processes. Only Node obeys it. */
+  /** Added to the wall clock of its processes. */
   aheadMs = 0;
   #agent: ChildProcess | null = null;
 
@@ -65,7 +66,7 @@ export class Machine {
 
   #spawn(words: readonly string[], env: Record<string, string>): ChildProcess {
     const [program, ...first] = runtimeCommand(this.runtime);
-    const clock = this.aheadMs === 0 ? [] : [`--import=${MOVED_CLOCK}`];
+    const clock = this.aheadMs === 0 ? [] : [`--${this.runtime === "node" ? "import" : "preload"}=${MOVED_CLOCK}`];
     const more = { CONSUL_HTTP_ADDR: `127.0.0.1:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
     return spawn(program, [...first, ...clock, toolFile(), ...words], { cwd: this.dir, env: childEnvironment(more) });
   }
@@ -121,8 +122,8 @@ export class Machine {
   }
 
   /** Waits for a condition, and shows the agent's log if it never holds. */
-  async until(what: string, holds: () => unknown): Promise<void> {
-    await eventually(what, async () => Boolean(await holds()), 60_000).catch((error: Error) => {
+  async until(what: string, holds: () => unknown, withinMs = 60_000): Promise<void> {
+    await eventually(what, async () => Boolean(await holds()), withinMs).catch((error: Error) => {
       throw new Error(`${error.message}\n${this.log}`);
     });
   }

@@ -6,6 +6,7 @@ import { buildConfig } from "../../../config/agent-config.ts";
 import { agentFlagSpecs, parseAgentFlags } from "../../../config/agent-flags.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
+import { forShell } from "../doctor/finding.ts";
 import { FILES } from "../files.ts";
 import { parseInvitation } from "../invitation-text.ts";
 
@@ -97,5 +98,3 @@ function configOf({ flags }: Invocation, host: Installer): AgentConfig {
   const has = found.length === 0 ? "no private address" : `several private addresses: ${found.join(", ")}`;
   throw new CliError(`This machine has ${has}. Set -advertise to the one at which other agents reach it.`);
 }
-
-const forShell = (word: string): string => (/^[\w./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
