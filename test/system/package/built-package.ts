@@ -64,7 +64,7 @@ export async function succeed(
 }
 
 /** The files that a build or an agent reads. */
-const SOURCES = /^(?:[^/]+|(?:page|src|runtimes|scripts|examples)\/.*)$/;
+const SOURCES = /^(?:[^/]+|(?:page|src|packaging|runtimes|scripts|examples)\/.*)$/;
 
 /** Commits the working tree's sources to a new repository. @param change edits them first */
 export async function makeRepository(path: string, change: () => void = () => {}): Promise<void> {
