@@ -2,7 +2,7 @@
 // servers are, and a checksum.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../types/error.ts";
-import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
+import { decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
 import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
 
 /** What an invitation says. */
@@ -30,8 +30,7 @@ export const digestOf = (bytes: Uint8Array): string => hex(sha256(bytes));
 /** One word, without characters that a shell reads. */
 export function formatInvitation({ authorityHash, secret, datacenter, domain, servers }: InvitationText): string {
   const body = concat([authorityHash, secret, utf8([datacenter, domain, ...servers].join(" "))]);
-  const encoded = encodeBase64(concat([body, checksumOf(body)]));
-  return PREFIX + encoded.replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+  return PREFIX + encodeBase64Url(concat([body, checksumOf(body)]));
 }
 
 /** Line breaks and spaces from copying are ignored. @throws OperationalError, which never shows the text. */
@@ -52,8 +51,7 @@ export function parseInvitation(given: string): InvitationText {
 
 function bytesOf(encoded: string): Uint8Array {
   try {
-    const plain = encoded.replaceAll("-", "+").replaceAll("_", "/");
-    return decodeBase64(plain.padEnd(4 * Math.ceil(plain.length / 4), "="));
+    return decodeBase64Url(encoded);
   } catch {
     return new Uint8Array(0);
   }

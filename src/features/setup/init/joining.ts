@@ -3,9 +3,9 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { Installer } from "../../../cli/io.ts";
 import type { Peers } from "../../../platform.ts";
 import { type ErrorCode, OperationalError } from "../../../types/error.ts";
-import { encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/reason-of.ts";
+import { toPem } from "../../ca/pki/encoding.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import { askToJoin, type Join, type Welcome } from "../calls.ts";
 import type { InvitationText } from "../invitation-text.ts";
@@ -23,9 +23,6 @@ export interface JoinClock {
   sleep(ms: number): Promise<void>;
 }
 
-const pemOf = (der: Uint8Array): string =>
-  `-----BEGIN CERTIFICATE-----\n${encodeBase64(der).replaceAll(/.{1,64}/g, "$&\n")}-----END CERTIFICATE-----\n`;
-
 /** Finds the pinned authority's certificate in a server's handshake. @throws OperationalError */
 export async function pinnedAuthority(
   { servers, authorityHash }: InvitationText,
@@ -42,9 +39,9 @@ export async function pinnedAuthority(
       continue;
     }
     // The server's own check of the clock comes only after a handshake, which this would fail.
-    const { notBeforeMs, notAfterMs } = (await loadPki()).readCertificate(pemOf(chain[0]!));
+    const { notBeforeMs, notAfterMs } = (await loadPki()).readCertificate(toPem("CERTIFICATE", chain[0]!));
     const offMs = Math.max(notBeforeMs - clock.wall(), clock.wall() - notAfterMs);
-    if (offMs <= 0) return pemOf(authority);
+    if (offMs <= 0) return toPem("CERTIFICATE", authority);
     const way = clock.wall() < notBeforeMs ? "behind" : "ahead of";
     reasons.push(`this machine's clock is at least ${Math.ceil(offMs / 1000)} s ${way} that of ${address}`);
   }
