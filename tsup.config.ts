@@ -1,9 +1,10 @@
 // Builds dist/: the library entry points with their types, and the self-contained `proconsul` command.
-import { readFile } from "node:fs/promises";
-import type { Plugin } from "esbuild";
 import type { Options } from "tsup";
 import { loadedAfter } from "./scripts/loaded-after.ts";
 import { sharedJson } from "./scripts/shared-json.ts";
+
+/** Node prints the line of an uncaught error, so lines stay short. */
+const LINE_CHARS = 200;
 
 const shared: Options = {
   format: "esm",
@@ -11,7 +12,9 @@ const shared: Options = {
   target: "node22",
   outDir: "dist",
   sourcemap: false,
+  // The package holds the code twice, as library and as command. Names stay, so that stack traces can be read.
   minifySyntax: true,
+  minifyWhitespace: true,
   external: ["cloudflare:sockets"],
   // The two builds run in parallel, so the npm script does the cleaning.
   clean: false,
@@ -39,26 +42,13 @@ export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
-/** Editors read the comments from the type files, so the code needs no second copy of them. */
-const withoutComments: Plugin = {
-  name: "without-comments",
-  setup: (build) =>
-    build.onLoad({ filter: /\.ts$/ }, async ({ path }) => {
-      const { code } = await build.esbuild.transform(await readFile(path, "utf8"), {
-        loader: "ts",
-        minifyWhitespace: true,
-      });
-      return { contents: code, loader: "js" };
-    }),
-};
-
 const builds: Options[] = [
   {
     ...shared,
     entry: libraryEntries,
-    esbuildPlugins: [withoutComments, sharedJson],
-    // The chunks import each other thousands of times, so their names are short. Comments in them name the sources.
-    esbuildOptions: (options) => void (options.chunkNames = "[hash]"),
+    esbuildPlugins: [sharedJson],
+    // The chunks import each other thousands of times, so their names are short.
+    esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]", lineLimit: LINE_CHARS }),
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
     dts: { banner: '/// <reference lib="esnext.disposable" />' },
   },
@@ -69,9 +59,7 @@ const builds: Options[] = [
     // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
     esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), sharedJson],
     dts: false,
-    // The command is a second copy of the code. Its names stay, so that stack traces can be read.
-    minifyWhitespace: true,
-    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit: 200 }),
+    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit: LINE_CHARS }),
   },
 ];
 
