@@ -10,6 +10,7 @@ import { deferred } from "../../src/util/deferred.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { readConfig } from "./config-files.ts";
+import { refuseUnprotected } from "./invited-start.ts";
 
 /** Options for `startAgent`. */
 export interface EmbedOptions {
@@ -66,6 +67,7 @@ export async function embed(options: EmbedOptions, runtime: Runtime): Promise<Em
   ];
   const read = readConfig(flags, sources);
   if ("errors" in read) throw invalid(read.errors.join("\n"));
+  await refuseUnprotected(read.config);
   if (isAlone) refuseOthers(read.config);
   // Set afterwards, because as a setting it draws a warning that is meant for clusters.
   const config = isAlone ? { ...read.config, bootstrap: true } : read.config;

@@ -12,7 +12,7 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
 import { heapWatch } from "./heap-watch.ts";
-import { invitedConfigDir } from "./invited-start.ts";
+import { invitedConfigDir, takeInvitation } from "./invited-start.ts";
 import { print } from "./log-output.ts";
 import { selfCommand } from "./self-command.ts";
 
@@ -27,14 +27,17 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     else console.error(`${flags.error}\n\n${agentUsage("proconsul")}`);
     return flags.help ? 0 : 1;
   }
+  const invitation = takeInvitation();
   const read = readConfig(flags);
   if ("errors" in read) {
     for (const error of read.errors) console.error(`==> ${error}`);
-    for (const line of refusalAdvice(read.errors, flags, interfaceAddresses())) console.error(`    ${line}`);
+    const advice = refusalAdvice(read.errors, flags, interfaceAddresses(), invitation !== undefined);
+    for (const line of advice) console.error(`    ${line}`);
     return 1;
   }
-  if (!read.config.dev) {
-    const dir = await invitedConfigDir(read.config).catch((error: unknown) => error as Error);
+  // `backup open` may run in a container that has the variable, and only shows an archive.
+  if (backupStore === undefined) {
+    const dir = await invitedConfigDir(read.config, invitation).catch((error: unknown) => error as Error);
     if (dir instanceof Error) {
       console.error(`==> ${dir.message}`);
       return 1;

@@ -9,6 +9,7 @@ export function refusalAdvice(
   errors: readonly string[],
   flags: AgentFlags,
   interfaces: readonly InterfaceAddress[],
+  isInvited: boolean = false,
 ): string[] {
   const { values, lists } = flags.settings;
   const has = (...keys: string[]): boolean => keys.some((key) => values.has(key) || lists.has(key));
@@ -27,6 +28,8 @@ export function refusalAdvice(
     add(`-bind=${address}`, "the address at which other agents reach this one");
   }
   if (missing.length === 0) return [];
+  // The advice below would start a new datacenter.
+  if (isInvited) return [`To join by PROCONSUL_INVITATION, add ${reasons.join(" and ")}`];
   const isBare = values.size + lists.size + flags.configPaths.length + flags.hcl.length === 0;
   const first = "-bootstrap-expect=1";
   if (isBare)

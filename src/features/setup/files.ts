@@ -1,10 +1,10 @@
-// What `init` keeps in the data directory. Every file holds a secret, or permits something.
+// What `init` keeps. Every file in the data directory holds a secret, or permits something.
 import type { ConfigSource } from "../../config/merge.ts";
 import type { Blobs } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
 
-/** The names of the files. */
+/** The files in the data directory. */
 export const FILES = {
   /** The settings that are secret, such as the gossip key and the agent's tokens. */
   settings: "init-settings.json",
@@ -19,6 +19,13 @@ export const FILES = {
   /** Exists while `init` has not finished. It holds the machine's key, so that a repeat spends no second use. */
   unfinished: "init-unfinished",
 } as const;
+
+/** The folder of the authority's certificate, because an agent warns about other files among its settings. */
+export const CA_DIR = "tls";
+/** That certificate, in the configuration directory. */
+export const CA_FILE: string = `${CA_DIR}/agent-ca.pem`;
+/** The environment variable by which the `agent` command joins. */
+export const INVITATION_VARIABLE = "PROCONSUL_INVITATION";
 
 /** A certificate with its key. Times are epoch milliseconds. */
 export interface HeldCertificate {

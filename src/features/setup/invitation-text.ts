@@ -2,7 +2,7 @@
 // servers are, and a checksum.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { OperationalError } from "../../types/error.ts";
-import { decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
+import { decodeBase64, decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
 import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
 
 /** What an invitation says. */
@@ -48,6 +48,12 @@ export function parseInvitation(given: string): InvitationText {
   const secret = body.slice(HASH_BYTES, HASH_BYTES + SECRET_BYTES);
   return { authorityHash: body.slice(0, HASH_BYTES), secret, datacenter, domain, servers };
 }
+
+/** Whether the invitation pins one of the certificates in this PEM text. */
+export const isOfAuthority = ({ authorityHash }: InvitationText, pem: string): boolean =>
+  Array.from(pem.matchAll(/-----BEGIN CERTIFICATE-----([^-]*)/g)).some(([, body = ""]) =>
+    equal(sha256(decodeBase64(body.replaceAll(/\s/g, ""))), authorityHash),
+  );
 
 function bytesOf(encoded: string): Uint8Array {
   try {

@@ -7,7 +7,7 @@ import { agentFlagSpecs, parseAgentFlags } from "../../../config/agent-flags.ts"
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
 import { forShell } from "../doctor/finding.ts";
-import { FILES } from "../files.ts";
+import { FILES, INVITATION_VARIABLE } from "../files.ts";
 import { parseInvitation } from "../invitation-text.ts";
 
 const CONFIG_DIR = "/etc/proconsul.d";
@@ -57,6 +57,11 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     if (io.installer === undefined) throw new CliError("init needs Node, Bun or Deno");
     if (flags.has("join") && flags.has("datacenter"))
       throw new UsageError("-datacenter cannot be used with -join: the invitation names it");
+    if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
+      throw new CliError(
+        `${INVITATION_VARIABLE} is set, but without -join, init founds a new datacenter. To join, run ` +
+          `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-". Otherwise unset the variable.`,
+      );
     const invitation = flags.has("join")
       ? parseInvitation(fileText(await call.readOperand(flags.string("join"))))
       : null;

@@ -10,16 +10,13 @@ import { loadPki } from "../../ca/pki/index.ts";
 import { checkHolder } from "../../ca/signing-request.ts";
 import { AgentAuthority, newAuthority, type SigningHost } from "../authority.ts";
 import { requestFor, type Welcome } from "../calls.ts";
-import { FILES, type KeptCertificate } from "../files.ts";
+import { CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../files.ts";
 import type { InvitationText } from "../invitation-text.ts";
 import { agentFile, type Machine } from "./agent-file.ts";
 import { type JoinClock, pinnedAuthority, welcomeFor } from "./joining.ts";
 
-/** The files in the configuration directory. */
+/** The settings, in the configuration directory. */
 export const AGENT_FILE = "init.hcl";
-/** In a folder, because an agent warns about other files among its settings. */
-const CA_DIR = "tls";
-const CA_FILE = `${CA_DIR}/agent-ca.pem`;
 const SECRET = 0o600;
 const PUBLIC = 0o644;
 const KEY_BYTES = 32;
