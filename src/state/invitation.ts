@@ -38,7 +38,7 @@ export const invitationCreateCommand: CommandDescriptor<
       if (before.ExpirationTime + KEPT_MS <= invitation.CreateTime || invitations.records.size >= INVITATIONS_MAX)
         tx.write({ table: "invitations", key: fold(before.ID), before, after: null });
     if (invitations.records.size >= INVITATIONS_MAX)
-      return { code: "refused", message: `There are ${INVITATIONS_MAX} valid invitations already: delete one first` };
+      return { code: "conflict", message: `There are ${INVITATIONS_MAX} valid invitations already: delete one first` };
     tx.write({
       table: "invitations",
       key,

@@ -45,7 +45,7 @@ export const invitationCreate: AgentAction<InvitationRequest, { invitation: Invi
   name: "invitation.create",
   needs: () => [toWrite("acl")],
   run: (agent, request, { asker }) =>
-    inviterOf(agent, "refused").create(request, agent.gate.peek(asker)?.accessorId ?? ""),
+    inviterOf(agent, "conflict").create(request, agent.gate.peek(asker)?.accessorId ?? ""),
 };
 
 /** The invitation's secret stands in for a token. */

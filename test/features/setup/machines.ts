@@ -106,6 +106,13 @@ export class Machine {
     agent.once("exit", () => process.off("exit", kill));
   }
 
+  /** Waits until the agent has ended. */
+  async exitCode(): Promise<number | null> {
+    const agent = this.#agent!;
+    if (agent.exitCode === null && agent.signalCode === null) await once(agent, "exit");
+    return agent.exitCode;
+  }
+
   async kill(): Promise<void> {
     const agent = this.#agent;
     if (agent === null || agent.exitCode !== null || agent.signalCode !== null) return;

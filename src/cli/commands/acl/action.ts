@@ -6,6 +6,7 @@ import { stringifyJson } from "../../../util/json.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
 import { errorText } from "../../error-text.ts";
+import { formatFlag, wantsJson } from "../../format.ts";
 import { readTextOperand } from "../../text-input.ts";
 
 /** A result in both output formats. */
@@ -24,8 +25,6 @@ interface Action<Result> extends Omit<Command, "run" | "http"> {
   goal: string;
   act(call: Invocation, acl: AclArea): Promise<Result>;
 }
-
-const formatFlag: FlagSpec = { name: "format", type: "string", usage: '"pretty" (the default) or "json".' };
 
 /** The -meta flag, whose value is passed to `View.lines`. */
 export const metaFlag: FlagSpec = { name: "meta", type: "bool", usage: "Also show hashes and Raft indexes." };
@@ -61,11 +60,9 @@ export function formatted({ act, flags = [], ...command }: Action<View>): Comman
     flags: [...flags, formatFlag],
     async act(call, acl) {
       // Validate the format before acting. Otherwise a typo would create a token and never print its secret.
-      const format = call.flags.string("format", "pretty");
-      if (format !== "pretty" && format !== "json")
-        throw new UsageError(`Unknown format "${format}": use "pretty" or "json"`);
+      const isJson = wantsJson(call.flags);
       const view = await act(call, acl);
-      if (format === "json") call.print(stringifyJson(view.json, true));
+      if (isJson) call.print(stringifyJson(view.json, true));
       else {
         const lines = view.lines(call.flags.bool("meta"));
         if (lines.length > 0) call.print(lines.join("\n") + (view.isCompact ? "" : "\n"));

@@ -1,6 +1,7 @@
 // The commands that look at the past: `history`, `history forget`, `diff` and `undo`.
 import type { Command } from "../../../cli/command.ts";
 import { yesFlag } from "../../../cli/confirm.ts";
+import { formatFlag } from "../../../cli/format.ts";
 import type { FlagSpec } from "../../../config/flags.ts";
 import { archiveFlags } from "../../backup/commands/archive-flags.ts";
 
@@ -38,7 +39,7 @@ ${MOMENTS}
         placeholder: "rows",
         usage: "Stop after the write that reaches this many rows. The default is 50.",
       },
-      { name: "format", type: "string", usage: '"pretty" (the default) or "json".' },
+      formatFlag,
       recurseFlag,
       {
         name: "archive",

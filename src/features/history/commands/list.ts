@@ -1,5 +1,6 @@
 // `history`: lists the changes to a subject, from an agent or from an archive.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
+import { wantsJson } from "../../../cli/format.ts";
 import { localTime } from "../../../cli/moment.ts";
 import { printableLine } from "../../../cli/printable.ts";
 import type { History } from "../../../types/journal.ts";
@@ -13,14 +14,12 @@ const PAGE_ROWS = 1000;
 export async function listHistory(call: Invocation): Promise<number> {
   const { flags } = call;
   const subject = subjectOf(call, ["", "kv", "health", "catalog", "config", "session"]);
-  const format = flags.string("format", "pretty");
-  if (format !== "pretty" && format !== "json")
-    throw new UsageError(`Unknown format "${format}": use "pretty" or "json"`);
+  const isJson = wantsJson(flags);
   const limit = Number(flags.string("limit", "50"));
   if (!Number.isSafeInteger(limit) || limit < 1) throw new UsageError("-limit must be a whole number above 0");
   const isArchive = flags.has("archive");
   const history = await (isArchive ? (await import("./archived.ts")).archivedHistory : fromAgent)(call, subject, limit);
-  if (format === "json") {
+  if (isJson) {
     call.print(stringifyJson(history, true));
     return 0;
   }

@@ -1,6 +1,7 @@
 // `invite`: creates, lists and deletes the invitations with which machines join. Not in Consul.
 import { type Command, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
+import { formatFlag, wantsJson } from "../../../cli/format.ts";
 import { columns } from "../../../cli/table.ts";
 import { segment } from "../../../client/transport.ts";
 import type { ShownInvitation } from "../../../types/invitation.ts";
@@ -61,10 +62,9 @@ const list: Command = {
   name: "invite list",
   synopsis: "Lists the invitations, and who used them",
   http: true,
-  flags: [{ name: "format", type: "string", usage: 'The output format: "pretty" or "json".' }],
+  flags: [formatFlag],
   async run(call) {
-    const format = call.flags.string("format", "pretty");
-    if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
+    const isJson = wantsJson(call.flags);
     const { transport } = await call.client();
     const { value } = await attempt("Failed to list the invitations", () =>
       transport.read<ShownInvitation[]>(`${PATH}s`, call.reads),
@@ -77,7 +77,7 @@ const list: Command = {
       each.CreatedBy,
       each.UsedBy.map(({ Node }) => Node).join(", "),
     ]);
-    if (format === "json") call.print(JSON.stringify(value, null, 4));
+    if (isJson) call.print(JSON.stringify(value, null, 4));
     else if (rows.length === 0) call.warn("There are no invitations.");
     else call.print(columns([["ID", "For", "Used", "Expires", "Made by", "Used by"], ...rows]));
     return 0;

@@ -1,5 +1,6 @@
 // `doctor`: says what an experienced operator would find. Not in Consul.
 import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { formatFlag, wantsJson } from "../../../cli/format.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { gather } from "./gather.ts";
 import { judge, type Report } from "./judge.ts";
@@ -14,18 +15,15 @@ operator:read and node:read.
 
 The exit code is 0 if all is well, and 2 if there are findings. It is 1 if
 there are none, but the agent could not be asked or a check could not be made.`,
-  flags: [
-    { name: "format", type: "string", placeholder: "format", usage: '"pretty" or "json". The default is pretty.' },
-  ],
+  flags: [formatFlag],
   http: true,
   async run(call) {
-    const format = call.flags.string("format", "pretty");
-    if (format !== "pretty" && format !== "json") throw new UsageError('-format must be "pretty" or "json"');
+    const isJson = wantsJson(call.flags);
     // The report would mix this agent with the servers of another datacenter.
     if (call.flags.has("datacenter"))
       throw new UsageError("-datacenter cannot be used: set -http-addr to an agent of that datacenter");
     const report = judge(await gather(await call.client(), call.io));
-    if (format === "json") call.print(stringifyJson(report, true).trimEnd());
+    if (isJson) call.print(stringifyJson(report, true).trimEnd());
     else print(call, report);
     if (report.Findings.length > 0) return 2;
     return report.Unchecked.length > 0 ? 1 : 0;

@@ -1,0 +1,111 @@
+// What must not start, and which invitations must not be made, with real processes.
+import assert from "node:assert/strict";
+import { existsSync, readdirSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { startAgent } from "../../../runtimes/node/index.ts";
+import { formatInvitation, parseInvitation } from "../../../src/features/setup/invitation-text.ts";
+import { startTestAgent } from "../../support/agent.ts";
+import { founder, Machine } from "./machines.ts";
+
+/** Starts `agent`, which must end by itself. */
+async function refuses(machine: Machine, words: string[], invitation: string | null, said: RegExp): Promise<void> {
+  machine.start(words, invitation === null ? {} : { PROCONSUL_INVITATION: invitation });
+  await machine.until("it refuses or starts", () => said.test(machine.log) || machine.log.includes("Starting"));
+  assert.match(machine.log, said);
+  assert.equal(await machine.exitCode(), 1);
+}
+
+test("setup: with a first server", async (t) => {
+  const s1 = await founder(t, "bun");
+  const { token } = s1;
+  const invitation = await s1.invite(token);
+  const foreign = formatInvitation({ ...parseInvitation(invitation), authorityHash: new Uint8Array(32) });
+
+  await t.test("an agent that would not use PROCONSUL_INVITATION refuses, and spends no use", async (t) => {
+    const box = await Machine.create(t, "box", "bun");
+    const inMemory = box.flags.filter((flag) => !flag.startsWith("-data-dir"));
+    await refuses(box, ["-dev", ...inMemory], invitation, /development agent cannot join.*-data-dir instead of -dev/);
+    await refuses(box, ["-dev", ...box.flags], invitation, /development agent cannot join/);
+    await refuses(box, inMemory, invitation, /To join by PROCONSUL_INVITATION, add -data-dir/);
+    await refuses(box, box.flags, "", /PROCONSUL_INVITATION is empty/);
+    await refuses(box, box.flags, "secret", /PROCONSUL_INVITATION: This is not an invitation/);
+    const env = { PROCONSUL_INVITATION: invitation };
+    const founded = await box.run(["init", `-config-dir=${box.configDir}`, ...box.flags], { env });
+    assert.match(`${founded.code} ${founded.err}`, /^1 PROCONSUL_INVITATION is set, but without -join/);
+    assert.deepEqual(readdirSync(box.dir), []);
+
+    box.start(box.flags, env);
+    await box.untilNodes(token, ["box", "s1"]);
+    await box.kill();
+    await refuses(box, box.flags, foreign, /is for another datacenter.*empty data directory/);
+    // A container that restarts still has the variable.
+    box.start(box.flags, env);
+    await box.until("it denies", async () => (await box.api("GET", "agent/self", "")).status === 403);
+    assert.match(box.log, /^==> This agent has already joined, so it does not use PROCONSUL_INVITATION/);
+  });
+
+  await t.test("the data directory of init starts only with init.hcl, also in startAgent", async (t) => {
+    const machine = await Machine.create(t, "c1", "bun");
+    const { dataDir, configDir } = machine;
+    const own = await s1.invite(token);
+    const embedded = async (given: string | null, flags: string[] = []): Promise<void> => {
+      if (given !== null) process.env.PROCONSUL_INVITATION = given;
+      const options = { dataDir, cluster: flags.length > 0, flags };
+      await (await startAgent(options).finally(() => delete process.env.PROCONSUL_INVITATION)).close();
+    };
+    await assert.rejects(embedded(own), /startAgent does not join.*init -join/);
+    assert.ok(!existsSync(join(dataDir, "raft")));
+
+    assert.equal((await machine.init(own)).code, 0);
+    const lacksFile = /would be unprotected without its init\.hcl.*-config-dir/;
+    for (const given of [null, own]) await refuses(machine, machine.flags, given, lacksFile);
+    await assert.rejects(embedded(null), lacksFile);
+    const flags = [`-config-dir=${configDir}`];
+    await refuses(machine, flags, foreign, /is for another datacenter/);
+    await assert.rejects(embedded(foreign, flags), /is for another datacenter/);
+    await embedded(own, flags);
+  });
+
+  await t.test("an invitation may reach each limit, but not pass it", async () => {
+    const create = (terms: object) => s1.api("PUT", "operator/invitation", token, terms);
+    const limits: [inside: object, past: object, said: RegExp][] = [
+      [{ Uses: 1000 }, { Uses: 1001 }, /1 to 1000 uses/],
+      [{ Uses: 1 }, { Uses: -1 }, /1 to 1000 uses/],
+      [{ Uses: 1, Node: "db" }, { Uses: 2, Node: "db" }, /has one use/],
+      [{ TTL: "1ms" }, { TTL: "-1ms" }, /must be above 0/],
+      [{ TTL: "24h", Server: true }, { TTL: "24h1ms", Server: true }, /24h for a server/],
+      [{ TTL: "24h", Datacenter: "dc2" }, { TTL: "24h1ms", Datacenter: "dc2" }, /24h for a server/],
+      [{ TTL: "8760h" }, { TTL: "8760h1ms" }, /365 days for a client agent/],
+    ];
+    for (const [inside, past, said] of limits) {
+      assert.equal((await create(inside)).status, 200, JSON.stringify(inside));
+      const { status, text } = await create(past);
+      assert.equal(status, 400, JSON.stringify(past));
+      assert.match(text, said);
+    }
+    await s1.invite(token, "-uses=1000", "-ttl=8760h");
+    const listed = await s1.run(["invite", "list", "-format=json"], { env: { CONSUL_HTTP_TOKEN: token } });
+    const { Uses, CreateTime, ExpirationTime } = JSON.parse(listed.out).at(-1);
+    assert.deepEqual([Uses, Date.parse(ExpirationTime) - Date.parse(CreateTime)], [1000, 365 * 86_400_000]);
+    assert.match((await s1.run(["invite", "list", "-format=yaml"])).err, /^Unknown format "yaml"/);
+
+    const many = await Promise.all(Array.from({ length: 16 }, () => fill(create)));
+    for (const { status, text } of many) assert.match(`${status} ${text}`, /^409 There are 256 valid invitations/);
+  });
+});
+
+/** Creates invitations until one is refused. */
+async function fill(create: (terms: object) => Promise<{ status: number; text: string }>) {
+  for (let count = 0; ; count++) {
+    const reply = await create({});
+    if (reply.status !== 200 || count > 256) return reply;
+  }
+}
+
+test("setup: a datacenter that init has not made refuses an invitation with 409", async (t) => {
+  const agent = await startTestAgent();
+  t.after(() => agent.stop());
+  const { status, text } = await agent.fetch("PUT", "/v1/operator/invitation", {});
+  assert.match(`${status} ${text}`, /^409 Invitations need servers that were set up by "proconsul init"/);
+});
