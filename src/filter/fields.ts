@@ -2,6 +2,8 @@
 // https://developer.hashicorp.com/consul/api-docs/features/filtering and the pages of the endpoints list them. Raft
 // indexes, localities, named ports, check definitions and free-form proxy configuration cannot be selected.
 
+import { CHECK_FIELDS, NODE_FIELDS, SERVICE_FIELDS } from "../util/catalog-fields.ts";
+import * as decode from "../util/decode.ts";
 import { bool, type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "./field.ts";
 
 /** A proxy's `MeshGateway`. */
@@ -54,30 +56,32 @@ const proxy: Field = object({
   }),
 });
 
+/** The selectors of a list of fields, except those that are `leftOut`. */
+function selectorsOf(
+  fields: Readonly<Record<string, decode.Decoder<unknown>>>,
+  ...leftOut: string[]
+): Record<string, Field> {
+  const selected = Object.entries(fields).filter(([name]) => !leftOut.includes(name));
+  return Object.fromEntries(selected.map(([name, decoder]) => [name, selectorOf(decoder)]));
+}
+
+function selectorOf(decoder: decode.Decoder<unknown>): Field {
+  if (decoder === decode.string) return string;
+  if (decoder === decode.int) return int;
+  if (decoder === decode.bool) return bool;
+  const parts = decode.partsOf(decoder);
+  if ("list" in parts) return list(selectorOf(parts.list));
+  if ("map" in parts) return map(selectorOf(parts.map));
+  if ("like" in parts) return selectorOf(parts.like);
+  return "fields" in parts ? object(selectorsOf(parts.fields)) : string;
+}
+
 /** `/v1/catalog/nodes`. */
-export const nodeFields: FieldSet = fieldSet({
-  ID: string,
-  Node: string,
-  Address: string,
-  Datacenter: string,
-  Partition: string,
-  PeerName: string,
-  TaggedAddresses: map(string),
-  Meta: map(string),
-});
+export const nodeFields: FieldSet = fieldSet({ ...selectorsOf(NODE_FIELDS), Partition: string, PeerName: string });
 
 /** The fields of a service instance, besides its name. */
 const instance: Readonly<Record<string, Field>> = {
-  Kind: string,
-  ID: string,
-  Tags: list(string),
-  Address: string,
-  TaggedAddresses: map(object({ Address: string, Port: int })),
-  Meta: map(string),
-  Port: int,
-  SocketPath: string,
-  Weights: object({ Passing: int, Warning: int }),
-  EnableTagOverride: bool,
+  ...selectorsOf(SERVICE_FIELDS, "Service", "Ports", "Locality", "Proxy", "Connect"),
   Proxy: proxy,
   Connect: object({ Native: bool }),
 };
@@ -87,11 +91,7 @@ export const nodeServiceFields: FieldSet = fieldSet({ ...instance, Service: stri
 
 /** `/v1/catalog/service/:name`, `/v1/catalog/connect/:name`, and the instances behind `/v1/catalog/services`. */
 export const serviceNodeFields: FieldSet = fieldSet({
-  ID: string,
-  Node: string,
-  Address: string,
-  Datacenter: string,
-  TaggedAddresses: map(string),
+  ...selectorsOf(NODE_FIELDS, "Meta"),
   NodeMeta: map(string),
   ...Object.fromEntries(Object.entries(instance).map(([name, field]) => [`Service${name}`, field])),
   ServiceName: string,
@@ -99,22 +99,7 @@ export const serviceNodeFields: FieldSet = fieldSet({
 });
 
 /** `/v1/health/node`, `/v1/health/checks`, `/v1/health/state` and `/v1/agent/checks`. */
-export const checkFields: FieldSet = fieldSet({
-  Node: string,
-  CheckID: string,
-  Name: string,
-  Status: string,
-  Notes: string,
-  Output: string,
-  ServiceID: string,
-  ServiceName: string,
-  ServiceTags: list(string),
-  Type: string,
-  Interval: string,
-  Timeout: string,
-  ExposedPort: int,
-  PeerName: string,
-});
+export const checkFields: FieldSet = fieldSet({ ...selectorsOf(CHECK_FIELDS, "Definition"), PeerName: string });
 
 /** An instance with its node and its checks, as in `/v1/health/service`. */
 export const checkServiceNodeFields: FieldSet = fieldSet({

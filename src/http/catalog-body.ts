@@ -15,10 +15,18 @@ import type {
   Weights,
 } from "../types/records.ts";
 import {
+  ADDRESS_FIELDS,
+  CHECK_FIELDS,
+  NODE_FIELDS,
+  PORT_FIELDS,
+  SERVICE_FIELDS,
+  type ServiceContent,
+  WEIGHT_FIELDS,
+} from "../util/catalog-fields.ts";
+import {
   bool,
   type Decoder,
   durationText,
-  int,
   list,
   map,
   mapped,
@@ -34,22 +42,11 @@ import { indexes, noPeer, record, tenancy } from "./body.ts";
 /** A node in a request. CAS operations compare against `ModifyIndex`. */
 type NodeBody = Unindexed<Node> & { ModifyIndex: Uint64 };
 export const nodeBody: Decoder<NodeBody> = record(
-  {
-    ID: string,
-    Node: string,
-    Address: string,
-    Datacenter: string,
-    TaggedAddresses: nullable(map(string)),
-    Meta: nullable(map(string)),
-    ModifyIndex: uint64,
-  },
+  { ...NODE_FIELDS, ModifyIndex: uint64 },
   { ...indexes, ...tenancy, Locality: raw, PeerName: noPeer },
 );
 
-type ServiceBody = Omit<
-  NodeService,
-  "Node" | "Weights" | "Proxy" | "Connect" | "PeerName" | "CreateIndex" | "ModifyIndex"
-> & {
+type ServiceBody = Omit<ServiceContent, "Weights" | "Proxy" | "Connect"> & {
   Weights: Weights | null;
   Proxy: ProxyDefinition | null;
   Connect: UserMap<unknown> | null;
@@ -64,18 +61,11 @@ const connect: Decoder<UserMap<unknown>> = mapped(
 
 export const serviceBody: Decoder<ServiceBody> = record(
   {
-    Kind: string,
-    ID: string,
-    Service: string,
-    Tags: list(string),
-    Address: string,
-    TaggedAddresses: nullable(map(record({ Address: string, Port: int }))),
-    Meta: nullable(map(string)),
-    Port: int,
-    Ports: nullable(list(record({ Name: string, Port: int, Default: bool }))),
-    SocketPath: string,
-    Weights: nullable(record({ Passing: int, Warning: int })),
-    EnableTagOverride: bool,
+    ...SERVICE_FIELDS,
+    // A request may not have unknown fields at any depth.
+    TaggedAddresses: nullable(map(record(ADDRESS_FIELDS))),
+    Ports: nullable(list(record(PORT_FIELDS))),
+    Weights: nullable(record(WEIGHT_FIELDS)),
     Proxy: nullable(proxy),
     Connect: nullable(connect),
     Locality: nullable(mapped(record({ Region: string, Zone: string }), (given) => toUserMap(Object.entries(given)))),
@@ -89,23 +79,7 @@ type CheckBody = Omit<HealthCheck, "Status" | "CreateIndex" | "ModifyIndex"> & {
   ModifyIndex: Uint64;
 };
 export const checkBody: Decoder<CheckBody> = record(
-  {
-    Node: string,
-    CheckID: string,
-    Name: string,
-    Status: string,
-    Notes: string,
-    Output: string,
-    ServiceID: string,
-    ServiceName: string,
-    ServiceTags: list(string),
-    Type: string,
-    Interval: durationText,
-    Timeout: durationText,
-    ExposedPort: int,
-    Definition: checkDefinition,
-    ModifyIndex: uint64,
-  },
+  { ...CHECK_FIELDS, Interval: durationText, Timeout: durationText, Definition: checkDefinition, ModifyIndex: uint64 },
   { ...indexes, ...tenancy, PeerName: noPeer },
 );
 

@@ -1,5 +1,6 @@
 // Registers and deregisters nodes, services and checks, for both catalog commands and transactions
 // (https://developer.hashicorp.com/consul/api-docs/catalog). A registration that matches the stored rows is a no-op.
+// Rows are built and compared field by field, because a loop over util/catalog-fields.ts makes apply slower.
 
 import type { HealthCheck, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
 import { flag, list, nullable, text } from "../util/shape-check.ts";

@@ -6,6 +6,7 @@
 //   type Body = Decoded<typeof body>;
 //   const request = decode(body, parseJsonBody(text));
 
+import { assert } from "./assert.ts";
 import { decodeBase64 } from "./base64.ts";
 import { allocate } from "./byte-pool.ts";
 import { formatDuration, parseDuration } from "./duration.ts";
@@ -33,11 +34,12 @@ export class DecodeError extends Error {
 /** `value` is undefined where a field is absent; `path` is dotted, "" at the top. @throws DecodeError */
 export type Decoder<T> = (value: unknown, path: string) => T;
 
-/** What a decoder is made of. The OpenAPI document derives the schemas of request bodies from this. */
+/** What a decoder is made of. The schemas of the OpenAPI document, forms and filters are derived from this. */
 export type DecoderParts =
   | { list: Decoder<unknown> }
   | { map: Decoder<unknown> }
   | { like: Decoder<unknown> }
+  | { like: Decoder<unknown>; isNullable: true }
   | { words: readonly string[] }
   | { fields: Fields; options: ObjectOptions };
 
@@ -45,6 +47,12 @@ export type DecoderParts =
 export function madeOf<T>(parts: DecoderParts, decoder: Decoder<T> & { parts?: DecoderParts }): Decoder<T> {
   decoder.parts = parts;
   return decoder;
+}
+
+/** What a decoder is made of. It must have been made by `madeOf`. */
+export function partsOf({ parts }: Decoder<unknown> & { parts?: DecoderParts }): DecoderParts {
+  assert(parts !== undefined, "the decoder has no parts");
+  return parts;
 }
 
 /** The result type of a decoder. */
@@ -155,7 +163,7 @@ export function optional<T>(decoder: Decoder<T>): Decoder<T | undefined> {
 
 /** Like `decoder`, but returns null for an absent or null value. */
 export function nullable<T>(decoder: Decoder<T>): Decoder<T | null> {
-  return madeOf({ like: decoder }, (value, path) => (isAbsent(value) ? null : decoder(value, path)));
+  return madeOf({ like: decoder, isNullable: true }, (value, path) => (isAbsent(value) ? null : decoder(value, path)));
 }
 
 /** Like `decoder`, but returns `fallback` for an absent or null value. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { CHECK_FIELDS, NODE_FIELDS, SERVICE_FIELDS } from "../../src/util/catalog-fields.ts";
 import { check, deregister, kv, Log, node, register, service } from "./fixtures.ts";
 
 const ID_A = "40e4a748-2192-161a-0510-9bf59fe950b5";
@@ -15,6 +16,44 @@ test("repeating a registration changes nothing and advances no index", () => {
   const { changes, topics } = log.apply(structuredClone(command));
   assert.deepEqual([changes, topics], [[], []]);
   assert.equal(log.store.healthService("web").index, 2);
+});
+
+test("the store keeps every listed field in order, and notices a change of each", () => {
+  const other = (value: unknown): unknown => {
+    if (typeof value === "object") return Array.isArray(value) ? ["x"] : { x: "x" };
+    return typeof value === "string" ? `${value}x` : typeof value === "number" ? value + 1 : !value;
+  };
+  const kinds = [
+    { table: "nodes", fields: NODE_FIELDS, base: node("n"), command: (row: never) => register(row) },
+    {
+      table: "services",
+      fields: SERVICE_FIELDS,
+      base: service("web", { ID: "web" }),
+      command: (row: never) => register("n", { service: row }),
+    },
+    {
+      table: "checks",
+      fields: CHECK_FIELDS,
+      base: check("c"),
+      command: (row: never) => register("n", { checks: [row] }),
+    },
+  ];
+  for (const { table, fields, base, command } of kinds) {
+    const names = Object.keys(fields);
+    for (const name of names.filter((each) => each !== "Node")) {
+      const log = new Log();
+      log.value(register("n", { service: service("x") }));
+      log.value(command(base as never));
+      const value = other(base[name as never]);
+      const { changes } = log.apply(command({ ...base, [name]: value } as never));
+      const row = changes.find((change) => change.table === table)?.after ?? {};
+      assert.deepEqual(row[name as never], value, `${table}: ${name}`);
+      assert.deepEqual(
+        Object.keys(row).filter((key) => names.includes(key)),
+        names,
+      );
+    }
+  }
 });
 
 test("an update advances the index of its record and of the services that include it", () => {

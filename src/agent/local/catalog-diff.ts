@@ -3,8 +3,10 @@
 // `consul` service, the `serfHealth` check, and the tags of a service with EnableTagOverride.
 // https://developer.hashicorp.com/consul/docs/concept/consistency (anti-entropy)
 import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts";
+import { sameData } from "../../state/equal.ts";
 import type { HealthCheck, Node, NodeService, ServiceAddress } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
+import { SERVICE_FIELDS, type ServiceContent } from "../../util/catalog-fields.ts";
 import { isObject } from "../../util/is-object.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { LocalCheck, LocalService, LocalState } from "./local-state.ts";
@@ -110,13 +112,13 @@ function adoption(
 ): Partial<Pick<NodeService, "Tags" | "TaggedAddresses">> | null {
   const adopted: Partial<Pick<NodeService, "Tags" | "TaggedAddresses">> = {};
   let any = false;
-  if (service.EnableTagOverride && !isSameExactly(service.Tags, remote.Tags)) {
+  if (service.EnableTagOverride && !sameData(service.Tags, remote.Tags)) {
     adopted.Tags = [...remote.Tags];
     any = true;
   }
   const own = service.TaggedAddresses;
   const made = Object.entries(remote.TaggedAddresses ?? {}).filter(([name]) => name.startsWith(reservedPrefix));
-  if (made.some(([name, address]) => !isSameExactly(own?.[name], address))) {
+  if (made.some(([name, address]) => !sameData(own?.[name], address))) {
     adopted.TaggedAddresses = toUserMap<ServiceAddress>([...Object.entries(own ?? {}), ...made]);
     any = true;
   }
@@ -132,23 +134,12 @@ function isSameNode(identity: NodeIdentity, node: Node): boolean {
   );
 }
 
+/** These are structs in Consul, where a zero field equals an absent one. */
+const STRUCTS: ReadonlySet<string> = new Set(["Ports", "Locality", "Proxy", "Connect"]);
+
 function isSameService(a: NodeService, b: NodeService): boolean {
-  return (
-    a.Service === b.Service &&
-    a.Kind === b.Kind &&
-    a.Address === b.Address &&
-    a.Port === b.Port &&
-    a.SocketPath === b.SocketPath &&
-    a.EnableTagOverride === b.EnableTagOverride &&
-    isSameExactly(a.Tags, b.Tags) &&
-    isSameValue(a.Ports, b.Ports) &&
-    isSameMap(a.TaggedAddresses, b.TaggedAddresses) &&
-    isSameExactly(a.Weights, b.Weights) &&
-    isSameMap(a.Meta, b.Meta) &&
-    isSameValue(a.Locality, b.Locality) &&
-    isSameValue(a.Proxy, b.Proxy) &&
-    isSameValue(a.Connect, b.Connect)
-  );
+  const names = Object.keys(SERVICE_FIELDS) as (keyof ServiceContent)[];
+  return names.every((name) => (STRUCTS.has(name) ? isSameValue : isSameMap)(a[name], b[name]));
 }
 
 /**
@@ -165,7 +156,7 @@ function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: bo
     (record.deferred || check.Output === remote.Output) &&
     check.ServiceID === remote.ServiceID &&
     check.ServiceName === remote.ServiceName &&
-    (tagsOverridden || isSameExactly(check.ServiceTags, remote.ServiceTags)) &&
+    (tagsOverridden || sameData(check.ServiceTags, remote.ServiceTags)) &&
     isSameValue(check.Definition, remote.Definition)
   );
 }
@@ -176,7 +167,8 @@ function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: bo
  */
 function isSameValue(a: unknown, b: unknown): boolean {
   if (a === b || (isZero(a) && isZero(b))) return true;
-  if (Array.isArray(a) || Array.isArray(b)) return isSameList(a, b, isSameValue);
+  if (Array.isArray(a) && Array.isArray(b))
+    return a.length === b.length && a.every((item, at) => isSameValue(item, b[at]));
   if (!isObject(a) || !isObject(b)) return false;
   for (const key of new Set([...Object.keys(a), ...Object.keys(b)])) {
     const isSame = key === "Config" ? isSameMap : isSameValue;
@@ -185,21 +177,9 @@ function isSameValue(a: unknown, b: unknown): boolean {
   return true;
 }
 
-/** Compares user-defined maps exactly, except that a missing map equals an empty one. */
+/** Compares exactly, except that a missing map equals an empty one. */
 function isSameMap(a: unknown, b: unknown): boolean {
-  return isSameExactly(a ?? {}, b ?? {});
-}
-
-function isSameExactly(a: unknown, b: unknown): boolean {
-  if (a === b) return true;
-  if (Array.isArray(a) || Array.isArray(b)) return isSameList(a, b, isSameExactly);
-  if (!isObject(a) || !isObject(b) || Object.keys(a).length !== Object.keys(b).length) return false;
-  return Object.keys(a).every((key) => Object.hasOwn(b, key) && isSameExactly(a[key], b[key]));
-}
-
-function isSameList(a: unknown, b: unknown, isSame: (a: unknown, b: unknown) => boolean): boolean {
-  if (!Array.isArray(a) || !Array.isArray(b) || a.length !== b.length) return false;
-  return a.every((item, at) => isSame(item, b[at]));
+  return sameData(a ?? {}, b ?? {});
 }
 
 function isZero(value: unknown): boolean {

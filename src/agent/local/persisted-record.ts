@@ -2,7 +2,8 @@
 // fields decode as empty, so that later versions can add fields.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckKind, CheckSpec } from "../../check/spec.ts";
-import type { HealthCheck, NodeService } from "../../types/records.ts";
+import type { HealthCheck } from "../../types/records.ts";
+import { SERVICE_FIELDS, type ServiceContent } from "../../util/catalog-fields.ts";
 import {
   bool,
   decode,
@@ -15,7 +16,6 @@ import {
   mapped,
   nullable,
   object,
-  raw,
   string,
 } from "../../util/decode.ts";
 import { hex, text, utf8 } from "../../util/bytes.ts";
@@ -27,7 +27,7 @@ export interface PersistedService {
   Token: string;
   /** Registered as another service's sidecar. */
   Sidecar: boolean;
-  Service: Omit<NodeService, "Node" | "PeerName" | "CreateIndex" | "ModifyIndex">;
+  Service: ServiceContent;
 }
 
 /** A check registered through the API, or a maintenance check (`Spec` is null). */
@@ -89,29 +89,11 @@ const spec: Decoder<CheckSpec> = (value, path) => {
   return { ...timingFields(value, path), kind, ...target } as CheckSpec;
 };
 
-const serviceFields = object({
-  Kind: string,
-  ID: string,
-  Service: string,
-  Tags: list(string),
-  Address: string,
-  TaggedAddresses: nullable(map(object({ Address: string, Port: int }))),
-  Meta: nullable(map(string)),
-  Port: int,
-  Ports: nullable(list(object({ Name: string, Port: int, Default: bool }))),
-  SocketPath: string,
-  Weights: object({ Passing: int, Warning: int }),
-  EnableTagOverride: bool,
-  Proxy: map(raw),
-  Connect: map(raw),
-  Locality: nullable(map(string)),
-});
-
 /** Decodes a service record. */
 export const persistedService: Decoder<PersistedService> = object({
   Token: string,
   Sidecar: bool,
-  Service: named(serviceFields, "ID"),
+  Service: named(object(SERVICE_FIELDS), "ID"),
 });
 
 const checkFields = object({

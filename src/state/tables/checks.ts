@@ -1,7 +1,9 @@
 // The table of health checks, indexed by node, instance, service name and status.
 
 import type { CheckStatus, HealthCheck, Unindexed } from "../../types/records.ts";
-import { anyMap, type Form, integer, list, record, text } from "../../util/shape-check.ts";
+import { CHECK_FIELDS } from "../../util/catalog-fields.ts";
+import type { Form } from "../../util/shape-check.ts";
+import { formOf } from "../form-of.ts";
 import { GroupIndex } from "../group-index.ts";
 import { exact, fold, join, keyOf, prefixEnd, under } from "../key.ts";
 import { collect, createOrderedMap, hasPrefix, type OrderedMap, valuesOf } from "../ordered-map.ts";
@@ -26,22 +28,7 @@ export function checkStateTopic(status: CheckStatus | string): string {
 const STANDING_STATES: ReadonlySet<string> = new Set(["passing", "warning", "critical"]);
 
 /** The form of a check in a command. */
-export const checkForm: Form<Unindexed<HealthCheck>> = record<Unindexed<HealthCheck>>({
-  Node: text,
-  CheckID: text,
-  Name: text,
-  Status: text,
-  Notes: text,
-  Output: text,
-  ServiceID: text,
-  ServiceName: text,
-  ServiceTags: list(text),
-  Type: text,
-  Interval: text,
-  Timeout: text,
-  ExposedPort: integer,
-  Definition: anyMap,
-});
+export const checkForm: Form<Unindexed<HealthCheck>> = formOf(CHECK_FIELDS);
 
 /** Checks, keyed by node and check ID. Later writes change the returned lists, so copy a list to keep it. */
 export class CheckTable extends RowTable<HealthCheck> {

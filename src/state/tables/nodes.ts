@@ -1,7 +1,9 @@
 // The table of nodes, indexed by name, ID and address.
 
 import type { Node, Unindexed } from "../../types/records.ts";
-import { type Form, map, nullable, record, text } from "../../util/shape-check.ts";
+import { NODE_FIELDS } from "../../util/catalog-fields.ts";
+import type { Form } from "../../util/shape-check.ts";
+import { formOf } from "../form-of.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold, prefixEnd } from "../key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
@@ -13,14 +15,7 @@ import { type AffectsServices, nodeTopic } from "../topic.ts";
 export const NODES_TOPIC = "nodes";
 
 /** The form of a node in a command. */
-export const nodeForm: Form<Unindexed<Node>> = record<Unindexed<Node>>({
-  ID: text,
-  Node: text,
-  Address: text,
-  Datacenter: text,
-  TaggedAddresses: nullable(map(text)),
-  Meta: nullable(map(text)),
-});
+export const nodeForm: Form<Unindexed<Node>> = formOf(NODE_FIELDS);
 
 /** Matches a prefix of a node ID. Consul requires at least two characters. */
 const ID_PREFIX = /^[0-9a-f-]{2,36}$/i;

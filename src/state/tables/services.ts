@@ -2,7 +2,10 @@
 // and the derived table `service-names`, which holds each service name with the union of its tags.
 
 import type { NodeService, Unindexed } from "../../types/records.ts";
-import { anyMap, flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
+import { SERVICE_FIELDS } from "../../util/catalog-fields.ts";
+import { string } from "../../util/decode.ts";
+import type { Form } from "../../util/shape-check.ts";
+import { formOf } from "../form-of.ts";
 import { GroupIndex } from "../group-index.ts";
 import { fold, keyOf } from "../key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
@@ -17,25 +20,7 @@ export const SERVICES_TOPIC = "services";
 export const INSTANCES_TOPIC = "instances";
 
 /** The form of a service instance in a command. */
-export const serviceForm: Form<Unindexed<NodeService>> = record<Unindexed<NodeService>>({
-  Node: text,
-  Kind: text,
-  ID: text,
-  Service: text,
-  Tags: list(text),
-  Address: text,
-  TaggedAddresses: nullable(map(record({ Address: text, Port: integer }))),
-  Meta: nullable(map(text)),
-  Port: integer,
-  Ports: nullable(list(record({ Name: text, Port: integer, Default: flag }))),
-  SocketPath: text,
-  Weights: record({ Passing: integer, Warning: integer }),
-  EnableTagOverride: flag,
-  Proxy: anyMap,
-  Connect: anyMap,
-  Locality: nullable(map(text)),
-  PeerName: text,
-});
+export const serviceForm: Form<Unindexed<NodeService>> = formOf({ Node: string, ...SERVICE_FIELDS, PeerName: string });
 
 /** A service name and the sorted union of its instances' tags. */
 export interface ServiceName {

@@ -5,7 +5,6 @@ import { sameData } from "../../../state/equal.ts";
 import { defaultPort } from "../../../types/default-port.ts";
 import type {
   AutopilotConfig,
-  CheckStatus,
   HealthCheck,
   KVEntry,
   Node,
@@ -14,6 +13,7 @@ import type {
   PreparedQuery,
   Session,
 } from "../../../types/records.ts";
+import { CHECK_FIELDS, NODE_FIELDS, SERVICE_FIELDS } from "../../../util/catalog-fields.ts";
 import {
   bool,
   type Decoder,
@@ -36,36 +36,14 @@ const texts = nullable(list(string));
 const textMap = nullable(map(string));
 
 /** The node of a registration. Its indexes are 0 in the snapshots of old versions. */
-export const nodeRow: Decoder<Node> = object(
-  {
-    ID: string,
-    Node: string,
-    Address: string,
-    Datacenter: string,
-    TaggedAddresses: textMap,
-    Meta: textMap,
-    ...indexes,
-  },
-  { aliases: { Meta: ["NodeMeta"] } },
-);
+export const nodeRow: Decoder<Node> = object({ ...NODE_FIELDS, ...indexes }, { aliases: { Meta: ["NodeMeta"] } });
 
 const storedService: Decoder<NodeService> = object({
   Node: string,
-  Kind: string,
-  ID: string,
-  Service: string,
-  Tags: list(string),
-  Address: string,
-  TaggedAddresses: nullable(map(object({ Address: string, Port: int }))),
-  Meta: textMap,
-  Port: int,
-  Ports: nullable(list(object({ Name: string, Port: int, Default: bool }))),
-  SocketPath: string,
-  Weights: withDefault(object({ Passing: int, Warning: int }), { Passing: 1, Warning: 1 }),
-  EnableTagOverride: bool,
+  ...SERVICE_FIELDS,
+  Weights: withDefault(SERVICE_FIELDS.Weights, { Passing: 1, Warning: 1 }),
   Proxy: mapped(lenientProxy(), proxyRecord),
   Connect: mapped(object({ Native: bool }), ({ Native }) => toUserMap<unknown>(Native ? [["Native", true]] : [])),
-  Locality: textMap,
   PeerName: string,
   ...indexes,
 });
@@ -74,23 +52,7 @@ const storedService: Decoder<NodeService> = object({
 export const serviceRow: Decoder<NodeService> = mapped(storedService, (row) => ({ ...row, Port: defaultPort(row) }));
 
 /** A health check, in a snapshot or in an agent's data directory. */
-export const checkRow: Decoder<HealthCheck> = object({
-  Node: string,
-  CheckID: string,
-  Name: string,
-  Status: string as Decoder<CheckStatus>,
-  Notes: string,
-  Output: string,
-  ServiceID: string,
-  ServiceName: string,
-  ServiceTags: list(string),
-  Type: string,
-  Interval: string,
-  Timeout: string,
-  ExposedPort: int,
-  Definition: checkDefinition,
-  ...indexes,
-});
+export const checkRow: Decoder<HealthCheck> = object({ ...CHECK_FIELDS, Definition: checkDefinition, ...indexes });
 
 /** A key or a tombstone. */
 export const keyRow: Decoder<KVEntry> = mapped(
