@@ -1,10 +1,10 @@
 // Runs Proconsul on whichever runtime executes this file: `node agent.ts`, `bun run agent`, `deno run -A agent.ts`.
 // With no arguments, it starts a development agent. If the first argument starts with a dash, the arguments are agent
 // flags. Otherwise they are a `proconsul` command line.
-import "./runtimes/script-shell.ts";
+import "./runtimes/exit-with-npm.ts";
 import module from "node:module";
 import { fileURLToPath } from "node:url";
-import { askDenoOnce, explainingFailure } from "./runtimes/start-failure.ts";
+import { askDenoOnce, explainingFailure } from "./runtimes/unsupported-runtime.ts";
 import { setUp } from "./scripts/setup.mjs";
 
 const given = process.argv.slice(2);

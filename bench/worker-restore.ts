@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { recordsOf } from "../src/cli/snapshot-file.ts";
 import { writeConsulSnapshotFile } from "../src/features/migration/consul-snapshot.ts";
-import { unpackSnapshotFile } from "../src/server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../src/server/snapshots/pack-snapshot-file.ts";
 import type { StateStore } from "../src/state/store.ts";
 import { bundle, HARNESS } from "../test/runtimes/cloudflare/local-worker.ts";
 import { check, Log, register, service } from "../test/state/fixtures.ts";

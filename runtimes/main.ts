@@ -1,7 +1,7 @@
 // Detects the runtime and runs the command line on it. Only that runtime's code is imported.
 // This import must come first: it records which shell started the process.
-import "./script-shell.ts";
-import { explainingFailure } from "./start-failure.ts";
+import "./exit-with-npm.ts";
+import { explainingFailure } from "./unsupported-runtime.ts";
 
 declare const Bun: unknown;
 declare const Deno: unknown;

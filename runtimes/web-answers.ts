@@ -1,10 +1,10 @@
 // Code shared by the HTTP listeners of Bun and Deno. Their servers do not expose connections, so those cannot be
 // counted or refused. The per-client limit applies to requests in flight instead, such as blocking queries, slow
 // uploads and log streams. Requests that are answered synchronously are not counted and cost nothing here.
-import { RETRY_AFTER } from "../src/http/errors.ts";
+import { RETRY_AFTER } from "../src/http/error-replies.ts";
 import { type Reply, textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
-import type { DescriptorBudget } from "./node/descriptors.ts";
+import type { DescriptorBudget } from "./node/descriptor-limit.ts";
 import { BUSY_TEXT, FULL_TEXT, type Handle } from "./node/http.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;

@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { brotliCompressSync, constants } from "node:zlib";
-import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/checkers.ts";
+import { checkerName, type CheckerPlace } from "../runtimes/cloudflare/checker/checker-protocol.ts";
 import { stringifyJson } from "../src/util/json.ts";
 import { Leaf, until } from "../test/runtimes/cloudflare/leaf-process.ts";
 import { LocalWorker } from "../test/runtimes/cloudflare/local-worker.ts";

@@ -23,7 +23,7 @@ const FOR_MACHINES: readonly [path: RegExp, ...names: string[]][] = [
   [/address-template.interface-attributes\.ts$/, "attributeOf", "moved"],
   // An object is a server, and the only one of its datacenter.
   [/ca.client-certificate\.ts$/, "ClientCertificate"],
-  [/journal.transfer\.ts$/, "JournalTransfer"],
+  [/journal.fetch-segments\.ts$/, "JournalTransfer"],
   // It has no TLS of its own, so it refuses `tls.managed`.
   [/setup.server\.ts$/, "attachServer"],
   [/setup.client-certificate\.ts$/, "keepCertificate"],

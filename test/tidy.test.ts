@@ -53,8 +53,8 @@ const AGENT_ORDER: readonly string[] = [
   "local",
   "pool",
   "acl",
-  "events.ts",
-  "tokens.ts",
+  "recent-user-events.ts",
+  "agent-tokens.ts",
   "telemetry",
   "http-exchange.ts",
   "unsupported-settings.ts",
@@ -182,7 +182,7 @@ test("the core names no feature, beyond the store, the settings and what users t
   assert.deepEqual(
     core.filter((path) => named.test(read(path))),
     // The name of a command, a released message, and a stored key.
-    ["src/agent/acl/unloaded-rights.ts", "src/rpc/errors.ts", "src/server/stored-state.ts"],
+    ["src/agent/acl/rights-before-catch-up.ts", "src/rpc/errors.ts", "src/server/stored-state.ts"],
   );
 });
 

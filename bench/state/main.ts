@@ -5,7 +5,7 @@
 import process from "node:process";
 import { createOrderedMap } from "../../src/state/ordered-map.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { Watches } from "../../src/state/watch.ts";
+import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck, Node, NodeService, Session, Unindexed } from "../../src/types/records.ts";
 import { allocate } from "../../src/util/byte-pool.ts";
 

@@ -1,5 +1,5 @@
 // The platform of an agent in a page, worker or service worker. The agent is a leaf: it makes calls but receives none.
-import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
+import { atLeast, formatText } from "../../src/agent/telemetry/logger.ts";
 import { MemoryLogStore } from "../../src/host/memory-store.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type { Blobs, Cipher, LogLevel, LogStore, Peers, Platform, ReportEvent } from "../../src/platform.ts";

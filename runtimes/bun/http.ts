@@ -3,7 +3,7 @@
 import http from "node:http";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
-import { listenError } from "../node/listener.ts";
+import { listenError } from "../node/open-port.ts";
 import { WebAnswers } from "../web-answers.ts";
 
 interface BunServer {

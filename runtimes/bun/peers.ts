@@ -1,11 +1,11 @@
 // Calls between agents on Bun, over streams or single HTTP POSTs. `Bun.serve` accepts both. Outgoing streams use a
 // socket, where a call costs less than half as much as a POST. Outgoing POSTs use Bun's `fetch`, which reuses
 // connections and is cheaper than its `node:http`.
-import type { CallListenerOptions, PeerListener } from "../node/call-listener.ts";
-import { listenError } from "../node/listener.ts";
+import type { CallListenerOptions, PeerListener } from "../node/peer-listener.ts";
+import { listenError } from "../node/open-port.ts";
 import { openPeerSocket } from "../node/peer-sockets.ts";
 import { fetchPeers, servePeer } from "../node/peers-fetch.ts";
-import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-handle.ts";
+import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-call-checks.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import type { BunGlobal } from "./http.ts";
 

@@ -2,7 +2,7 @@
 // https://docs.aws.amazon.com/sdkref/latest/guide/settings-reference.html
 import { createHash } from "node:crypto";
 import { awsEndpoint, isTrue } from "./aws-endpoints.ts";
-import { type CloudHost, fail, readRequired } from "./host.ts";
+import { type CloudHost, fail, readRequired } from "./cloud-host.ts";
 import { fetchText } from "./requests.ts";
 import { signedHeaders, type SigningKeys } from "./signature-v4.ts";
 

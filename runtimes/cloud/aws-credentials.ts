@@ -2,7 +2,7 @@
 // https://docs.aws.amazon.com/sdkref/latest/guide/standardized-credentials.html
 import { callAws, instanceMetadata } from "./aws-api.ts";
 import { profileName, type Profiles, readProfiles } from "./aws-profiles.ts";
-import { type CloudHost, fail, parseJson, readRequired } from "./host.ts";
+import { type CloudHost, fail, parseJson, readRequired } from "./cloud-host.ts";
 import { encodeFields, fetchText, FORM } from "./requests.ts";
 import type { SigningKeys } from "./signature-v4.ts";
 import { parseXml, textAt } from "./xml.ts";

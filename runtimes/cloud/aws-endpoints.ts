@@ -1,6 +1,6 @@
 // The hosts of AWS services. It needs nothing of Node.
 // https://docs.aws.amazon.com/sdkref/latest/guide/feature-endpoints.html
-import { type CloudHost, fail } from "./host.ts";
+import { type CloudHost, fail } from "./cloud-host.ts";
 
 /** For each partition: how its regions begin, its domain, and its domain for both IP versions. */
 const PARTITIONS = [

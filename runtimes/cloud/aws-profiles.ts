@@ -1,6 +1,6 @@
 // Reads ~/.aws/config and ~/.aws/credentials: https://docs.aws.amazon.com/sdkref/latest/guide/file-format.html
 import { join } from "node:path";
-import type { CloudHost } from "./host.ts";
+import type { CloudHost } from "./cloud-host.ts";
 
 /** Settings by profile name. */
 export type Profiles = Map<string, Map<string, string>>;

@@ -4,7 +4,7 @@
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
 import { type AwsService, callAws, instanceMetadata } from "./aws-api.ts";
 import { awsCredentials, configuredRegion } from "./aws-credentials.ts";
-import { type CloudHost, fail, parseJson } from "./host.ts";
+import { type CloudHost, fail, parseJson } from "./cloud-host.ts";
 import { allPages, fetchJson, FORM } from "./requests.ts";
 import { elementsAt, parseXml, textAt } from "./xml.ts";
 

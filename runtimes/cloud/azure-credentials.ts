@@ -2,8 +2,8 @@
 // identity, the Azure CLI. https://learn.microsoft.com/azure/developer/go/sdk/authentication/credential-chains
 import { createHash, randomUUID } from "node:crypto";
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
-import { pemBlock, signAssertion } from "./assertion.ts";
-import { type CloudHost, fail, parseJson, readRequired } from "./host.ts";
+import { pemBlock, signAssertion } from "./oauth-assertion.ts";
+import { type CloudHost, fail, parseJson, readRequired } from "./cloud-host.ts";
 import { encodeFields, fetchAccessToken, formRequest } from "./requests.ts";
 
 /** Reads a setting from Terraform's `ARM_` variable or the SDK's `AZURE_` variable. */

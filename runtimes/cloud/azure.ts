@@ -2,7 +2,7 @@
 // https://learn.microsoft.com/rest/api/virtualnetwork/network-interfaces/list-all
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
 import { azureToken, azureVariable } from "./azure-credentials.ts";
-import { type CloudHost, fail } from "./host.ts";
+import { type CloudHost, fail } from "./cloud-host.ts";
 import { allPages, fetchJson } from "./requests.ts";
 
 interface InterfacePage {

@@ -1,7 +1,7 @@
 // `provider=digitalocean`: droplets that have a tag. https://docs.digitalocean.com/reference/api/
 import { join } from "node:path";
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
-import { type CloudHost, fail } from "./host.ts";
+import { type CloudHost, fail } from "./cloud-host.ts";
 import { allPages, encodeFields, fetchJson } from "./requests.ts";
 import { parseYaml } from "./yaml.ts";
 

@@ -1,7 +1,7 @@
 // Cloud auto-join: asks a cloud for the addresses of the machines that match a query.
 import type { CloudProvider, CloudQuery } from "../../src/config/cloud-join.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { type CloudHost, fail } from "./host.ts";
+import { type CloudHost, fail } from "./cloud-host.ts";
 
 type Provider = (host: CloudHost, query: CloudQuery) => Promise<(string | undefined)[]>;
 

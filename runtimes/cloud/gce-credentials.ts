@@ -1,7 +1,7 @@
 // Google's Application Default Credentials: https://google.aip.dev/auth/4110
 import { join } from "node:path";
-import { signAssertion } from "./assertion.ts";
-import { type CloudHost, type CloudRequest, fail, parseJson, readRequired } from "./host.ts";
+import { signAssertion } from "./oauth-assertion.ts";
+import { type CloudHost, type CloudRequest, fail, parseJson, readRequired } from "./cloud-host.ts";
 import { fetchAccessToken, fetchJson, fetchText, formRequest } from "./requests.ts";
 
 /** A credentials file. Which fields it has depends on its type. */

@@ -3,7 +3,7 @@
 import { RE2JS } from "re2js";
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
 import { googleToken, metadataRequest, readGoogleCredentials } from "./gce-credentials.ts";
-import { type CloudHost, fail } from "./host.ts";
+import { type CloudHost, fail } from "./cloud-host.ts";
 import { allPages, encodeFields, fetchJson, fetchText } from "./requests.ts";
 
 interface Instance {

@@ -1,7 +1,7 @@
 // `provider=hcloud`: running Hetzner Cloud servers that match a label selector. https://docs.hetzner.cloud/
 import { join } from "node:path";
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
-import { type CloudHost, fail } from "./host.ts";
+import { type CloudHost, fail } from "./cloud-host.ts";
 import { allPages, encodeFields, fetchJson } from "./requests.ts";
 
 interface HcloudServer {

@@ -2,7 +2,7 @@
 // https://kubernetes.io/docs/reference/config-api/kubeconfig.v1/
 import { delimiter, dirname, join, resolve } from "node:path";
 import { joinHostPort } from "../../src/util/ip-address.ts";
-import { type CloudHost, type CloudRequest, fail, parseJson, readRequired } from "./host.ts";
+import { type CloudHost, type CloudRequest, fail, parseJson, readRequired } from "./cloud-host.ts";
 import { parseYaml } from "./yaml.ts";
 
 type PemField = "certificate-authority" | "client-certificate" | "client-key";

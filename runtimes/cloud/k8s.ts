@@ -2,7 +2,7 @@
 // https://kubernetes.io/docs/reference/kubernetes-api/workload-resources/pod-v1/
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
 import { joinHostPort } from "../../src/util/ip-address.ts";
-import type { CloudHost } from "./host.ts";
+import type { CloudHost } from "./cloud-host.ts";
 import { kubernetesAccess } from "./k8s-credentials.ts";
 import { allPages, encodeFields, fetchJson } from "./requests.ts";
 

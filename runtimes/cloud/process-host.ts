@@ -7,7 +7,7 @@ import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { checkTlsOptions } from "../node/checks/check-tls.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
 import { type HttpCall, httpCall, readReply } from "../node/http-client.ts";
-import { type CloudHost, type CloudRequest, fail } from "./host.ts";
+import { type CloudHost, type CloudRequest, fail } from "./cloud-host.ts";
 
 const TIMEOUT_MS = 30_000;
 const METADATA_TIMEOUT_MS = 5000;

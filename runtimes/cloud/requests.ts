@@ -1,6 +1,6 @@
 // Requests to cloud APIs: errors without secrets, pagination and OAuth token requests.
-import { reasonOf } from "../../src/util/reason-of.ts";
-import { type CloudHost, type CloudRequest, fail, parseJson } from "./host.ts";
+import { reasonOf } from "../../src/util/error-reason.ts";
+import { type CloudHost, type CloudRequest, fail, parseJson } from "./cloud-host.ts";
 
 /** The content type of a form body. */
 export const FORM = "application/x-www-form-urlencoded";

@@ -1,6 +1,6 @@
 // Reads the XML replies of AWS.
 import { parseXml as parse, XmlElement } from "@rgrove/parse-xml";
-import { fail } from "./host.ts";
+import { fail } from "./cloud-host.ts";
 
 /** Returns the root element. The parser's own error is dropped, because it quotes the text. */
 export function parseXml(text: string, source: string): XmlElement {

@@ -1,6 +1,6 @@
 // Parses the YAML files of kubectl and doctl.
 import { parse, type YAMLError } from "yaml";
-import { fail } from "./host.ts";
+import { fail } from "./cloud-host.ts";
 
 /** The parser's own errors and warnings are dropped, because they quote the text. An empty file gives `{}`. */
 export function parseYaml<T>(text: string, path: string): T {

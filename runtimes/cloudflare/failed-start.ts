@@ -1,7 +1,7 @@
 // Handles objects that cannot start because of a bad setting or tables from a newer version. Requests get the reason,
 // and alarms are rescheduled. Cloudflare drops a failing alarm after six tries within minutes. Without a new alarm,
 // nothing would wake the object for scheduled work once the problem is fixed.
-import { reasonOf } from "../../src/util/reason-of.ts";
+import { reasonOf } from "../../src/util/error-reason.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { ObjectState } from "./object-state.ts";
 

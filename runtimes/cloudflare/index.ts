@@ -1,6 +1,6 @@
 // The entry point that wrangler deploys (wrangler.toml): the Worker and its lazily loaded Durable Object classes.
 import { type ExportedObject, loadedObject, type ObjectClass } from "./worker/lazy-object.ts";
-import type { Bindings } from "./settings.ts";
+import type { Bindings } from "./worker-variables.ts";
 import { answer } from "./worker/worker.ts";
 
 /** A datacenter: datacenter-object.ts. */

@@ -1,10 +1,10 @@
 // `proconsul/cloudflare`: the whole Worker, and two ways to put its datacenter inside another app.
-import type { Bindings } from "./settings.ts";
+import type { Bindings } from "./worker-variables.ts";
 import { DNS_PATH } from "./object-protocol.ts";
 import { answer } from "./worker/worker.ts";
 
 export { CheckerObject, DatacenterObject, default, ReplicaObject, WitnessObject } from "./index.ts";
-export type { Bindings, Environment } from "./settings.ts";
+export type { Bindings, Environment } from "./worker-variables.ts";
 
 /**
  * Serves the API and the web page below `path`, with the same access control as the whole Worker.

@@ -1,13 +1,13 @@
 // The platform of a Durable Object. While the object is busy, its one timer is a `setTimeout`. A pending timeout would
 // keep the object in memory forever, and that time is billed. So the timer is dropped after a short idle period, and
 // the object's alarm covers the work that must still happen.
-import { atLeast, formatText } from "../../src/agent/telemetry/logs.ts";
+import { atLeast, formatText } from "../../src/agent/telemetry/logger.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type { Anchor, Checkers, HttpProbe, LogLevel, Platform, ReportEvent, TcpProbe } from "../../src/platform.ts";
 import { SqlBlobs } from "./storage/blobs.ts";
 import { checkRefusal } from "./datacenter/check-refusal.ts";
-import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checkers.ts";
+import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checker-protocol.ts";
 import { SqlLogStore } from "./storage/log-store.ts";
 import type { ObjectNamespace, ObjectStorage } from "./object-state.ts";
 import { noPeers, toObject } from "./datacenter/peers.ts";
@@ -46,7 +46,7 @@ export class ObjectPlatform implements Platform {
   readonly report: (event: ReportEvent) => void;
   /** The lowest level that is logged. */
   logLevel: LogLevel = "warn";
-  /** Whether calls to other objects are marked (acl-mark.ts). */
+  /** Whether calls to other objects are marked (acl-mismatch.ts). */
   hasAcls = false;
   readonly #options: ObjectPlatformOptions;
   #timer: ReturnType<typeof setTimeout> | undefined;

@@ -2,7 +2,7 @@
 // `Deno.serve` has no timeouts and no connection limit, so all other addresses use node:http, which has both.
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { listenHttpOnSockets, listenNodeHttp, needsSockets } from "../node/http.ts";
-import { listenError } from "../node/listener.ts";
+import { listenError } from "../node/open-port.ts";
 import { toResponse, textReply } from "../../src/http/reply.ts";
 import { WebAnswers } from "../web-answers.ts";
 import { serveOn } from "../deno-serve.ts";

@@ -3,7 +3,7 @@ import { type EmbeddedAgent, embed, type EmbedOptions } from "../node/embed.ts";
 import { runtime } from "./runtime.ts";
 
 export * from "../node/shared-exports.ts";
-export { verifiedFetchWithRedirects as verifiedFetch } from "../node/tls/deno-fetch.ts";
+export { verifiedFetchWithRedirects as verifiedFetch } from "../node/tls/outside-fetch.ts";
 export { listenDns, recurse } from "./dns.ts";
 export { listenHttp } from "./http.ts";
 export { main } from "./main.ts";

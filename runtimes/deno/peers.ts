@@ -1,11 +1,11 @@
 // Calls between agents on Deno, over streams or single HTTP POSTs. `Deno.serve` accepts both. Outgoing streams use a
 // socket, where a call costs a fifth as much as a POST. Outgoing POSTs use Deno's `fetch`.
 import { serveOn } from "../deno-serve.ts";
-import type { CallListenerOptions, PeerListener } from "../node/call-listener.ts";
-import { listenError } from "../node/listener.ts";
+import type { CallListenerOptions, PeerListener } from "../node/peer-listener.ts";
+import { listenError } from "../node/open-port.ts";
 import { openPeerSocket } from "../node/peer-sockets.ts";
 import { fetchPeers, servePeer } from "../node/peers-fetch.ts";
-import type { PeerHandle } from "../peer-handle.ts";
+import type { PeerHandle } from "../peer-call-checks.ts";
 import { StreamPeers } from "../peer-streams.ts";
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */

@@ -1,5 +1,5 @@
 // `proconsul/hono`: the client as Hono middleware, and a proxy to a service. It loads neither the agent nor Hono.
-import type { Client } from "../../src/client/edge.ts";
+import type { Client } from "../../src/client/app-client.ts";
 
 export { consul } from "./middleware.ts";
 export { proxy } from "./proxy.ts";

@@ -1,6 +1,6 @@
 // Puts a client on Hono's context. All requests share its cache, and each keeps its own refreshes alive.
 import type { Context, MiddlewareHandler } from "hono";
-import { type Client, type ClientOptions, createClient } from "../../src/client/edge.ts";
+import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
 
 /**
  * Returns middleware that sets `c.var.consul`.

@@ -16,13 +16,13 @@ import type { Blobs, LogStore, Peers } from "../../src/platform.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { readIntroToken, settingsFromServers } from "./auto-config.ts";
-import type { CallListenerOptions, PeerListener } from "./call-listener.ts";
+import type { CallListenerOptions, PeerListener } from "./peer-listener.ts";
 import { readConfig } from "./config-files.ts";
 import { ConfigWatch, tlsPaths } from "./config-watch.ts";
-import { DescriptorBudget, descriptorLimit } from "./descriptors.ts";
+import { DescriptorBudget, descriptorLimit } from "./descriptor-limit.ts";
 import { listenDnsTcp } from "./dns-tcp.ts";
-import { listenGateway } from "./gateway.ts";
-import { listenGossip } from "./gossip.ts";
+import { listenGateway } from "./gateway-listener.ts";
+import { listenGossip } from "./gossip-listener.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./log-output.ts";
 import { listenPeers, type PeerHandle } from "./peers.ts";
@@ -32,7 +32,7 @@ import { keepSpareDescriptors } from "./spare-descriptors.ts";
 import { openBlobs } from "./storage/blobs.ts";
 import type { ConsulDataDir } from "./storage/consul-data-dir.ts";
 import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
-import { trackLastSeen } from "./storage/last-seen.ts";
+import { trackLastSeen } from "./storage/rejoin-age.ts";
 import { openLogStore } from "./storage/log-store.ts";
 import { withNodeId } from "./storage/node-id.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
@@ -137,7 +137,7 @@ export class AgentInstance {
     if (tlsSettingInUse(this.#config) !== null) {
       const { NodeTls } = await import("./tls/agent-tls.ts");
       this.#tls = new NodeTls(this.#config, sink.report);
-      const { certificateWarnings } = await import("./tls/trial.ts");
+      const { certificateWarnings } = await import("./tls/certificate-self-test.ts");
       for (const warning of await certificateWarnings(this.#tls.state)) warn(warning);
     }
     const consulDir = await this.#consulDataDir();
@@ -183,7 +183,7 @@ export class AgentInstance {
       platform,
       stopped: this.#options.stopped,
       introToken: () => readIntroToken(config),
-      migration: async (agent) => (await import("./migration.ts")).loadMigration(agent),
+      migration: async (agent) => (await import("./consul-transport.ts")).loadMigration(agent),
       backupStore,
     });
     this.#running = running;

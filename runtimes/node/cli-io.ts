@@ -5,10 +5,10 @@ import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "nod
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { ConnectionIo, ConnectionSettings } from "../../src/cli/connection.ts";
-import { resolveConnection } from "../../src/cli/connection.ts";
+import type { ConnectionIo, ConnectionSettings } from "../../src/cli/agent-address.ts";
+import { resolveConnection } from "../../src/cli/agent-address.ts";
 import { systemClock } from "../../src/client/clock.ts";
-import type { ClientOptions } from "../../src/client/edge.ts";
+import type { ClientOptions } from "../../src/client/app-client.ts";
 import { checkedFetch, cliFetch } from "./cli-fetch.ts";
 import { readableError } from "./file-error.ts";
 import type {
@@ -41,7 +41,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     archive: async (url, keyFile) =>
       (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env),
     spawn: spawnChild,
-    serve: async (port, handle) => (await import("./cli-server.ts")).serveLocally(port, handle),
+    serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
     browse,
     ownPackage: async () => (await import("./own-package.ts")).ownPackage(),
     installer: async () => (await import("./installer.ts")).nodeInstaller(),
@@ -61,8 +61,8 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
       };
     },
     async checkCertificates(config) {
-      const { Certificates } = await import("./tls/certificates.ts");
-      const { certificateWarnings } = await import("./tls/trial.ts");
+      const { Certificates } = await import("./tls/certificate-holder.ts");
+      const { certificateWarnings } = await import("./tls/certificate-self-test.ts");
       return certificateWarnings(new Certificates(config).state);
     },
     checkRefusal: async (spec) => (await import("./checks/system-checks.ts")).checkRefusal(spec),

@@ -5,7 +5,7 @@ import type { RequestOptions } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import type { TransportOptions } from "../../src/cli/io.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
-import { trustedPool } from "./tls/connections.ts";
+import { trustedPool } from "./tls/outside-connections.ts";
 
 /** Matches the idle timeout of the shared connection pool. */
 const IDLE_MS = 5000;

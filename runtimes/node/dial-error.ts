@@ -1,6 +1,6 @@
 // Connection errors in Go's wording, which is familiar to Consul's users.
 import { OperationalError } from "../../src/types/error.ts";
-import { reasonOf } from "../../src/util/reason-of.ts";
+import { reasonOf } from "../../src/util/error-reason.ts";
 
 /** Go's messages for the most common failures. */
 const DIAL_WHY: Record<string, string> = {

@@ -5,8 +5,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import type { Awaitable, Transport } from "../../src/dns/source.ts";
 import { plainAddress } from "../../src/util/ip-address.ts";
-import type { DescriptorBudget } from "./descriptors.ts";
-import { listen, type TlsAcceptor } from "./listener.ts";
+import type { DescriptorBudget } from "./descriptor-limit.ts";
+import { listen, type TlsAcceptor } from "./open-port.ts";
 
 /** A client must complete a message or read its answers at least this often. */
 const IDLE_MS = 10_000;

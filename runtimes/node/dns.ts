@@ -6,7 +6,7 @@ import { isIPv6 } from "node:net";
 import { OperationalError } from "../../src/types/error.ts";
 import { plainAddress } from "../../src/util/ip-address.ts";
 import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns-tcp.ts";
-import { listenError } from "./listener.ts";
+import { listenError } from "./open-port.ts";
 
 export { recurse } from "./dns-recurse.ts";
 

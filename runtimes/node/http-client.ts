@@ -5,7 +5,7 @@ import { request as httpsRequest, type RequestOptions } from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { concat } from "../../src/util/bytes.ts";
 import { requestByProxy, requestByTunnel } from "./checks/http-proxy.ts";
-import { trustedPool } from "./tls/connections.ts";
+import { trustedPool } from "./tls/outside-connections.ts";
 
 /** A request. Without `url`, it is plain HTTP to `socketPath`, or to `host` and `port`. */
 export interface HttpCall extends RequestOptions {

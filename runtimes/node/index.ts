@@ -1,5 +1,5 @@
 // `proconsul/node`: everything an agent needs on Node: the platform, durable stores, listeners and configuration.
-import { refuseOldNode } from "../start-failure.ts";
+import { refuseOldNode } from "../unsupported-runtime.ts";
 import { type EmbeddedAgent, embed, type EmbedOptions } from "./embed.ts";
 import { runtime } from "./runtime.ts";
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { isatty } from "node:tty";
 import type { SyslogConfig } from "../../src/config/syslog.ts";
 import type { LogEvent, LogLevel, ReportEvent } from "../../src/platform.ts";
-import { atLeast, formatJson, formatText } from "../../src/agent/telemetry/logs.ts";
+import { atLeast, formatJson, formatText } from "../../src/agent/telemetry/logger.ts";
 import { LogFile } from "./log-file.ts";
 import type { Syslog } from "./syslog.ts";
 

@@ -10,7 +10,7 @@ import type { ExecOptions } from "../../src/platform.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import type { KVEntry } from "../../src/types/records.ts";
 import { concat, text, utf8 } from "../../src/util/bytes.ts";
-import { bytes, decode, type Decoded, int, list, object, string } from "../../src/util/decode.ts";
+import { bytes, decode, type Decoded, int, list, object, string } from "../../src/util/decode-json.ts";
 import { nsPerMs, TIMER_MS_MAX } from "../../src/util/duration.ts";
 import { parseJsonBody } from "../../src/util/json.ts";
 import { runProgram } from "./checks/run-program.ts";

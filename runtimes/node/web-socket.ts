@@ -2,7 +2,7 @@
 // although that is not standard.
 import type { Socket, SocketListener } from "../../src/platform.ts";
 import { proxyFor } from "./checks/proxy-environment.ts";
-import { connectToUrl, inTime } from "./tls/connections.ts";
+import { connectToUrl, inTime } from "./tls/outside-connections.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
 import { relayedClient, type Trust } from "./tls/deno-relay.ts";
 import { machineRoots } from "./tls/machine-authorities.ts";

@@ -1,7 +1,7 @@
 // Sends a request to a web server or an object store, and repeats it after a passing failure. AWS says that some 500s
 // and 503s are normal: https://docs.aws.amazon.com/AmazonS3/latest/userguide/ErrorBestPractices.html
 import { backoffMs } from "../../src/util/backoff.ts";
-import { reasonOf } from "../../src/util/reason-of.ts";
+import { reasonOf } from "../../src/util/error-reason.ts";
 
 /** Sends the requests of a store. */
 export type StoreFetch = (url: URL, init: RequestInit) => Promise<Response>;

@@ -76,7 +76,7 @@ export const CHECK_NOTES: Notes = {
   },
 };
 
-/** The reasons for keys without an effect are in src/config/unused-keys.ts. */
+/** The reasons for keys without an effect are in src/config/unused-key-reasons.ts. */
 export const KEY_NOTES: Notes = {
   placeholders: {
     "protocol, raft_protocol": "They are validated, but agents speak Proconsul's own protocols.",

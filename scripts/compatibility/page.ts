@@ -5,7 +5,7 @@ import { cliFeatures } from "../../src/features/commands.ts";
 import { decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { checkRegistration } from "../../src/agent/local/registration.ts";
 import { configKeys } from "../../src/config/schema.ts";
-import { whyUnused } from "../../src/config/unused-keys.ts";
+import { whyUnused } from "../../src/config/unused-key-reasons.ts";
 import { code, codeList, table } from "../reference/markdown.ts";
 import { isServed, routeFor } from "../reference/served-routes.ts";
 import { CHECKS, COMMANDS, KEY_COUNT, list, OTHER_KEYS, ROUTES } from "./consul.ts";

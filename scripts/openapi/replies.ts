@@ -2,7 +2,7 @@
 // body. One route may serve several operations. A comment on an operation replaces its route's summary.
 import type { MetricsSummary } from "../../src/agent/telemetry/metrics-format.ts";
 import type * as acl from "../../src/client/acl-types.ts";
-import type { ExportedService } from "../../src/client/config.ts";
+import type { ExportedService } from "../../src/client/config-entry.ts";
 import type * as api from "../../src/client/types.ts";
 import type { backupStatus } from "../../src/features/backup/status.ts";
 import type { CatalogOverview, ListedService } from "../../src/features/page/endpoints/catalog.ts";

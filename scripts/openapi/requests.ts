@@ -8,15 +8,15 @@ import { serviceRequestFields } from "../../src/config/definitions/service-defin
 import { methodBody, ruleBody } from "../../src/features/login/routes.ts";
 import { meshSettings } from "../../src/features/mesh/actions/settings.ts";
 import type { Field } from "../../src/features/mesh/config-entry/field-types.ts";
-import { configEntryFields } from "../../src/features/mesh/config-entry/kinds.ts";
+import { configEntryFields } from "../../src/features/mesh/config-entry/kind-fields.ts";
 import { overrideFields } from "../../src/features/mesh/routes/chains-and-exports.ts";
 import { policyBody, roleBody, tokenBody } from "../../src/http/acl-body.ts";
 import { checkBody, serviceBody } from "../../src/http/catalog-body.ts";
-import { Context } from "../../src/http/context.ts";
+import { Context } from "../../src/http/handler-context.ts";
 import { QueryString } from "../../src/http/query-string.ts";
 import type { RouteRow } from "../../src/http/route-table.ts";
 import type { AnyRequest } from "../../src/rpc/request.ts";
-import * as decode from "../../src/util/decode.ts";
+import * as decode from "../../src/util/decode-json.ts";
 import { testConfig, TestPlatform, TestRequest } from "../../test/support/agent.ts";
 import { samplesOf, SETTINGS } from "../reference/sample-requests.ts";
 import {

@@ -2,8 +2,8 @@
 import { loadCommands } from "../../src/cli/command-table.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
 import { type Command, program } from "../../src/cli/command.ts";
-import { connectionFlags } from "../../src/cli/connection.ts";
-import type { FlagSpec } from "../../src/config/flags.ts";
+import { connectionFlags } from "../../src/cli/agent-address.ts";
+import type { FlagSpec } from "../../src/config/flag-parser.ts";
 import { code, page, plain, table } from "./markdown.ts";
 
 const commandTable = await loadCommands(cliFeatures.commands);

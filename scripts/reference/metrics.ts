@@ -1,6 +1,6 @@
 // The metrics reference, from what running servers register.
 import type { Platform } from "../../src/platform.ts";
-import type { Labels } from "../../src/util/instrument.ts";
+import type { Labels } from "../../src/util/metric-instruments.ts";
 import { MemoryObjects } from "../../test/features/backup/support.ts";
 import { startTestAgent, type TestAgent } from "../../test/support/agent.ts";
 import { fakeHost } from "../../test/support/host.ts";

@@ -4,7 +4,7 @@ import { mock } from "node:test";
 import { ALL_RIGHTS, type Need, type Rights } from "../../src/acl/rights.ts";
 import { type Guarded, noToken } from "../../src/endpoint/endpoint.ts";
 import type { RouteRow } from "../../src/http/route-table.ts";
-import { Gate } from "../../src/rpc/gate.ts";
+import { Gate } from "../../src/rpc/acl-gate.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { startTestAgent, type TestAgent, TestRequest } from "../../test/support/agent.ts";
 import { code } from "./markdown.ts";

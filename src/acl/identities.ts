@@ -2,7 +2,7 @@
 import type { AclGrants, AclNodeIdentity, AclServiceIdentity, AclTemplatedPolicy } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
-import { IDENTITY_NAME_HINT, isIdentityName } from "./names.ts";
+import { IDENTITY_NAME_HINT, isIdentityName } from "./name-rules.ts";
 import { POLICY_TEMPLATES, templateProblem } from "./templates.ts";
 
 /** The grants that need no stored record. */

@@ -7,7 +7,7 @@ import { hex, utf8 } from "../util/bytes.ts";
 import { quote } from "../util/quote.ts";
 import { RESERVED_ID_PREFIX } from "./builtin.ts";
 import { policyHash } from "./hash.ts";
-import { IDENTITY_NAME_HINT, isIdentityName } from "./names.ts";
+import { IDENTITY_NAME_HINT, isIdentityName } from "./name-rules.ts";
 
 /** A template. The API shows every field except `TemplateID`. */
 export interface PolicyTemplate {

@@ -1,6 +1,6 @@
 // What only a client agent has: the list of servers that it forwards to, kept in line with the LAN pool.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
-import { PING_PATH } from "../rpc/call.ts";
+import { PING_PATH } from "../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../rpc/peer-door.ts";
 import { ServerList } from "../rpc/server-list.ts";
 import type { Random } from "../util/random.ts";

@@ -1,20 +1,20 @@
 // An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
 import type { AgentConfig } from "../config/config-types.ts";
 import type { ActionEndpoint } from "../rpc/action.ts";
-import { CallDrain } from "../rpc/call-drain.ts";
-import { serveAction } from "../rpc/call-server.ts";
-import { SNAPSHOT_PART_PATH } from "../rpc/call.ts";
-import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-door.ts";
+import { CallDrain } from "../rpc/drain-forwarded.ts";
+import { serveAction } from "../rpc/serve-forwarded.ts";
+import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
+import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-incoming.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
-import { RequestIds, RequestOutcomes } from "../rpc/request-ids.ts";
+import { RequestIds, RequestOutcomes } from "../rpc/deduplicate-commands.ts";
 import type { Route } from "../rpc/route.ts";
 import type { AgentBasics } from "./agent-options.ts";
 import { Encryption } from "./keys/encryption.ts";
 import { memberHandler, memberPeers } from "./keys/member-calls.ts";
 import type { Part } from "./part.ts";
 import { serverAddress } from "./pool/member-address.ts";
-import type { Logger } from "./telemetry/logs.ts";
+import type { Logger } from "./telemetry/logger.ts";
 import { gatewayPeers } from "./wan/gateway-tokens.ts";
 
 /** The dependencies of `PeerNetwork`. */

@@ -1,7 +1,7 @@
 // Hands what the gossip pools hear to the parts of the agent that need it.
 import { poolNodes } from "../server/leader/reconcile.ts";
 import type { TokenResolver } from "./acl/resolver.ts";
-import { type Events, USER_EVENT } from "./events.ts";
+import { type Events, USER_EVENT } from "./recent-user-events.ts";
 import { KEYRING_EVENT } from "./keys/keyring-pool.ts";
 import type { Keyring } from "./keys/keyring.ts";
 import type { PeerNetwork } from "./peer-network.ts";
@@ -9,7 +9,7 @@ import { LanPools, type PooledAgent } from "./pool/choose-lan-pool.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import type { Role } from "./role.ts";
-import type { Logger } from "./telemetry/logs.ts";
+import type { Logger } from "./telemetry/logger.ts";
 
 interface ListeningAgent extends PooledAgent {
   readonly log: Logger;

@@ -1,6 +1,6 @@
 // The one difference between a server and a client agent, as the rest of the agent sees it.
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
-import type { Upstream } from "../rpc/authority.ts";
+import type { Upstream } from "../rpc/route-dependencies.ts";
 import type { Server } from "../server/server.ts";
 import type { Part } from "./part.ts";
 import type { Wan } from "./wan/wan.ts";

@@ -2,17 +2,17 @@
 // argument parsing, help and error handling that they share.
 import type { Client } from "../client/client.ts";
 import type { ReadOptions } from "../client/transport.ts";
-import type { FlagSpec, FlagValues } from "../config/flags.ts";
+import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import type { Feature } from "../http/feature.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
 import type { LeftOut } from "../types/left-out.ts";
 import { utf8 } from "../util/bytes.ts";
 import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
-import { connect } from "./connection.ts";
+import { connect } from "./agent-address.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
-import { printable, printableLine } from "./printable.ts";
+import { printable, printableLine } from "./escape-control-characters.ts";
 
 export { CliError, UsageError } from "./cli-error.ts";
 

@@ -1,5 +1,5 @@
 // Asks before a command writes.
-import type { FlagSpec } from "../config/flags.ts";
+import type { FlagSpec } from "../config/flag-parser.ts";
 import { CliError, type Invocation } from "./command.ts";
 
 /** The flag of the commands that call `confirm`. */

@@ -1,5 +1,5 @@
 // Moments on the command line, where times are local.
-import type { FlagSpec } from "../config/flags.ts";
+import type { FlagSpec } from "../config/flag-parser.ts";
 import { type Moment, parseMoment } from "../util/moment.ts";
 
 const localZone = (atMs: number): number => -new Date(atMs).getTimezoneOffset() * 60_000;

@@ -5,7 +5,7 @@ import { ClientError } from "../client/transport.ts";
 import type { ReplicationLinkStatus } from "../client/types.ts";
 import type { Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
-import { printableLine } from "./printable.ts";
+import { printableLine } from "./escape-control-characters.ts";
 
 /** The prefixes under two-way rules. */
 export type SharedPrefixes = readonly string[];

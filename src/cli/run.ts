@@ -1,7 +1,7 @@
 // Dispatches arguments to a command. Exit codes are 0 for success, 1 for failure and 127 for an unknown command. A
 // command may define more.
 import { ClientError } from "../client/transport.ts";
-import { FlagValues, parseFlags } from "../config/flags.ts";
+import { FlagValues, parseFlags } from "../config/flag-parser.ts";
 import { OperationalError } from "../types/error.ts";
 import { findCommand, loadCommands } from "./command-table.ts";
 import { CliError, type CliFeatures, type Command, Invocation, UsageError } from "./command.ts";
@@ -9,8 +9,8 @@ import { versionText } from "./commands/version.ts";
 import { errorText } from "./error-text.ts";
 import { commandHelp, flagsOf, helpHint, programHelp } from "./help.ts";
 import type { CliIo } from "./io.ts";
-import { flagsFirst, ignoredOperands, operandsFault } from "./operands.ts";
-import { printable } from "./printable.ts";
+import { flagsFirst, ignoredOperands, operandsFault } from "./operand-count.ts";
+import { printable } from "./escape-control-characters.ts";
 
 const NO_SUCH_COMMAND = 127;
 

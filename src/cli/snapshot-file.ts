@@ -2,15 +2,15 @@
 // records, framed as in server/snapshots/snapshot-store.ts.
 import type { Client } from "../client/client.ts";
 import { ClientError } from "../client/transport.ts";
-import { FrameReader, startsAsFrames } from "../codec/frame.ts";
+import { FrameReader, startsAsFrames } from "../codec/snapshot-frame.ts";
 import { decode } from "../codec/value.ts";
 import type { LeftOut } from "../types/left-out.ts";
 import type { SnapshotRecord } from "../state/snapshot.ts";
-import { leftOutLines } from "../util/left-out.ts";
+import { leftOutLines } from "../util/print-left-out.ts";
 import { SnapshotTarReader, type SnapshotMeta } from "../util/snapshot-tar.ts";
 import { CliError, type Invocation } from "./command.ts";
 import { errorText } from "./error-text.ts";
-import { isPlace, localPath, readPlace } from "./snapshot-place.ts";
+import { isPlace, localPath, readPlace } from "./snapshot-url.ts";
 
 /** Passes bytes through unchanged. The stream fails at the end unless they form a complete snapshot. */
 export function verifying(verified: (meta: SnapshotMeta) => void): TransformStream<Uint8Array, Uint8Array> {

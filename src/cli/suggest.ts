@@ -1,6 +1,6 @@
 // Suggestions for unknown commands and misplaced flags.
 import { agentFlagSpecs } from "../config/agent-flags.ts";
-import { eitherOf, nearest } from "../util/nearest.ts";
+import { eitherOf, nearest } from "../util/did-you-mean.ts";
 import { findCommand } from "./command-table.ts";
 import { type Command, program } from "./command.ts";
 

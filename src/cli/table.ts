@@ -1,5 +1,5 @@
 // Aligned columns, in the two forms Consul prints: tables with a header, and rows with a wide gap.
-import { printableCell } from "./printable.ts";
+import { printableCell } from "./escape-control-characters.ts";
 
 /** Columns two spaces apart, the last one ragged. The text ends without a newline. */
 export function columns(rows: readonly (readonly string[])[]): string {

@@ -1,7 +1,7 @@
 // The journal of changes, and several watches in one stream (docs/watching.md). Consul has neither.
 import type { FailingCheck, JournalKind, JournalRow } from "../types/journal.ts";
 import { serializable } from "./json.ts";
-import { messagesOf } from "./stream.ts";
+import { messagesOf } from "./watch-stream.ts";
 import { ClientError, type Query, type ReadOptions, type Transport } from "./transport.ts";
 
 /** One message of a watch. */

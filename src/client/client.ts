@@ -1,18 +1,18 @@
-// The full client, used by the command line. It adds the operator APIs to the client in `edge.ts`.
+// The full client, used by the command line. It adds the operator APIs to the client in `app-client.ts`.
 import { aclArea, type AclArea } from "./acl.ts";
 import { agentAdminArea, type AgentAdminArea } from "./agent-admin.ts";
 import type { AgentArea } from "./agent.ts";
 import { caArea, type CaArea } from "./ca.ts";
 import { changesArea, type ChangesArea } from "./changes.ts";
-import { configArea, type ConfigArea } from "./config.ts";
+import { configArea, type ConfigArea } from "./config-entry.ts";
 import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
-import { type Client as EdgeClient, type ClientOptions, createClient as createEdgeClient } from "./edge.ts";
+import { type Client as EdgeClient, type ClientOptions, createClient as createEdgeClient } from "./app-client.ts";
 import { eventArea, type EventArea } from "./event.ts";
 import { intentionArea, type IntentionArea } from "./intention.ts";
 import { historyArea, type HistoryArea } from "./history.ts";
 import { operatorArea, type OperatorArea } from "./operator.ts";
-import { queryAdminArea, type QueryAdminArea } from "./query-admin.ts";
-import type { QueryArea } from "./query.ts";
+import { queryAdminArea, type QueryAdminArea } from "./prepared-query-admin.ts";
+import type { QueryArea } from "./prepared-query.ts";
 import { snapshotArea, type SnapshotArea } from "./snapshot.ts";
 
 /** The `Client` of `proconsul/client`, with one more member for each operator API. */

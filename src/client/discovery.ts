@@ -8,7 +8,7 @@ import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf, rooted } from "./instance.ts";
 import { BUDGET_MAX, BUDGET_SHARE, PAUSE_MS } from "./limits.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
-import type { FeedOf } from "./replicas.ts";
+import type { FeedOf } from "./replica-registry.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
 import { callFetch, isStream, segment } from "./transport.ts";
 import type { ServiceEntry } from "./types.ts";

@@ -1,12 +1,12 @@
 // The `./client` entry point. The operator APIs are in `./client/admin`.
 export type { AgentArea } from "./agent.ts";
 export type { CatalogArea } from "./catalog.ts";
-export type { Client, ClientOptions } from "./edge.ts";
-export { createClient } from "./edge.ts";
+export type { Client, ClientOptions } from "./app-client.ts";
+export { createClient } from "./app-client.ts";
 export type { Clock, Sleep } from "./clock.ts";
 export { TimeoutError } from "./clock.ts";
-export type { Codec } from "./codec.ts";
-export { bytes, json, text } from "./codec.ts";
+export type { Codec } from "./kv-codec.ts";
+export { bytes, json, text } from "./kv-codec.ts";
 export type { Discovery, DiscoverOptions, ServiceRequest } from "./discovery.ts";
 export { NoInstanceError } from "./discovery.ts";
 export type { HealthArea } from "./health.ts";
@@ -15,12 +15,12 @@ export type { DeleteOptions, FollowOptions, KvArea, KvReplica, PutOptions } from
 export type { KvEntry, KvValue } from "./kv-entry.ts";
 export type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 export { acquireLock, LockConflict, lockFlags } from "./lock.ts";
-export type { QueryArea } from "./query.ts";
+export type { QueryArea } from "./prepared-query.ts";
 export type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
 export type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 export type { SessionArea } from "./session.ts";
 export type { StatusArea } from "./status.ts";
-export type { ClientStorage } from "./storage.ts";
+export type { ClientStorage } from "./replica-storage.ts";
 export type {
   Body,
   ClientFetch,
@@ -35,5 +35,5 @@ export { ClientError } from "./transport.ts";
 export type { Txn } from "./txn.ts";
 export type * from "./types.ts";
 export type { UrlServiceOptions } from "./url-service.ts";
-export type { Watched, WatchOptions, WatchSource, WatchTarget } from "./watch.ts";
-export { longPolls, watch } from "./watch.ts";
+export type { Watched, WatchOptions, WatchSource, WatchTarget } from "./blocking-watch.ts";
+export { longPolls, watch } from "./blocking-watch.ts";

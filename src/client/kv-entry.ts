@@ -1,12 +1,12 @@
 // Typed access to one key: get, set, check-and-set update and watch.
 import type { Indexed, Uint64 } from "../types/records.ts";
-import type { Codec } from "./codec.ts";
+import type { Codec } from "./kv-codec.ts";
 import { decodeBase64, serializable } from "./json.ts";
 import type { DeleteOptions, KvArea, PutOptions } from "./kv.ts";
 import { UPDATE_ATTEMPTS } from "./limits.ts";
 import type { Read, ReadOptions, RequestOptions } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
-import type { WatchOptions } from "./watch.ts";
+import type { WatchOptions } from "./blocking-watch.ts";
 
 /** A key's value and metadata. If the key does not exist, `value` is null and `modifyIndex` is 0. */
 export interface KvValue<T> {

@@ -1,16 +1,16 @@
 // The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
 import type { Uint64 } from "../types/records.ts";
-import type { Codec } from "./codec.ts";
+import type { Codec } from "./kv-codec.ts";
 import type { KvEntry, WireKeyValue } from "./kv-entry.ts";
 import { decodeEntry, kvEntry } from "./kv-entry.ts";
-import type { Decode } from "./feed.ts";
+import type { Decode } from "./replica-feed.ts";
 import type { Replica, ReplicaOptions } from "./replica.ts";
-import type { FeedOf } from "./replicas.ts";
-import { watchTarget } from "./replicas.ts";
+import type { FeedOf } from "./replica-registry.ts";
+import { watchTarget } from "./replica-registry.ts";
 import type { Body, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segments } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
-import type { WatchSource } from "./watch.ts";
+import type { WatchSource } from "./blocking-watch.ts";
 
 /** Set at most one of `cas`, `acquire` and `release`. */
 export interface PutOptions extends RequestOptions {

@@ -1,7 +1,7 @@
 // Raft, autopilot and the keyring: https://developer.hashicorp.com/consul/api-docs/operator
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
 import type { BackupStatus } from "../types/backup.ts";
-import type { CasOptions } from "./config.ts";
+import type { CasOptions } from "./config-entry.ts";
 import { parseJson } from "./json.ts";
 import type { Method, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import type {

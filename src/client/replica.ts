@@ -1,4 +1,4 @@
-// What an application sees of an in-memory copy of an API answer. `feed.ts` implements it.
+// What an application sees of an in-memory copy of an API answer. `replica-feed.ts` implements it.
 import type { Uint64 } from "../types/records.ts";
 
 /** How a replica is kept up to date. */

@@ -1,7 +1,7 @@
 // Semaphores built on keys and sessions. They use the same recipe as Consul's clients, so both can share a prefix:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/distributed-semaphore
-import { text } from "./codec.ts";
-import type { Client } from "./edge.ts";
+import { text } from "./kv-codec.ts";
+import type { Client } from "./app-client.ts";
 import { parseJson, stringifyJson } from "./json.ts";
 import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 import { acquire, LockConflict } from "./lock.ts";

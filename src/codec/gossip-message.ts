@@ -1,6 +1,6 @@
-// Encodes and decodes gossip requests and replies in the format of compact.ts. The first byte is the type. Requests and
-// replies use different type bytes, so they cannot be confused. This file checks only structure and size, so that the
-// cost of hostile input is proportional to its length. gossip/message-check.ts validates the content.
+// Encodes and decodes gossip requests and replies in the format of gossip-encoding.ts. The first byte is the type.
+// Requests and replies use different type bytes, so they cannot be confused. This file checks only structure and size,
+// so that the cost of hostile input is proportional to its length. gossip/message-check.ts validates the content.
 import type {
   Ack,
   GossipAnswer,
@@ -17,7 +17,7 @@ import type {
   Versions,
 } from "../gossip/types.ts";
 import { userMap } from "../util/user-map.ts";
-import { CompactReader, CompactWriter } from "./compact.ts";
+import { CompactReader, CompactWriter } from "./gossip-encoding.ts";
 
 // A value's position in these lists is its wire code. Add new values at the end.
 const REQUESTS: readonly Request["type"][] = ["ping", "indirect-ping", "rumours", "push-pull", "who-holds"];

@@ -1,11 +1,11 @@
 // Builds an agent's configuration from files, flags and host information. All errors are collected, starting with the
 // one that Consul would report. Well-known messages keep Consul's wording.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
-import { acceptedKeysWarning } from "./accepted-keys.ts";
+import { acceptedKeysWarning } from "./unused-key-warnings.ts";
 import type { InterfaceAddress } from "./address-template/network-interface.ts";
 import { AddressResolver, type AgentAddresses, type Ports } from "./agent-addresses.ts";
 import type { AgentFlags } from "./agent-flags.ts";
-import { anchorOf, withAnchor } from "./anchor.ts";
+import { anchorOf, withAnchor } from "./join-by-url.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { type ConfigSource, mergeSources } from "./merge.ts";
 import { readFields, type RowContext } from "./rows/row.ts";

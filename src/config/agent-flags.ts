@@ -1,8 +1,8 @@
 // The flags of `agent` (https://developer.hashicorp.com/consul/commands/agent). Each sets one configuration key, except
 // for the few that select configuration sources.
-import { type FlagSpec, type FlagType, type FlagValues, parseFlags, usageText } from "./flags.ts";
+import { type FlagSpec, type FlagType, type FlagValues, parseFlags, usageText } from "./flag-parser.ts";
 import { configKeys, type KeyType } from "./schema.ts";
-import type { Settings, SettingValue } from "./settings.ts";
+import type { Settings, SettingValue } from "./parse-settings.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 
 interface AgentFlag {

@@ -1,9 +1,9 @@
 // The `audit` block, with Consul Enterprise's keys:
 // https://developer.hashicorp.com/consul/docs/monitor/log/audit
-import { type Decoded, int, map, object, string } from "../util/decode.ts";
+import { type Decoded, int, map, object, string } from "../util/decode-json.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
 import { quote } from "../util/quote.ts";
-import { reasonOf } from "../util/reason-of.ts";
+import { reasonOf } from "../util/error-reason.ts";
 import { blocks } from "./definitions/definition-decoder.ts";
 import type { RowContext } from "./rows/row.ts";
 

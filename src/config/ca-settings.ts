@@ -3,7 +3,7 @@
 import { OperationalError } from "../types/error.ts";
 import type { UserMap } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
-import { DecodeError, type Decoder, duration, float, int, string } from "../util/decode.ts";
+import { DecodeError, type Decoder, duration, float, int, string } from "../util/decode-json.ts";
 import { nsPerMs } from "../util/duration.ts";
 import { stringifyJson } from "../util/json.ts";
 import { quote } from "../util/quote.ts";

@@ -1,7 +1,7 @@
 // Parses and validates cloud auto-join entries, such as `provider=aws tag_key=role tag_value="consul server"`.
 // Messages never quote a value, because it may be a secret.
 // https://developer.hashicorp.com/consul/docs/deploy/server/cloud-auto-join
-import { eitherOf, nearest } from "../util/nearest.ts";
+import { eitherOf, nearest } from "../util/did-you-mean.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { hidden, isSecret } from "./definitions/definition-display.ts";
 

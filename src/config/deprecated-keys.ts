@@ -1,7 +1,7 @@
 // Moves the value of a deprecated key to its replacement, unless the same source sets both. The warnings use Consul's
 // wording.
 import { configKeys } from "./schema.ts";
-import type { Settings } from "./settings.ts";
+import type { Settings } from "./parse-settings.ts";
 
 /** Old names of TLS versions. */
 const tlsVersions: ReadonlyMap<string, string> = new Map([

@@ -1,6 +1,6 @@
 // Durations in files need a unit ("30s"), as in Consul. A bare number is nanoseconds in the API, but in a file users
 // usually mean seconds.
-import { DecodeError, type Decoder, duration } from "../util/decode.ts";
+import { DecodeError, type Decoder, duration } from "../util/decode-json.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 
 /** About three years in seconds. A number this large was probably meant as nanoseconds. */

@@ -4,9 +4,9 @@
 import { quote } from "../util/quote.ts";
 import type { AgentFlags, ConfigFormat } from "./agent-flags.ts";
 import { moveDeprecatedKeys } from "./deprecated-keys.ts";
-import { Places } from "./places.ts";
+import { Places } from "./definition-positions.ts";
 import { configKeys } from "./schema.ts";
-import { defaultSettings, mergeSettings, type Settings, settingsOf } from "./settings.ts";
+import { defaultSettings, mergeSettings, type Settings, settingsOf } from "./parse-settings.ts";
 import { parseHcl } from "./syntax/hcl.ts";
 import { parseJson } from "./syntax/json.ts";
 import { ConfigSyntaxError, type RawDocument, type RawObject } from "./syntax/raw-value.ts";

@@ -5,7 +5,7 @@ import { type IpNetwork, parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { userMap } from "../util/user-map.ts";
 import type { UserMap } from "../types/records.ts";
-import { Places } from "./places.ts";
+import { Places } from "./definition-positions.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 import type { KeySpec, KeyType, Settings, SettingValue } from "./key-spec.ts";
 

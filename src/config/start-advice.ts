@@ -1,7 +1,7 @@
 // Hints for first-time users who start an agent without a required setting.
 import type { AgentFlags } from "./agent-flags.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { describeExposure, exposureOf } from "./exposure.ts";
+import { describeExposure, exposureOf } from "./exposed-ports.ts";
 import { type InterfaceAddress, privateIpv4 } from "./address-template/network-interface.ts";
 
 /** Returns hints for these start-up errors, or none if the errors are clear enough. */

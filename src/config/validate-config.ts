@@ -2,12 +2,12 @@
 import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
-import { anchorRules } from "./anchor.ts";
+import { anchorRules } from "./join-by-url.ts";
 import { caSettings } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { enrolmentRules } from "./enrolment.ts";
-import { nodeMetadataFault } from "./metadata.ts";
+import { enrolmentRules } from "./auto-encrypt-and-config.ts";
+import { nodeMetadataFault } from "./metadata-rules.ts";
 import { tokenFaults } from "./remote-datacenters.ts";
 import { tlsRules } from "./tls-config.ts";
 

@@ -1,7 +1,7 @@
 // An answer before encoding: rows that are shuffled for each reply, plus records that stay fixed.
 
 import type { Random } from "../util/random.ts";
-import { RCODE, type ResourceRecord } from "./record.ts";
+import { RCODE, type ResourceRecord } from "./record-types.ts";
 import type { Result } from "./source.ts";
 
 /** The records of one instance, node or name. A row is used whole or not at all. */

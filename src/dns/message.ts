@@ -1,7 +1,7 @@
 // Encodes and decodes whole DNS messages (RFC 1035 §4.1), for recursors, tests and other general use. Incoming
-// questions use the faster scanner in query.ts.
+// questions use the faster scanner in scan-packet.ts.
 
-import type { Question, ResourceRecord } from "./record.ts";
+import type { Question, ResourceRecord } from "./record-types.ts";
 import { HEADER_BYTES, WireReader } from "./wire-reader.ts";
 import { WireWriter } from "./wire-writer.ts";
 

@@ -5,9 +5,9 @@ import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import { shuffled } from "./answer.ts";
 import { type DnsConfig, recursorAddress } from "./config.ts";
-import { copyOf } from "./copy.ts";
+import { copyOf } from "./copy-bytes.ts";
 import { decodeMessage, encodeMessage, FLAG, type Message } from "./message.ts";
-import { CLASS_IN, RCODE, type ResourceRecord } from "./record.ts";
+import { CLASS_IN, RCODE, type ResourceRecord } from "./record-types.ts";
 import type { DnsSource, Transport } from "./source.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
 

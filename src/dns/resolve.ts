@@ -3,13 +3,13 @@
 
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
-import { formatAddress, parseAddress } from "./address.ts";
+import { formatAddress, parseAddress } from "./ip-addresses.ts";
 import { type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
 import type { DnsConfig } from "./config.ts";
 import { isWireName, withoutFinalDot } from "./name.ts";
-import type { ClientSubnet } from "./query.ts";
-import { type Lookup, parseQuestion, type ParsedQuestion, type Zones } from "./question.ts";
-import { RCODE, TYPE, type NameRecord, type ResourceRecord, type SoaRecord } from "./record.ts";
+import type { ClientSubnet } from "./scan-packet.ts";
+import { type Lookup, parseQuestion, type ParsedQuestion, type Zones } from "./parse-lookup.ts";
+import { RCODE, TYPE, type NameRecord, type ResourceRecord, type SoaRecord } from "./record-types.ts";
 import {
   addressRecord,
   addressRow,
@@ -21,12 +21,12 @@ import {
   placeOf,
   srvPlace,
   srvRow,
-} from "./records.ts";
+} from "./build-records.ts";
 import { askRecursors } from "./recursor.ts";
 import { type DnsInstance, type DnsSource, type InstancesLookup, type Result } from "./source.ts";
-import { drive, type Steps, wait } from "./steps.ts";
+import { drive, type Steps, wait } from "./sync-or-async.ts";
 import { type Nameservers, nameserverRecords, soaRecord } from "./zone.ts";
-import { familyOf, nodeAddress } from "./translation.ts";
+import { familyOf, nodeAddress } from "./choose-address.ts";
 import { preparedQueryTtlSeconds, serviceTtlSeconds } from "./ttl.ts";
 
 /** The service under which the servers themselves are registered. */

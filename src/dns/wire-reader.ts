@@ -1,9 +1,9 @@
 // Reads the parts of a DNS message (RFC 1035 §4): integers, compressed names and records. The reader never throws or
 // loops forever. It stops at the first out-of-bounds value and sets `failed`.
 
-import { copyOf } from "./copy.ts";
+import { copyOf } from "./copy-bytes.ts";
 import { escapedByte, LABEL_BYTES_MAX, NAME_BYTES_MAX } from "./name.ts";
-import { TYPE, type OptRecord, type ResourceRecord } from "./record.ts";
+import { TYPE, type OptRecord, type ResourceRecord } from "./record-types.ts";
 
 /** Size of the message header. */
 export const HEADER_BYTES = 12;

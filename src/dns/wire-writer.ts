@@ -1,9 +1,9 @@
 // Writes the parts of a DNS message (RFC 1035 §4): integers, compressed names and records.
 
 import { assert } from "../util/assert.ts";
-import { copyOf } from "./copy.ts";
+import { copyOf } from "./copy-bytes.ts";
 import { LABEL_BYTES_MAX, labelBytes, NAME_BYTES_MAX } from "./name.ts";
-import { CLASS_IN, TYPE, type OptRecord, type ResourceRecord } from "./record.ts";
+import { CLASS_IN, TYPE, type OptRecord, type ResourceRecord } from "./record-types.ts";
 
 /** The highest offset that a 14-bit compression pointer can address. */
 const POINTER_MAX = 0x3fff;

@@ -1,13 +1,13 @@
 // The zone's SOA and NS records. The name servers are the datacenter's servers.
 
-import { parseAddress } from "./address.ts";
+import { parseAddress } from "./ip-addresses.ts";
 import type { DnsConfig } from "./config.ts";
 import { isWireName, LABEL_BYTES_MAX } from "./name.ts";
-import type { Zones } from "./question.ts";
-import { TYPE, type NameRecord, type ResourceRecord, type SoaRecord } from "./record.ts";
-import { addressRecord, dotted } from "./records.ts";
+import type { Zones } from "./parse-lookup.ts";
+import { TYPE, type NameRecord, type ResourceRecord, type SoaRecord } from "./record-types.ts";
+import { addressRecord, dotted } from "./build-records.ts";
 import type { DnsInstance } from "./source.ts";
-import { nodeAddress } from "./translation.ts";
+import { nodeAddress } from "./choose-address.ts";
 
 const NAMESERVERS_MAX = 3;
 

@@ -1,10 +1,10 @@
 // The catalog: https://developer.hashicorp.com/consul/api-docs/catalog.
 import { type Need, type Rights, toRead } from "../acl/rights.ts";
-import type { FieldSet } from "../filter/field.ts";
-import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/fields.ts";
+import type { FieldSet } from "../filter/field-types.ts";
+import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/record-fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/catalog.ts";
-import type { NodeServices, Read, ServiceInstance } from "../state/read.ts";
+import type { NodeServices, Read, ServiceInstance } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import { INSTANCES_TOPIC } from "../state/tables/services.ts";
@@ -12,13 +12,13 @@ import { OperationalError } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
-import { filtered, sorted, type Work } from "../util/work.ts";
-import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-needs.ts";
+import { filtered, sorted, type Work } from "../util/interruptible-work.ts";
+import { deregisterNeeds, refuseDeregister, registerNeeds } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
-import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
-import { nodeServiceShape, serviceNodeShape } from "./shape.ts";
-import { seesInstance, seesNode, seesService, visibleAmong, withFields } from "./visible.ts";
-import { type Shown, wideQuery, type WideRead } from "./wide.ts";
+import { hasMeta, isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./filter-and-sort.ts";
+import { nodeServiceShape, serviceNodeShape } from "./api-format.ts";
+import { seesInstance, seesNode, seesService, visibleAmong, withFields } from "./acl-filter.ts";
+import { type Shown, wideQuery, type WideRead } from "./wide-reads.ts";
 
 /** Registers a node with a service and checks. */
 export const catalogRegister: CommandEndpoint<CatalogRegister, true> = {

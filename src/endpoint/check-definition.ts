@@ -2,7 +2,7 @@
 // it, under Consul's names and without zero values. A malformed one is refused, because Go clients could not decode any
 // list that contained it.
 import type { UserMap } from "../types/records.ts";
-import { bool, type Decoder, duration, int, list, map, mapped, object, string } from "../util/decode.ts";
+import { bool, type Decoder, duration, int, list, map, mapped, object, string } from "../util/decode-json.ts";
 import { formatDuration } from "../util/duration.ts";
 import { toUserMap } from "../util/user-map.ts";
 

@@ -2,7 +2,7 @@
 import { type Need, toRead, toWrite } from "../acl/rights.ts";
 import type { ConfigEntry } from "../types/records.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { visibleAmong } from "./visible.ts";
+import { visibleAmong } from "./acl-filter.ts";
 
 const SERVICE_KINDS: ReadonlySet<string> = new Set([
   "service-defaults",

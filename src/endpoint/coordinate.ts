@@ -2,9 +2,9 @@
 import { toRead } from "../acl/rights.ts";
 import { OperationalError } from "../types/error.ts";
 import type { NodeCoordinate } from "../types/records.ts";
-import { nodeNeeds, nodeSpellings } from "./catalog-needs.ts";
+import { nodeNeeds, nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
-import { visibleByNode } from "./visible.ts";
+import { visibleByNode } from "./acl-filter.ts";
 
 const DIMENSIONS = 8;
 

@@ -2,17 +2,17 @@
 // action works on an agent. Each has a name, so that it can be forwarded, and declares the permissions that it needs.
 import type { Asker, Need, Rights } from "../acl/rights.ts";
 import type { Author, Command, CommandResult, WriteName } from "../state/command.ts";
-import type { Read } from "../state/read.ts";
+import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { Session } from "../types/records.ts";
-import type { Work } from "../util/work.ts";
-import type { AclPlacement, AclView } from "./acl/view.ts";
+import type { Work } from "../util/interruptible-work.ts";
+import type { AclPlacement, AclView } from "./acl/server-view.ts";
 import type { FederationView } from "./federation-view.ts";
 import type { LazyList } from "./lazy-list.ts";
 import type { ServerGroup } from "./server-group.ts";
-import type { WideRead } from "./wide.ts";
+import type { WideRead } from "./wide-reads.ts";
 
-/** What every endpoint declares. `rpc/gate.ts` enforces it. `S` is what the endpoint works on: a store or an agent. */
+/** What every endpoint declares. `rpc/acl-gate.ts` enforces it. `S` is its subject: a store or an agent. */
 export interface Guarded<A, R, S> {
   /** Area and verb, such as `kv.get`. */
   readonly name: string;

@@ -1,6 +1,6 @@
 // Health: https://developer.hashicorp.com/consul/api-docs/health.
-import { checkFields, checkServiceNodeFields } from "../filter/fields.ts";
-import type { InstanceHealth, Read } from "../state/read.ts";
+import { checkFields, checkServiceNodeFields } from "../filter/record-fields.ts";
+import type { InstanceHealth, Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
@@ -15,9 +15,9 @@ import {
   visibleOfService,
 } from "./catalog.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "./endpoint.ts";
-import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./narrowing.ts";
-import { nodeServiceShape } from "./shape.ts";
-import { seesCheck, visibleAmong } from "./visible.ts";
+import { isNarrowed, narrowed, type Narrowing, narrowingKey, shownAndNarrowed } from "./filter-and-sort.ts";
+import { nodeServiceShape } from "./api-format.ts";
+import { seesCheck, visibleAmong } from "./acl-filter.ts";
 
 export interface HealthServiceArgs extends ServiceArgs {
   /** Return only instances whose checks all pass. */

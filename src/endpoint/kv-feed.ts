@@ -3,13 +3,13 @@
 import { type Need, type Rights, toList, toRead } from "../acl/rights.ts";
 import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-feed.ts";
 import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/kv-since.ts";
-import type { Read } from "../state/read.ts";
+import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
-import { sorted, type Work } from "../util/work.ts";
+import { sorted, type Work } from "../util/interruptible-work.ts";
 import { everything, type QueryEndpoint } from "./endpoint.ts";
 import { lazyEntries, type LazyList, wholeList } from "./lazy-list.ts";
-import { keep, seesKey, withFields } from "./visible.ts";
-import { type Shown, shownRows } from "./wide.ts";
+import { keep, seesKey, withFields } from "./acl-filter.ts";
+import { type Shown, shownRows } from "./wide-reads.ts";
 
 /** The changes under a prefix, including deletions. Can block like any other read. */
 export const kvChanges: QueryEndpoint<ChangesArgs, Feed> = {

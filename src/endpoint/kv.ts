@@ -1,18 +1,18 @@
 // The key-value store: https://developer.hashicorp.com/consul/api-docs/kv.
 import { type Rights, toList, toRead, toWrite } from "../acl/rights.ts";
 import type { Command, CommandResult } from "../state/command.ts";
-import { fold, prefixEnd } from "../state/key.ts";
+import { fold, prefixEnd } from "../state/row-key.ts";
 import type { LockSeen } from "../state/kv.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
-import type { Read } from "../state/read.ts";
+import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry, Uint64 } from "../types/records.ts";
 import { listed } from "./empty-prefix.ts";
 import { type CommandEndpoint, everything, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { lazyEntries, lazyKeys, type LazyList, wholeList } from "./lazy-list.ts";
-import { keep, seesKey, seesTree } from "./visible.ts";
-import { shownRows } from "./wide.ts";
+import { keep, seesKey, seesTree } from "./acl-filter.ts";
+import { shownRows } from "./wide-reads.ts";
 
 export interface KvKeysArgs {
   prefix: string;

@@ -1,14 +1,14 @@
 // Lists of keys that are read from a snapshot row by row, so that they can be sent without being held whole.
 import type { Rights } from "../acl/rights.ts";
-import { prefixEnd } from "../state/key.ts";
+import { prefixEnd } from "../state/row-key.ts";
 import { keysOf, type OrderedMapView, valuesOf } from "../state/ordered-map.ts";
-import type { Read } from "../state/read.ts";
+import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KVEntry } from "../types/records.ts";
-import { withList } from "../util/list-in.ts";
-import { filtered, type Work } from "../util/work.ts";
-import { seesKey, seesTree } from "./visible.ts";
-import type { Shown } from "./wide.ts";
+import { withList } from "../util/list-in-answer.ts";
+import { filtered, type Work } from "../util/interruptible-work.ts";
+import { seesKey, seesTree } from "./acl-filter.ts";
+import type { Shown } from "./wide-reads.ts";
 
 /** An answer whose rows have not been read yet. */
 export interface LazyList<R> {

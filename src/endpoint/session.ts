@@ -4,10 +4,10 @@ import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Session } from "../types/records.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
-import { nodeSpellings } from "./catalog-needs.ts";
+import { nodeSpellings } from "./catalog-permissions.ts";
 import { anyToken, type CommandEndpoint, keyOf, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import { isPassing } from "./health.ts";
-import { keep } from "./visible.ts";
+import { keep } from "./acl-filter.ts";
 
 const TTL_MAX_NS = 24 * 3600e9;
 

@@ -4,10 +4,10 @@ import type { Rights } from "../acl/rights.ts";
 import { valuesOf } from "../state/ordered-map.ts";
 import type { TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Work } from "../util/work.ts";
-import { seesResult } from "./txn-needs.ts";
-import { seesKey, seesTree } from "./visible.ts";
-import type { Shown } from "./wide.ts";
+import type { Work } from "../util/interruptible-work.ts";
+import { seesResult } from "./txn-permissions-and-limits.ts";
+import { seesKey, seesTree } from "./acl-filter.ts";
+import type { Shown } from "./wide-reads.ts";
 
 /** How much the `get-tree` operations of one transaction may return together. */
 export type TreeLimits = readonly [keys: number, mebibytes: number];

@@ -1,14 +1,14 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
 import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
-import type { Work } from "../util/work.ts";
+import type { Work } from "../util/interruptible-work.ts";
 import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
-import { nodeServiceShape } from "./shape.ts";
-import { filteredFor, txnReadGuard, txnWriteGuard, withoutRefusedGets } from "./txn-needs.ts";
+import { nodeServiceShape } from "./api-format.ts";
+import { filteredFor, txnReadGuard, txnWriteGuard, withoutRefusedGets } from "./txn-permissions-and-limits.ts";
 import { hasTrees, HELD_LIMITS, READ_LIMITS, shownOutcome } from "./txn-results.ts";
-import type { Shown } from "./wide.ts";
+import type { Shown } from "./wide-reads.ts";
 
 const KV_READS: ReadonlySet<string> = new Set([
   "get",

@@ -14,7 +14,7 @@ import { setup } from "./setup/index.ts";
 /** The options of `createAgent`. */
 export interface AgentOptions extends CoreOptions, BackupOptions, CaOptions, MigrationOptions {}
 
-const onDemand: Feature = { rest: lazy(async () => (await import("./rest.ts")).apis) };
+const onDemand: Feature = { rest: lazy(async () => (await import("./on-demand-api.ts")).apis) };
 
 /** A later feature wraps a route around an earlier one. */
 export const features: readonly Feature<AgentOptions>[] = [

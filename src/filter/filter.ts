@@ -5,9 +5,9 @@ import type { RE2JS } from "re2js";
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import type { Expression, Match } from "./expression.ts";
-import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field.ts";
+import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field-types.ts";
 import { parseExpression } from "./parser.ts";
-import { checkPatterns, re2 } from "./pattern.ts";
+import { checkPatterns, re2 } from "./regex.ts";
 
 /** Returns true to keep a record. */
 export type Filter = (record: object) => boolean;

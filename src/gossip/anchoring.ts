@@ -7,7 +7,7 @@ import { changeSelf, onSuspect } from "./membership.ts";
 import { LAN_TIMINGS } from "./options.ts";
 import { startPushPull } from "./push-pull.ts";
 import { takeUpdates } from "./spreading.ts";
-import type { Anchoring } from "./under-way.ts";
+import type { Anchoring } from "./pending-exchanges.ts";
 
 /** A leaf becomes suspect after this many silent intervals. */
 const SILENT_INTERVALS = 3;

@@ -1,7 +1,7 @@
 // The state of one member, shared by the modules in this folder. `Gossip` (gossip.ts) owns it and is the only entry
 // point. Probing, dissemination, membership and the rest are functions on this state.
 import { Random } from "../util/random.ts";
-import { Awareness } from "./awareness.ts";
+import { Awareness } from "./local-health.ts";
 import { CoordinateClient } from "./coordinate.ts";
 import { EventBuffer } from "./event-buffer.ts";
 import { LamportClock } from "./lamport.ts";
@@ -19,7 +19,7 @@ import type {
   MemberRecord,
   Request,
 } from "./types.ts";
-import type { Anchoring, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./under-way.ts";
+import type { Anchoring, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./pending-exchanges.ts";
 import { type QueuedUpdate, UpdateQueue } from "./update-queue.ts";
 
 /** The purpose of a call, which determines how its reply is handled. */

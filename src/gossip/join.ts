@@ -1,9 +1,9 @@
 // Joining a pool through any of its members.
 import type { GossipCore } from "./core.ts";
-import { announceJoin } from "./intents.ts";
+import { announceJoin } from "./join-leave-intents.ts";
 import { startPushPull } from "./push-pull.ts";
 import type { JoinFailure } from "./types.ts";
-import type { JoinAttempt } from "./under-way.ts";
+import type { JoinAttempt } from "./pending-exchanges.ts";
 
 /** Calls all addresses in parallel, except this member's own. */
 export function onJoin(core: GossipCore, ref: number, addresses: readonly string[], ignoreOld: boolean): void {

@@ -2,7 +2,7 @@
 // then the leave itself. It waits for enough acknowledgements of each, and then for the leave to propagate.
 import type { GossipCore } from "./core.ts";
 import { broadcast } from "./spreading.ts";
-import type { Leaving } from "./under-way.ts";
+import type { Leaving } from "./pending-exchanges.ts";
 
 /** Handles the `leave` input. */
 export function onLeave(core: GossipCore): void {

@@ -1,10 +1,10 @@
 // The local table of pool members, indexed by name and listed for random selection.
 import type { Random } from "../util/random.ts";
-import type { Outbox } from "./outbox.ts";
+import type { Outbox } from "./leaf-outbox.ts";
 import type { Suspicion } from "./suspicion.ts";
 import type { Coordinate, MemberRecord, MemberState, MemberStatus, MemberView } from "./types.ts";
 
-/** The local state of one member. Updated mainly by membership.ts, intents.ts and anchoring.ts. */
+/** The local state of one member. Updated mainly by membership.ts, join-leave-intents.ts and anchoring.ts. */
 export interface Member {
   /** Set by `MemberTable.setRecord` only. */
   record: MemberRecord;

@@ -1,13 +1,13 @@
 // Transitions between alive, suspect, dead and left (SWIM §4.2, with memberlist's rules). Updates with an older
 // incarnation are ignored. Only a member itself raises its incarnation, to refute claims about it.
 import { vetoOf } from "./admission.ts";
-import { reportConflict } from "./conflict.ts";
+import { reportConflict } from "./name-conflict.ts";
 import type { GossipCore } from "./core.ts";
 import { incarnationAfter, isBefore } from "./incarnation.ts";
 import { recallIntent } from "./recent-intents.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
-import { Outbox } from "./outbox.ts";
+import { Outbox } from "./leaf-outbox.ts";
 import { broadcast, tell } from "./spreading.ts";
 import { Suspicion } from "./suspicion.ts";
 import type { Alive, Dead, MemberRecord, Suspect, Tags, Versions } from "./types.ts";

@@ -4,7 +4,7 @@ import { isObject } from "../util/is-object.ts";
 import { isIncarnation } from "./incarnation.ts";
 import { LAMPORT_TIME_MAX } from "./lamport.ts";
 import { NAME_LENGTH_MAX } from "./options.ts";
-import { tagsSize, textSize } from "./size.ts";
+import { tagsSize, textSize } from "./update-size.ts";
 import type {
   GossipAnswer,
   Coordinate,

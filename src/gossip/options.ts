@@ -1,6 +1,6 @@
 // Gossip's boot options: validation, and Consul's defaults within a datacenter (LAN) and between datacenters (WAN).
 import { assert } from "../util/assert.ts";
-import { tagsSize } from "./size.ts";
+import { tagsSize } from "./update-size.ts";
 import type { GossipLimits, GossipOptions, GossipTimings } from "./types.ts";
 
 const SECOND_MS = 1000;

@@ -5,7 +5,7 @@ import { isLeaf } from "./member-table.ts";
 import { onSuspect } from "./membership.ts";
 import { takeUpdates } from "./spreading.ts";
 import type { FailureReason, GossipAnswer } from "./types.ts";
-import type { Probe } from "./under-way.ts";
+import type { Probe } from "./pending-exchanges.ts";
 
 /** A helper gets this fraction of the remaining time, so that its nack arrives before the deadline. */
 const HELPER_SHARE = 0.8;

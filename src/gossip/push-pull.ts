@@ -2,7 +2,7 @@
 import { vetoOf } from "./admission.ts";
 import type { Veto } from "./admission.ts";
 import type { GossipCore, Purpose } from "./core.ts";
-import { onJoinIntent, onLeaveIntent } from "./intents.ts";
+import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
 import { isLeaf } from "./member-table.ts";
 import { onAlive, onDead, onSuspect, sameRecord } from "./membership.ts";
 import { pushPullScale } from "./scaling.ts";

@@ -1,7 +1,7 @@
 // Buffers intents of unknown members, since an intent can arrive before the member's `alive` update (Serf).
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
-import type { Intent } from "./under-way.ts";
+import type { Intent } from "./pending-exchanges.ts";
 
 /** The maximum number of buffered names. Only a faulty or hostile member causes more. */
 const INTENTS_MAX = 4096;

@@ -444,4 +444,4 @@ export interface QueueDepths {
 }
 
 // See also: `Gossip` and its getters in gossip.ts, the default timings and limits in options.ts, and `updateSize` in
-// size.ts.
+// update-size.ts.

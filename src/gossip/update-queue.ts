@@ -1,7 +1,7 @@
 // The broadcast queue (SWIM §4.1). Each update stays until enough members acknowledge it, and the least-sent go first.
 // Every call has a reply, so a transmission counts only when acknowledged, and a failed one is repeated.
 import type { QueueDepths, Update } from "./types.ts";
-import { updateSize } from "./size.ts";
+import { updateSize } from "./update-size.ts";
 
 /** An update in the queue. */
 export interface QueuedUpdate {

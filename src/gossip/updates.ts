@@ -1,6 +1,6 @@
 // Dispatches updates from other members. An invalid update is dropped without affecting the rest of its message.
 import type { GossipCore } from "./core.ts";
-import { onJoinIntent, onLeaveIntent } from "./intents.ts";
+import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
 import { onAlive, onDead, onSuspect } from "./membership.ts";
 import { isUpdate } from "./message-check.ts";
 import { broadcast } from "./spreading.ts";

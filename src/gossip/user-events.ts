@@ -1,6 +1,6 @@
 // User events, broadcast to the whole pool (Serf). Each member delivers an event once, in no guaranteed order.
 import type { GossipCore } from "./core.ts";
-import { textSize } from "./size.ts";
+import { textSize } from "./update-size.ts";
 import { broadcast } from "./spreading.ts";
 import type { GossipEvent } from "./types.ts";
 

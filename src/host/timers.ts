@@ -32,7 +32,7 @@ class PendingTimer implements Timer {
 }
 
 export class Timers {
-  /** The platform's `turnRows`, for `turns.ts`. */
+  /** The platform's `turnRows`, for `long-work-turns.ts`. */
   readonly turnRows: number | undefined;
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "accepted">;
   readonly #heap = new Heap<PendingTimer>();

@@ -1,10 +1,10 @@
 // The request bodies of /v1/acl. Read-only fields are accepted, so that a client can write back what it read.
-import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies.ts";
+import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies-and-roles.ts";
 import type { aclTokenCreate } from "../endpoint/acl/token-writes.ts";
 import type { CommandEndpoint } from "../endpoint/endpoint.ts";
 import type { AclTemplateVariables } from "../types/acl.ts";
-import { bool, DecodeError, type Decoder, duration, list, mapped, nullable, raw, string } from "../util/decode.ts";
-import { indexes, record, tenancy } from "./body.ts";
+import { bool, DecodeError, type Decoder, duration, list, mapped, nullable, raw, string } from "../util/decode-json.ts";
+import { indexes, record, tenancy } from "./body-decoders.ts";
 
 /** The decoder of a command's arguments. */
 export type BodyOf<E> = E extends CommandEndpoint<infer A, unknown> ? Decoder<A> : never;

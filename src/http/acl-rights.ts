@@ -3,12 +3,12 @@
 import type { Explanation } from "../acl/explain.ts";
 import { hasNames, RESOURCES } from "../acl/policy.ts";
 import type { Need } from "../acl/rights.ts";
-import { rightsCheck, rightsExplain } from "../agent/actions/rights.ts";
-import { aclsDisabled } from "../endpoint/acl/view.ts";
+import { rightsCheck, rightsExplain } from "../agent/actions/token-permissions.ts";
+import { aclsDisabled } from "../endpoint/acl/server-view.ts";
 import { OperationalError } from "../types/error.ts";
-import { type Decoded, list, object, string } from "../util/decode.ts";
+import { type Decoded, list, object, string } from "../util/decode-json.ts";
 import { quote } from "../util/quote.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

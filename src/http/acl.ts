@@ -12,16 +12,16 @@ import {
   aclRoleList,
   aclRoleSet,
   type IdOrName,
-} from "../endpoint/acl/policies.ts";
+} from "../endpoint/acl/policies-and-roles.ts";
 import { aclReplicationStatus } from "../endpoint/acl/replication.ts";
 import { syntheticPolicy } from "../endpoint/acl/token-reads.ts";
 import type { QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { AclPolicy, AclRole } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
 import { ACL_ZERO_TIME, policyBody, roleBody, variablesBody } from "./acl-body.ts";
-import { aclReadRoute, aclRecord, aclRoute, agreedId, recordRoutes } from "./acl-route.ts";
+import { aclReadRoute, aclRecord, aclRoute, agreedId, recordRoutes } from "./acl-shared.ts";
 import { aclTokenRoutes } from "./acl-tokens.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

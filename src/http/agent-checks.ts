@@ -2,13 +2,13 @@
 import { localCheckDeregister, localCheckList, localCheckRegister, localCheckUpdate } from "../agent/actions/checks.ts";
 import { isCheckStatus } from "../check/status.ts";
 import { decodeCheckDefinition } from "../config/definitions/service-definition.ts";
-import { checkFields } from "../filter/fields.ts";
+import { checkFields } from "../filter/record-fields.ts";
 import { OperationalError } from "../types/error.ts";
 import type { CheckStatus } from "../types/records.ts";
-import { raw, string } from "../util/decode.ts";
-import { record } from "./body.ts";
-import type { Context } from "./context.ts";
-import { filteredMap } from "./filtered-map.ts";
+import { raw, string } from "../util/decode-json.ts";
+import { record } from "./body-decoders.ts";
+import type { Context } from "./handler-context.ts";
+import { filteredMap } from "./agent-filter.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

@@ -11,16 +11,16 @@ import {
 } from "../agent/actions/services.ts";
 import { healthStatusCode, worstHealth } from "../agent/local/local-view.ts";
 import { decodeServiceDefinition } from "../config/definitions/service-definition.ts";
-import { nodeServiceFields } from "../filter/fields.ts";
+import { nodeServiceFields } from "../filter/record-fields.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
-import { raw } from "../util/decode.ts";
+import { raw } from "../util/decode-json.ts";
 import { stringifyJson } from "../util/json.ts";
-import type { Context } from "./context.ts";
-import { explainOldServer } from "./errors.ts";
-import { filteredMap } from "./filtered-map.ts";
+import type { Context } from "./handler-context.ts";
+import { explainOldServer } from "./error-replies.ts";
+import { filteredMap } from "./agent-filter.ts";
 import { requireEnable } from "./query-values.ts";
-import { localWaitOf } from "./read-options.ts";
+import { localWaitOf } from "./blocking-and-consistency.ts";
 import { emptyReply, headerValue, jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

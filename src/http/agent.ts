@@ -12,17 +12,17 @@ import {
   agentSelf,
   agentSetToken,
 } from "../agent/actions/self.ts";
-import { formatJson, formatText } from "../agent/telemetry/logs.ts";
+import { formatJson, formatText } from "../agent/telemetry/logger.ts";
 import { parseLogLevel } from "../config/log-level.ts";
-import { aclsDisabled } from "../endpoint/acl/view.ts";
-import { memberFields } from "../filter/fields.ts";
+import { aclsDisabled } from "../endpoint/acl/server-view.ts";
+import { memberFields } from "../filter/record-fields.ts";
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
-import { object, string } from "../util/decode.ts";
+import { object, string } from "../util/decode-json.ts";
 import { CONSUL_VERSION, VERSION } from "../version.ts";
 import { setMaintenance } from "./agent-services.ts";
-import type { Context } from "./context.ts";
-import { filteredRows } from "./filtered-map.ts";
+import type { Context } from "./handler-context.ts";
+import { filteredRows } from "./agent-filter.ts";
 import { endlessReply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

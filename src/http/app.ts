@@ -1,15 +1,15 @@
 // The HTTP API: an app built from the route table. `handle` maps a plain request to a plain reply, and is
 // synchronous unless it has to wait. `fetch` does the same for a web `Request`.
 import type { Agent } from "../agent/agent.ts";
-import { loadPatternsFor } from "../filter/pattern.ts";
-import { turnsOf } from "../host/turns.ts";
+import { loadPatternsFor } from "../filter/regex.ts";
+import { turnsOf } from "../host/long-work-turns.ts";
 import { OperationalError } from "../types/error.ts";
 import { AuditLog } from "./audit-log.ts";
-import { Context } from "./context.ts";
+import { Context } from "./handler-context.ts";
 import { Cors } from "./cors.ts";
-import { errorReply } from "./errors.ts";
+import { errorReply } from "./error-replies.ts";
 import type { FeaturePart } from "./feature.ts";
-import { Guard } from "./guard.ts";
+import { Guard } from "./access-guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { QueryString } from "./query-string.ts";
 import { HttpReplyCache, type KeptReply } from "./reply-cache.ts";
@@ -30,7 +30,7 @@ import type { HttpRequest } from "./request.ts";
 import { RouteMetrics } from "./route-metrics.ts";
 import type { Method, RouteRow } from "./route-table.ts";
 import { routerOf } from "./router.ts";
-import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./target.ts";
+import { canonicalTarget, collapsedTarget, decodeTail, redacted, Retargeted } from "./canonical-path.ts";
 import { WebRequest } from "./web-request.ts";
 
 /** Rate limits do not apply to the agent's local routes, or to those that diagnose and repair a cluster. */

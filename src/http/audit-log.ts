@@ -6,12 +6,12 @@ import type { RotatedFile } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
-import type { Counter } from "../util/instrument.ts";
+import type { Counter } from "../util/metric-instruments.ts";
 import { QueryString } from "./query-string.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
-import { redacted } from "./target.ts";
-import { tokenOf } from "./token.ts";
+import { redacted } from "./canonical-path.ts";
+import { tokenOf } from "./request-token.ts";
 
 /** Characters that JSON allows unescaped, but that terminals and line splitters act on. */
 const UNSAFE = /[\u007f-\u009f\u2028-\u202e\u2066-\u2069]/g;

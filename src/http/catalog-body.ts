@@ -35,9 +35,9 @@ import {
   raw,
   string,
   uint64,
-} from "../util/decode.ts";
+} from "../util/decode-json.ts";
 import { toUserMap, userMap } from "../util/user-map.ts";
-import { indexes, noPeer, record, tenancy } from "./body.ts";
+import { indexes, noPeer, record, tenancy } from "./body-decoders.ts";
 
 /** A node in a request. CAS operations compare against `ModifyIndex`. */
 type NodeBody = Unindexed<Node> & { ModifyIndex: Uint64 };

@@ -8,16 +8,16 @@ import {
   catalogServices,
   tagsByService,
 } from "../endpoint/catalog.ts";
-import { nodeServiceShape, serviceNodeShape } from "../endpoint/shape.ts";
-import type { NodeServices, ServiceInstance } from "../state/read.ts";
+import { nodeServiceShape, serviceNodeShape } from "../endpoint/api-format.ts";
+import type { NodeServices, ServiceInstance } from "../state/read-results.ts";
 import { stringifyJson } from "../util/json.ts";
 import { mapInSteps } from "../util/resumable.ts";
 import { userMap } from "../util/user-map.ts";
 import { checkOf, deregisterBody, judgedServiceOf, registerBody } from "./catalog-body.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import { knownDatacenters } from "./datacenters.ts";
 import { asIs, jsonEncoding } from "./json-encoding.ts";
-import { merging, narrowingOf, serviceArgs } from "./narrowing.ts";
+import { merging, narrowingOf, serviceArgs } from "./filter-params.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import { LIST_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, nodeServicesSeenFrom, nodesSeenFrom, withWanAddresses } from "./wan-addresses.ts";

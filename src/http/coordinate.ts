@@ -2,10 +2,10 @@
 import { coordinateNode, coordinateNodes, coordinateUpdate } from "../endpoint/coordinate.ts";
 import { OperationalError } from "../types/error.ts";
 import type { NodeCoordinate } from "../types/records.ts";
-import { float, list, raw, string } from "../util/decode.ts";
+import { float, list, raw, string } from "../util/decode-json.ts";
 import { stringifyJson } from "../util/json.ts";
-import { record, tenancy } from "./body.ts";
-import type { Context } from "./context.ts";
+import { record, tenancy } from "./body-decoders.ts";
+import type { Context } from "./handler-context.ts";
 import { knownDatacenters } from "./datacenters.ts";
 import { jsonEncoding } from "./json-encoding.ts";
 import { emptyReply, type Reply } from "./reply.ts";

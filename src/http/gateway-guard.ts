@@ -1,10 +1,10 @@
 // Makes the gateway obey what the HTTP port obeys: `block_endpoints`, `allow_write_http_from` and the limits on sizes.
 // A call names an endpoint, not a path, so it is treated as a request to the route that serves that endpoint.
 import type { AgentConfig } from "../config/config-types.ts";
-import type { GatewayGuard } from "../rpc/gateway-door.ts";
+import type { GatewayGuard } from "../rpc/gateway-incoming.ts";
 import type { AnyRequest } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
-import { BLOCKED, isBlocked, mayWriteFrom, refuseBlocked, RESTRICTED } from "./guard.ts";
+import { BLOCKED, isBlocked, mayWriteFrom, refuseBlocked, RESTRICTED } from "./access-guard.ts";
 import { BODY_FACTOR, checkValueSize } from "./txn.ts";
 
 /** A call's arguments are not checked yet, so any field may hold anything. */

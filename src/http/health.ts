@@ -8,13 +8,13 @@ import {
   healthShape,
   healthState,
 } from "../endpoint/health.ts";
-import type { InstanceHealth } from "../state/read.ts";
+import type { InstanceHealth } from "../state/read-results.ts";
 import { OperationalError } from "../types/error.ts";
 import type { HealthCheck } from "../types/records.ts";
 import { stringifyJson, stringifyWithoutBytes } from "../util/json.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import { jsonEncoding } from "./json-encoding.ts";
-import { merging, narrowingOf, serviceArgs } from "./narrowing.ts";
+import { merging, narrowingOf, serviceArgs } from "./filter-params.ts";
 import type { Reply } from "./reply.ts";
 import { LIST_PARAMS, type RouteRow } from "./route-table.ts";
 import { instancesSeenFrom, withWanAddresses } from "./wan-addresses.ts";

@@ -1,13 +1,13 @@
 // Decodes JSON bodies. This happens before rights are known, because the rights that a request needs depend on what it
 // says. So a body with many values is decoded in turns, and delays nobody even if it is then refused.
 import { enterpriseSuffix } from "../config/definitions/definition-decoder.ts";
-import type { TurnScheduler } from "../host/turns.ts";
+import type { TurnScheduler } from "../host/long-work-turns.ts";
 import { OperationalError } from "../types/error.ts";
-import { decode, type Decoder } from "../util/decode.ts";
+import { decode, type Decoder } from "../util/decode-json.ts";
 import { parseJsonBody, parseJsonBodyInSteps } from "../util/json.ts";
 import { inSteps } from "../util/resumable.ts";
-import type { Work } from "../util/work.ts";
-import { checkItems } from "./body-items.ts";
+import type { Work } from "../util/interruptible-work.ts";
+import { checkItems } from "./body-item-limit.ts";
 
 /** A text this short is not worth counting. */
 const SHORT_CHARS = 4096;

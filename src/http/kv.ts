@@ -13,7 +13,7 @@ import { OperationalError } from "../types/error.ts";
 import type { KVEntry } from "../types/records.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { stringifyJson } from "../util/json.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import { type Encoding, jsonEncoding } from "./json-encoding.ts";
 import { parseUint64 } from "./query-values.ts";
 import { boolReply, jsonReply, reply, type Reply, textReply } from "./reply.ts";

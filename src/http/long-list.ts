@@ -1,15 +1,15 @@
 // Encodes a long list in steps, so that no request holds the thread. It works with every encoding that writes the rows
 // as one JSON array, by encoding a few at a time and joining the arrays.
 import type { Timers } from "../host/timers.ts";
-import { type TurnScheduler, turnsOf } from "../host/turns.ts";
+import { type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
 import { rowsWorth } from "../rpc/answer-weight.ts";
 import type { Rest } from "../rpc/answer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat, longUtf8, utf8 } from "../util/bytes.ts";
 import { andThen } from "../util/and-then.ts";
-import { listIn, withList } from "../util/list-in.ts";
-import { SharedWork, type Work } from "../util/work.ts";
+import { listIn, withList } from "../util/list-in-answer.ts";
+import { SharedWork, type Work } from "../util/interruptible-work.ts";
 import { acceptsGzip } from "./gzip.ts";
 import type { Encoding } from "./json-encoding.ts";
 import type { QueryString } from "./query-string.ts";

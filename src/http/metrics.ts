@@ -3,7 +3,7 @@ import { agentMetrics } from "../agent/actions/self.ts";
 import { metricsSummary, PROMETHEUS_TYPE, prometheusText } from "../agent/telemetry/metrics-format.ts";
 import { utf8 } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import { endlessReply, JSON_TYPE, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

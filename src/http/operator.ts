@@ -1,9 +1,9 @@
 // /v1/operator: https://developer.hashicorp.com/consul/api-docs/operator.
-import { autopilotAllow } from "../agent/actions/autopilot.ts";
+import { autopilotAllow } from "../agent/actions/autopilot-level.ts";
 import { keyringChange, keyringList } from "../agent/actions/keyring.ts";
-import { recoveryPlan, recoveryRun } from "../agent/actions/recovery.ts";
+import { recoveryPlan, recoveryRun } from "../agent/actions/recover-quorum.ts";
 import type { KeyringOperation } from "../agent/keys/keyring-pool.ts";
-import { parseBool } from "../config/flags.ts";
+import { parseBool } from "../config/flag-parser.ts";
 import {
   autopilotConfiguration,
   autopilotHealth,
@@ -19,15 +19,15 @@ import {
   usageShape,
 } from "../endpoint/operator.ts";
 import { newRequest, READ_STALE } from "../rpc/request.ts";
-import type { Usage } from "../state/read.ts";
+import type { Usage } from "../state/read-results.ts";
 import { enterpriseSettings } from "../state/tables/autopilot.ts";
 import { OperationalError } from "../types/error.ts";
-import { bool, duration, int, string, withDefault } from "../util/decode.ts";
+import { bool, duration, int, string, withDefault } from "../util/decode-json.ts";
 import { nsPerMs } from "../util/duration.ts";
 import { stringifyJson } from "../util/json.ts";
 import { toUserMap } from "../util/user-map.ts";
-import { indexes, record } from "./body.ts";
-import type { Context } from "./context.ts";
+import { indexes, record } from "./body-decoders.ts";
+import type { Context } from "./handler-context.ts";
 import { knownDatacenters } from "./datacenters.ts";
 import type { Encoding } from "./json-encoding.ts";
 import { parseUint64 } from "./query-values.ts";

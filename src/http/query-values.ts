@@ -1,8 +1,8 @@
 // Parses query parameter values by Go's rules.
-import { parseBool } from "../config/flags.ts";
+import { parseBool } from "../config/flag-parser.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Uint64 } from "../types/records.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 
 /** Parses `?enable` for maintenance mode. @throws OperationalError with Consul's message if missing or invalid. */
 export function requireEnable(c: Context): boolean {

@@ -3,11 +3,11 @@
 import type { Agent } from "../agent/agent.ts";
 import type { Consistency, SharedRead } from "../rpc/answer.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteMetrics } from "./route-metrics.ts";
-import { tokenOf } from "./token.ts";
+import { tokenOf } from "./request-token.ts";
 
 /** A cached reply to a GET. It can be reused until its data changes. */
 export interface KeptReply {

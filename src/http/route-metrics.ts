@@ -1,5 +1,5 @@
 // The metrics of one route: its latency and, for the catalog, Consul's `client.api` counters.
-import type { Counter, Labels, Meter, Sample } from "../util/instrument.ts";
+import type { Counter, Labels, Meter, Sample } from "../util/metric-instruments.ts";
 import type { RouteRow } from "./route-table.ts";
 
 const CATALOG_NAMES: ReadonlyMap<string, string> = new Map([

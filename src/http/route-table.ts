@@ -1,5 +1,5 @@
 // Every route of the API is one row. A handler reaches data only through endpoints, which declare the permissions.
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "DELETE";

@@ -8,8 +8,8 @@ import type { Role } from "../agent/role.ts";
 import { refuseUnsupported } from "../agent/unsupported-settings.ts";
 import { ConfiguredWatches } from "../agent/watch/watches.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
-import { loadPatterns } from "../filter/pattern.ts";
-import type { GatewayDoor } from "../rpc/gateway-door.ts";
+import { loadPatterns } from "../filter/regex.ts";
+import type { GatewayDoor } from "../rpc/gateway-incoming.ts";
 import { lazy } from "../util/lazy.ts";
 import { HttpApp } from "./app.ts";
 import type { Api, Feature, FeaturePart } from "./feature.ts";
@@ -17,7 +17,7 @@ import { gatewayGuard } from "./gateway-guard.ts";
 import type { Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteRow } from "./route-table.ts";
-import { core, routesOf, withRest } from "./routes.ts";
+import { core, routesOf, withRest } from "./core-api.ts";
 
 /** A started agent, as a runtime sees it. */
 export interface RunningAgent {

@@ -12,8 +12,18 @@ import {
 import { READ_NOW } from "../rpc/request.ts";
 import { SERF_HEALTH } from "../server/leader/reconcile.ts";
 import { OperationalError } from "../types/error.ts";
-import { type Decoder, duration, list, madeOf, mapped, nullable, object, optional, string } from "../util/decode.ts";
-import type { Context } from "./context.ts";
+import {
+  type Decoder,
+  duration,
+  list,
+  madeOf,
+  mapped,
+  nullable,
+  object,
+  optional,
+  string,
+} from "../util/decode-json.ts";
+import type { Context } from "./handler-context.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import { READ_PARAMS, type RouteRow } from "./route-table.ts";
 

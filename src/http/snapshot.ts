@@ -2,14 +2,14 @@
 // of util/snapshot-tar.ts.
 import { snapshotUpload, type UploadStep } from "../agent/actions/snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
-import { ownTurn } from "../host/pacer.ts";
+import { ownTurn } from "../host/async-turns.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
-import { openSnapshotFile } from "../server/snapshots/saved-file.ts";
+import { openSnapshotFile } from "../server/snapshots/pack-snapshot-file.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat, hex } from "../util/bytes.ts";
 import type { Chunks } from "../util/chunks.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import { emptyReply, readable, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

@@ -2,7 +2,7 @@
 // server. No permission is required.
 import { groupStatus, type GroupStatus } from "../agent/actions/datacenters.ts";
 import { andThen } from "../util/and-then.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 

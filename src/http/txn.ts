@@ -1,15 +1,15 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
 import { storedServiceFault } from "../config/definitions/service-definition.ts";
 import { kvKeyProblem } from "../endpoint/kv.ts";
-import { checkOverlap, checkTxnLength } from "../endpoint/txn-needs.ts";
+import { checkOverlap, checkTxnLength } from "../endpoint/txn-permissions-and-limits.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead, txnResultShape } from "../endpoint/txn.ts";
 import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
-import { bytes, type Decoded, list, nullable, string, uint64 } from "../util/decode.ts";
+import { bytes, type Decoded, list, nullable, string, uint64 } from "../util/decode-json.ts";
 import { stringifyJson } from "../util/json.ts";
-import { record, tenancy } from "./body.ts";
+import { record, tenancy } from "./body-decoders.ts";
 import { checkBody, checkOf, nodeBody, nodeOf, serviceBody, serviceFault, serviceOf } from "./catalog-body.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import { listReply } from "./long-list.ts";
 import { jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";

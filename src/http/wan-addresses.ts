@@ -1,9 +1,9 @@
 // With `translate_wan_addrs`, nodes and services in other datacenters are returned with their WAN addresses and ports,
 // if they have any. See
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#translate_wan_addrs
-import type { NodeServices, ServiceInstance } from "../state/read.ts";
+import type { NodeServices, ServiceInstance } from "../state/read-results.ts";
 import type { Node, NodeService } from "../types/records.ts";
-import type { Context } from "./context.ts";
+import type { Context } from "./handler-context.ts";
 import type { Encoding } from "./json-encoding.ts";
 
 /** The WAN address tags, in order of preference. */

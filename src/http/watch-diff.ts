@@ -1,6 +1,6 @@
 // Finds the changes between two answers of a watched list. Of the older one, only a digest of each row is kept.
-import type { Work } from "../util/work.ts";
-import { deleteRow, putRow } from "./change-feed.ts";
+import type { Work } from "../util/interruptible-work.ts";
+import { deleteRow, putRow } from "./watch-feed.ts";
 import { CHARS_A_ROW } from "./watch-rows.ts";
 
 /** An item of a list. */

@@ -1,6 +1,6 @@
 // /v1/watch?once: brings each watch up to date in an ordinary reply. Unlike a stream, that can be compressed.
-import type { Feed } from "./change-feed.ts";
-import { eventText } from "./event-stream.ts";
+import type { Feed } from "./watch-feed.ts";
+import { eventText } from "./watch-sse.ts";
 import { type Reply, textReply } from "./reply.ts";
 
 /** Bounds the reply's memory. A reader gets the rest by resuming from the last ID. */

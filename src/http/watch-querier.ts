@@ -3,9 +3,9 @@ import { noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
 import { federationIdentify } from "../endpoint/federation.ts";
 import type { Answer, QueryOptions } from "../rpc/answer.ts";
 import { onAbort } from "../rpc/request.ts";
-import type { Place } from "./change-feed.ts";
-import type { Context } from "./context.ts";
-import { explainOldServer } from "./errors.ts";
+import type { Place } from "./watch-feed.ts";
+import type { Context } from "./handler-context.ts";
+import { explainOldServer } from "./error-replies.ts";
 
 /** How often an idle stream sends a progress message. Up to 1/16 is added as jitter. */
 const PROGRESS_MS = 25_000;

@@ -1,11 +1,11 @@
 // Builds the rows of a watch's messages in steps, so that a long list does not hold the thread.
-import { soon } from "../host/soon.ts";
-import { turnsOf } from "../host/turns.ts";
+import { soon } from "../host/inline-or-in-turns.ts";
+import { turnsOf } from "../host/long-work-turns.ts";
 import type { Rest } from "../rpc/answer.ts";
 import { onAbort } from "../rpc/request.ts";
-import type { Work } from "../util/work.ts";
-import { PART_CHARS } from "./change-feed.ts";
-import type { Context } from "./context.ts";
+import type { Work } from "../util/interruptible-work.ts";
+import { PART_CHARS } from "./watch-feed.ts";
+import type { Context } from "./handler-context.ts";
 
 const NAME = "encoding a watch";
 /** Encoding this many characters takes about as long as an ordinary row. */

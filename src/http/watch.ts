@@ -2,15 +2,15 @@
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
 import { noPast } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
-import { changeFeed, type Feed, type Followed, parsePlace } from "./change-feed.ts";
-import type { Context } from "./context.ts";
-import { eventStream } from "./event-stream.ts";
-import { BLOCKED, isBlocked } from "./guard.ts";
-import { mergedFeed, type NamedWatch } from "./merged-feed.ts";
+import { changeFeed, type Feed, type Followed, parsePlace } from "./watch-feed.ts";
+import type { Context } from "./handler-context.ts";
+import { eventStream } from "./watch-sse.ts";
+import { BLOCKED, isBlocked } from "./access-guard.ts";
+import { mergedFeed, type NamedWatch } from "./watch-merged-feed.ts";
 import { QueryString } from "./query-string.ts";
 import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
-import { decodeTail } from "./target.ts";
+import { decodeTail } from "./canonical-path.ts";
 import { caughtUp } from "./watch-once.ts";
 import { checksOf, instancesOf, keysOf, nodesOf, servicesOf, sessionsOf } from "./watch-sources.ts";
 

@@ -1,10 +1,10 @@
 // Advances the leader's commit index (thesis §3.6.2) and acts on the result.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { beginReadRound } from "./read-index.ts";
 import { sendEntries, sendHeartbeat } from "./sending.ts";
-import { handOver } from "./transfer.ts";
+import { handOver } from "./leadership-transfer.ts";
 
 // A server that lost its data holds nothing, whatever it acknowledged earlier.
 const matchOf = (progress: Progress): number => (progress.state === "lost" ? 0 : progress.match);

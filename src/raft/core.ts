@@ -3,7 +3,7 @@
 import { assert } from "../util/assert.ts";
 import { Random } from "../util/random.ts";
 import { ConfigurationHistory, isVoter, NO_SERVERS } from "./configuration.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import { Log } from "./log.ts";
 import { Persistence } from "./persistence.ts";
 import type { VoteTally } from "./quorum.ts";

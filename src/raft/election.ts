@@ -1,6 +1,6 @@
 // Elections (thesis §3.4), with pre-vote (§9.6), leader stickiness (§6.2) and leadership transfer (§3.10).
 import type { RaftCore } from "./core.ts";
-import { Leadership } from "./leadership.ts";
+import { Leadership } from "./leader-state.ts";
 import { hearsQuorum } from "./lease.ts";
 import {
   becomeCandidate,

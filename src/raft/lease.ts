@@ -6,7 +6,7 @@
 // drift. A restarted server renews the promise at `start`, since it may have made one before. A leader that sends
 // TimeoutNow gives up its lease for the rest of its term.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 
 const contactOf = (progress: Progress): number => progress.lastContactMs;

@@ -3,7 +3,7 @@
 // could conflict with an older one unknown to the leader (raft-dev, 2015: "bug in single-server membership changes").
 import { applyChange, encodeConfiguration } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import { refusal } from "./replication.ts";
 import { broadcast } from "./sending.ts";
 import type { ConfigurationChange, RejectReason } from "./types.ts";

@@ -12,12 +12,12 @@ import { onChange } from "./membership.ts";
 import { isWellFormed, isWellFormedSnapshot } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
 import { onRead } from "./read-index.ts";
-import { onRecover } from "./recovery.ts";
+import { onRecover } from "./forced-recovery.ts";
 import { onAppendResponse, onPropose, onUnreachable } from "./replication.ts";
 import { becomeFollower, restartElectionTimer, setElectionDeadline } from "./role.ts";
 import { beginRound, noticeCommit, sendNotices } from "./sending.ts";
 import { onSnapshotReceived, onSnapshotSent, onSnapshotTaken } from "./snapshot.ts";
-import { handOver, nudgeTarget, onTransfer, settleTransfer } from "./transfer.ts";
+import { handOver, nudgeTarget, onTransfer, settleTransfer } from "./leadership-transfer.ts";
 import type {
   Configuration,
   DropReason,

@@ -2,7 +2,7 @@
 // with a heartbeat round that starts after the read arrived. Once that index is applied, the read sees every write
 // acknowledged before it began. Reads that arrive during a round share the next one.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { beginRound } from "./sending.ts";
 

@@ -1,11 +1,11 @@
 // The leader's side of log replication (thesis §3.5): handles proposals and followers' replies.
 import { advanceCommit } from "./commit.ts";
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import { confirmReads } from "./read-index.ts";
 import { broadcast, noticeCommit, probeForLoss, sendEntries } from "./sending.ts";
-import { nudgeTarget, stepAside } from "./transfer.ts";
+import { nudgeTarget, stepAside } from "./leadership-transfer.ts";
 import type { AppendResponse, Proposal, RejectReason } from "./types.ts";
 
 /** The reason why this server cannot accept entries now, or null. */

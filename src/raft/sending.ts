@@ -2,7 +2,7 @@
 // append without entries. Sending never waits for the leader's disk, but the leader counts towards an entry's quorum
 // only once its own copy is durable.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import type { AppendEntries, Entry } from "./types.ts";
 import { isLeftInPeace } from "./witness.ts";

@@ -6,7 +6,7 @@
 // - A witness campaigns when a candidate's log is behind its own, since it may have the only copy of committed entries.
 //   It then hands over to the first server that catches up.
 import type { RaftCore } from "./core.ts";
-import type { Leadership } from "./leadership.ts";
+import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 
 /** Witnesses are needed once the other voters are silent or lag for this fraction of the election timeout. */

@@ -11,10 +11,10 @@ import {
   aclRowKey,
   type GlobalAclRow,
 } from "../state/acl/ranges.ts";
-import { sameRecord } from "../state/equal.ts";
+import { sameRecord } from "../state/deep-equal.ts";
 import type { StateStore } from "../state/store.ts";
-import type { Kind, Plan } from "./kind.ts";
-import type { Question, QuestionAnswer } from "./questions.ts";
+import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** The content of one `acl.replicate` command. */
 export interface AclBatch {

@@ -2,12 +2,12 @@
 // because indexes are local to a datacenter. https://developer.hashicorp.com/consul/docs/fundamentals/config-entry
 import { type ConfigEntriesArgs, configEntryList } from "../endpoint/config-entries.ts";
 import type { ConfigDelete, ConfigSet } from "../state/config-entry.ts";
-import { sameRecord } from "../state/equal.ts";
-import { configKey } from "../state/key.ts";
+import { sameRecord } from "../state/deep-equal.ts";
+import { configKey } from "../state/row-key.ts";
 import type { ConfigEntry, ConfigEntryInput } from "../types/records.ts";
 import { stringifyJson } from "../util/json.ts";
-import type { Kind, Plan } from "./kind.ts";
-import type { Question, QuestionAnswer } from "./questions.ts";
+import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** Limits of one batch. A single larger entry is still written. */
 const BATCH_MAX = 64;

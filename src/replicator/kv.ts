@@ -4,14 +4,14 @@
 // A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps. Locks are
 // never replicated.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
-import { sameBytes, sameData } from "../state/equal.ts";
+import { sameBytes, sameData } from "../state/deep-equal.ts";
 import { linkKey } from "../state/federation.ts";
 import type { Feed } from "../state/kv-feed.ts";
 import type { KVReplicate, KVVersion } from "../state/kv-replicate.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
-import type { Kind, Plan, Problem } from "./kind.ts";
-import type { Question, QuestionAnswer } from "./questions.ts";
+import type { Kind, Plan, Problem } from "./replicated-kind.ts";
+import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** Limits of one answer and one log entry. Larger values catch up faster but delay other writes. */
 const LIMITS = { versionsMax: 512, bytesMax: 512 * 1024 };

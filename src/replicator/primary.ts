@@ -4,8 +4,8 @@
 import { federationGet } from "../endpoint/federation.ts";
 import { isNewer } from "../state/primary.ts";
 import type { Federation, Primary } from "../types/records.ts";
-import type { Kind, Plan } from "./kind.ts";
-import type { Question, QuestionAnswer } from "./questions.ts";
+import type { Kind, Plan } from "./replicated-kind.ts";
+import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
 /** How this datacenter reacts to another datacenter's record. */
 export type PrimaryBatch =

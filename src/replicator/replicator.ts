@@ -1,11 +1,11 @@
 // The state machine that keeps local data in sync with another datacenter: query, compare, write the difference in
-// bounded batches, repeat. A kind (`kind.ts`) supplies the query and the comparison. Failures are retried forever with
-// exponential backoff and jitter, and `status` exposes the state and last error. It is modelled on Consul's ACL
-// replication (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication).
+// bounded batches, repeat. A kind (`replicated-kind.ts`) supplies the query and the comparison. Failures are retried
+// forever with exponential backoff and jitter, and `status` exposes the state and last error. It is modelled on
+// Consul's ACL replication (https://developer.hashicorp.com/consul/api-docs/acl#check-acl-replication).
 // Invariant: at most one call is in flight. Results of older calls are dropped and counted.
 import { backoffMs } from "../util/backoff.ts";
 import type { Random } from "../util/random.ts";
-import type { Kind, Plan } from "./kind.ts";
+import type { Kind, Plan } from "./replicated-kind.ts";
 
 /** Inputs of the machine. `call` identifies the effect that an input responds to. */
 export type ReplicatorInput<R> =

@@ -1,8 +1,8 @@
 // The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
-import type { Read } from "../state/read.ts";
-import { listIn, withList } from "../util/list-in.ts";
-import type { SharedWork } from "../util/work.ts";
+import type { Read } from "../state/read-results.ts";
+import { listIn, withList } from "../util/list-in-answer.ts";
+import type { SharedWork } from "../util/interruptible-work.ts";
 
 /** https://developer.hashicorp.com/consul/api-docs/features/consistency */
 export type Consistency = "default" | "stale" | "consistent";

@@ -1,6 +1,6 @@
 // What a server does with a request for its own store before it has caught up with a leader. That store is empty or
 // old, so the request waits. As in Consul, it fails with "No cluster leader" if waiting does not help.
-import type { Authority } from "./authority.ts";
+import type { Authority } from "./route-dependencies.ts";
 import { noLeader, notCaughtUp } from "./errors.ts";
 import type { AnyRequest } from "./request.ts";
 

@@ -4,8 +4,8 @@
 import type { Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
-import type { Topology } from "./authority.ts";
-import { PING_PATH } from "./call.ts";
+import type { Topology } from "./route-dependencies.ts";
+import { PING_PATH } from "./forward-request.ts";
 import { DatacenterServers, type KnownServer } from "./datacenter-servers.ts";
 import { isNotCaughtUp, noPath } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";

@@ -3,7 +3,7 @@ import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { allocate } from "../util/byte-pool.ts";
 import { decodeReply, decodeRequest, encodeAnswer, encodeError, encodeRequestHead, type Envelope } from "./envelope.ts";
-import type { RequestIds } from "./request-ids.ts";
+import type { RequestIds } from "./deduplicate-commands.ts";
 
 /** Handles calls to one path. An error that it throws is returned to the caller. */
 export type PeerHandler = (from: Peer, body: Uint8Array) => Uint8Array | Promise<Uint8Array>;

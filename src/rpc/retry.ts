@@ -1,6 +1,6 @@
 // The one retry loop. A request is tried until a server answers, a retry would be unsafe, or `rpc_hold_timeout` is
-// over. A link supplies the servers to try: `upstream-link.ts` for this datacenter, and `datacenter-router.ts` for
-// other datacenters.
+// over. A link supplies the servers to try: `forward-in-datacenter.ts` for this datacenter, and `datacenter-router.ts`
+// for other datacenters.
 import { OperationalError } from "../types/error.ts";
 import type { Peer } from "./peer-door.ts";
 

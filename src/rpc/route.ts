@@ -1,24 +1,24 @@
 // Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route
 // picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
 // leader. A client agent sends both to a server. See DESIGN.md.
-import { aclNotFound } from "../acl/refusal.ts";
+import { aclNotFound } from "../acl/permission-denied.ts";
 import type { FetchLimit } from "../config/config-types.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
-import { type TurnScheduler, turnsOf } from "../host/turns.ts";
+import { type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
-import type { Counter } from "../util/instrument.ts";
+import type { Counter } from "../util/metric-instruments.ts";
 import { AnswerCache } from "./answer-cache.ts";
 import type { Answer, Consistency, SharedRead } from "./answer.ts";
-import type { Authority, Topology } from "./authority.ts";
+import type { Authority, Topology } from "./route-dependencies.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
-import { callAction, callCommand, callQuery, type CallTarget } from "./call.ts";
+import { callAction, callCommand, callQuery, type CallTarget } from "./forward-request.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
-import type { Gate } from "./gate.ts";
+import type { Gate } from "./acl-gate.ts";
 import { isSilence, type Question } from "./kept-answer.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
-import type { RequestLimits } from "./request-limits.ts";
+import type { RequestLimits } from "./rate-limits.ts";
 import {
   type ActionRequest,
   afterHold,
@@ -29,7 +29,7 @@ import {
   type Source,
 } from "./request.ts";
 import { retry } from "./retry.ts";
-import { type UpstreamHost, UpstreamLink, whileUpstream } from "./upstream-link.ts";
+import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
 import { WriteBatcher } from "./write-batcher.ts";
 
 /** The dependencies of a route. */

@@ -4,7 +4,7 @@
 // (https://developer.hashicorp.com/consul/docs/architecture/control-plane#client-agents).
 import type { Timer, Timers } from "../host/timers.ts";
 import type { Random } from "../util/random.ts";
-import type { Upstream } from "./authority.ts";
+import type { Upstream } from "./route-dependencies.ts";
 import { ChangeSignal } from "./change-signal.ts";
 import type { Peer } from "./peer-door.ts";
 

@@ -2,10 +2,17 @@
 // write keeps its own name, asker and result. A leader of version 0.1.0 does not support batches, so it gets the writes
 // one by one.
 import { mayBatch } from "../endpoint/endpoint.ts";
-import { batchItem, type BatchOutcome, batchResult, callBatch, callCommand, type CallTarget } from "./call.ts";
+import {
+  batchItem,
+  type BatchOutcome,
+  batchResult,
+  callBatch,
+  callCommand,
+  type CallTarget,
+} from "./forward-request.ts";
 import { notLeader } from "./errors.ts";
 import type { CommandRequest } from "./request.ts";
-import { type UpstreamHost, whileUpstream } from "./upstream-link.ts";
+import { type UpstreamHost, whileUpstream } from "./forward-in-datacenter.ts";
 
 /** A batch is sent before it would exceed this size, so that it fits in one frame of a stream. */
 const BATCH_BYTES_MAX = 512 * 1024;

@@ -3,7 +3,7 @@
 import type { Role } from "../raft/types.ts";
 import { type Command, COMMANDS } from "../state/command.ts";
 import { CONFIG_ENTRY_KINDS } from "../types/config-entry-kinds.ts";
-import { type Counter, type Labels, type Meter, pollShare, type Sample } from "../util/instrument.ts";
+import { type Counter, type Labels, type Meter, pollShare, type Sample } from "../util/metric-instruments.ts";
 
 /** The metric for each measured command endpoint. */
 const ENDPOINTS: ReadonlyMap<string, readonly [name: string, help: string]> = new Map([

@@ -1,27 +1,27 @@
 // Turns commands into entries of the log: it runs the endpoint's `prepare`, checks the result and proposes it.
 import type { Rights } from "../acl/rights.ts";
 import { encode } from "../codec/value.ts";
-import type { AclView } from "../endpoint/acl/view.ts";
+import type { AclView } from "../endpoint/acl/server-view.ts";
 import type { PrepareContext } from "../endpoint/endpoint.ts";
 import type { ForPrimary } from "../endpoint/federation.ts";
-import { soon } from "../host/soon.ts";
-import { turnsOf } from "../host/turns.ts";
+import { soon } from "../host/inline-or-in-turns.ts";
+import { turnsOf } from "../host/long-work-turns.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
 import { notLeader, READ_ONLY } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
 import { checkCommand } from "../state/command-form.ts";
 import type { Author, CommandResult } from "../state/command.ts";
-import { FENCED } from "../state/fence.ts";
+import { FENCED } from "../state/source-of-truth-fence.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
-import type { Sample } from "../util/instrument.ts";
+import type { Sample } from "../util/metric-instruments.ts";
 import type { AppliedStore, OwnWrite } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
 import type { Federation } from "./federation/federation.ts";
-import type { RaftMembers } from "./group/raft-members.ts";
+import type { RaftMembers } from "./group/operator-raft.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
@@ -43,7 +43,7 @@ export interface WritesHost extends Pick<
 
 const NOTHING = new Uint8Array(0);
 
-/** The writes of one server. Nothing here checks permissions: requests arrive through `requests.ts`. */
+/** The writes of one server. Nothing here checks permissions: requests arrive through `request-dispatch.ts`. */
 export class Writes {
   /** Refuses every write. */
   isReadOnly = false;

@@ -3,11 +3,11 @@
 import { fromNewerVersion } from "../version.ts";
 import { isRefusal } from "./command-descriptor.ts";
 import { type Command, type CommandResult, COMMANDS } from "./command.ts";
-import { FENCED, isFrozen } from "./fence.ts";
+import { FENCED, isFrozen } from "./source-of-truth-fence.ts";
 import type { IndexTable } from "./index-table.ts";
 import { stampWrites } from "./kv-version-stamp.ts";
 import { endSessions } from "./session.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 import { settleVirtualIps } from "./virtual-ip.ts";
 
 /**

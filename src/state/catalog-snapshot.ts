@@ -1,8 +1,8 @@
 // The catalog at one index, for reads that take several turns. Taking it costs constant time.
 import type { HealthCheck, Node, NodeService } from "../types/records.ts";
-import { fold, under } from "./key.ts";
+import { fold, under } from "./row-key.ts";
 import { collect, createOrderedMap, type OrderedMapSnapshot, valuesOf } from "./ordered-map.ts";
-import type { InstanceHealth } from "./read.ts";
+import type { InstanceHealth } from "./read-results.ts";
 import type { Tables } from "./tables.ts";
 import { CHECKS_TOPIC } from "./tables/checks.ts";
 import { NODES_TOPIC } from "./tables/nodes.ts";

@@ -7,13 +7,13 @@ import { flag, list, nullable, text } from "../util/shape-check.ts";
 import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import { coordinatesRemove } from "./coordinate.ts";
-import { sameData } from "./equal.ts";
-import { fold, isKeyPart, keyOf } from "./key.ts";
+import { sameData } from "./deep-equal.ts";
+import { fold, isKeyPart, keyOf } from "./row-key.ts";
 import { casMatches } from "./kv.ts";
 import { checkForm } from "./tables/checks.ts";
 import { nodeForm } from "./tables/nodes.ts";
 import { serviceForm } from "./tables/services.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 import { withVirtualIp } from "./virtual-ip.ts";
 
 /** The check that the leader maintains for each member. It reserves the node's name unless it is critical. */

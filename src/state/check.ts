@@ -2,10 +2,10 @@
 // sessions for invalidation when their check fails.
 
 import type { HealthCheck, NodeService } from "../types/records.ts";
-import { keyOf } from "./key.ts";
+import { keyOf } from "./row-key.ts";
 import type { Tables } from "./tables.ts";
 import { instanceTopics } from "./topic.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** The topics of the services that a check affects: its own instance, or every instance on the node. */
 function checkConcerns(tx: Transaction, { Node: node, ServiceID: serviceId }: HealthCheck): readonly string[] {

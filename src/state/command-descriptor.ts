@@ -4,7 +4,7 @@
 import type { ErrorCode } from "../types/error.ts";
 import type { Fields } from "../util/shape-check.ts";
 import type { IndexTable } from "./index-table.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** Describes commands of type `C`, whose result is `Value` unless they are refused. */
 export interface CommandDescriptor<C extends { type: string }, Value> {

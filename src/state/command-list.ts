@@ -6,7 +6,7 @@ export { deregisterCommand, registerCommand } from "./catalog.ts";
 export { autopilotSetCommand, configDeleteCommand, configSetCommand } from "./config-entry.ts";
 export { coordinateCommand } from "./coordinate.ts";
 export { federationSetCommand, replicateCommand } from "./federation.ts";
-export { migrationCopyCommand, migrationSetCommand } from "./fence.ts";
+export { migrationCopyCommand, migrationSetCommand } from "./source-of-truth-fence.ts";
 export { invitationCreateCommand, invitationDeleteCommand, invitationUseCommand } from "./invitation.ts";
 export { kvForgetCommand, kvReplicateCommand } from "./kv-replicate.ts";
 export {
@@ -20,7 +20,7 @@ export {
 } from "./kv.ts";
 export { queryDeleteCommand, querySetCommand } from "./prepared-query.ts";
 export { sessionCreateCommand, sessionDestroyCommand } from "./session.ts";
-export { timelineStartCommand } from "./timeline.ts";
+export { timelineStartCommand } from "./backup-timeline.ts";
 export { txnCommand } from "./txn.ts";
-export { levelSetCommand, tombstoneReapCommand } from "./upkeep.ts";
+export { levelSetCommand, tombstoneReapCommand } from "./upkeep-commands.ts";
 export { virtualIpAssignCommand, virtualIpStartCommand } from "./virtual-ip.ts";

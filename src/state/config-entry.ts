@@ -4,12 +4,12 @@
 import type { AutopilotConfig, ConfigEntry, ConfigEntryInput, Uint64, Unindexed } from "../types/records.ts";
 import { nullable, record, text, uint64 } from "../util/shape-check.ts";
 import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
-import { sameRecord } from "./equal.ts";
-import { configKey, isKeyPart } from "./key.ts";
+import { sameRecord } from "./deep-equal.ts";
+import { configKey, isKeyPart } from "./row-key.ts";
 import { casMatches } from "./kv.ts";
 import { notPrimary } from "./primary.ts";
 import { autopilotForm, ENTERPRISE_LEVEL, enterpriseSettings } from "./tables/autopilot.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** Writes an entry unless it is unchanged. Returns false if `cas` does not match. */
 export function configSet(tx: Transaction, input: ConfigEntryInput, cas: Uint64 | null): boolean | Refusal {

@@ -4,10 +4,10 @@
 import type { NodeCoordinate } from "../types/records.ts";
 import { list } from "../util/shape-check.ts";
 import type { CommandDescriptor } from "./command-descriptor.ts";
-import { sameData } from "./equal.ts";
-import { isKeyPart, keyOf } from "./key.ts";
+import { sameData } from "./deep-equal.ts";
+import { isKeyPart, keyOf } from "./row-key.ts";
 import { coordinateForm } from "./tables/coordinates.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** Applies each update whose node is in the catalog and whose numbers are all finite. */
 export const coordinateCommand: CommandDescriptor<{ type: "coordinate.update"; updates: NodeCoordinate[] }, true> = {

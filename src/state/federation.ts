@@ -14,10 +14,10 @@ import {
   type ConfigSet,
   configSetCommand,
 } from "./config-entry.ts";
-import { sameData, sameRecord } from "./equal.ts";
+import { sameData, sameRecord } from "./deep-equal.ts";
 import { followsEpoch, isNewer } from "./primary.ts";
 import { primaryForm } from "./tables/federation.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** The key of a rule's link. */
 export function linkKey({ From, Prefix, ToPrefix }: KVRuleInput): string {

@@ -8,10 +8,10 @@ import { quote } from "../util/quote.ts";
 import { integer, list, text } from "../util/shape-check.ts";
 import { tokenSet } from "./acl/tokens.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
-import { fold, isKeyPart } from "./key.ts";
+import { fold, isKeyPart } from "./row-key.ts";
 import { aclTokenForm } from "./tables/acl-tokens.ts";
 import { invitationForm } from "./tables/invitations.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 const INVITATIONS_MAX = 256;
 /** An expired invitation stays this long, so that its uses can be looked up. */

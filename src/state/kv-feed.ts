@@ -3,7 +3,7 @@
 // log. An answer reports when tombstones that the reader has not seen were reaped.
 
 import { linkKey } from "./federation.ts";
-import { prefixEnd } from "./key.ts";
+import { prefixEnd } from "./row-key.ts";
 import type { KVVersion } from "./kv-replicate.ts";
 import { isStamped, versionOf } from "./kv-version-stamp.ts";
 import type { Tables } from "./tables.ts";

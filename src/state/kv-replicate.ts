@@ -4,11 +4,11 @@
 import type { Federation, KVRule, ReplicationLink, Uint64, UserMap } from "../types/records.ts";
 import { bytes, integer, list, map, nullable, number, record, text, uint64 } from "../util/shape-check.ts";
 import type { CommandDescriptor } from "./command-descriptor.ts";
-import { sameBytes } from "./equal.ts";
+import { sameBytes } from "./deep-equal.ts";
 import { linkKey } from "./federation.ts";
 import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./kv-version-stamp.ts";
 import { kvDelete, kvSet } from "./kv.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** The maximum number of conflicting keys listed in a result. */
 const CONFLICT_KEYS_MAX = 16;

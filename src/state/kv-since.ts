@@ -3,7 +3,7 @@
 // state, however often it changed.
 
 import type { KVEntry } from "../types/records.ts";
-import { prefixEnd } from "./key.ts";
+import { prefixEnd } from "./row-key.ts";
 import type { Tables } from "./tables.ts";
 
 /** Asks for the changes after `index`, or for all entries if it is 0. */

@@ -7,9 +7,9 @@
 
 import type { KVEntry, KVStamp, UserMap } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
-import { sameBytes } from "./equal.ts";
+import { sameBytes } from "./deep-equal.ts";
 import type { Tables } from "./tables.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** The fields that order two versions and show whether one has seen the other. */
 export type Version = Pick<KVStamp, "Ms" | "Origin" | "Seen">;

@@ -4,9 +4,9 @@
 import type { KVEntry, Uint64 } from "../types/records.ts";
 import { bytes, type Fields, type Form, integer, optional, record, text, uint64 } from "../util/shape-check.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
-import { sameBytes } from "./equal.ts";
-import { fold, prefixEnd } from "./key.ts";
-import type { Transaction } from "./transaction.ts";
+import { sameBytes } from "./deep-equal.ts";
+import { fold, prefixEnd } from "./row-key.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** A refusal of a KV verb. */
 function refuse(message: string): Refusal {

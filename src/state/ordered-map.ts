@@ -3,7 +3,7 @@
 // differs only between U+E000..U+FFFF and the higher planes.
 
 import { BPlusTree } from "./bplus-tree.ts";
-import { prefixEnd } from "./key.ts";
+import { prefixEnd } from "./row-key.ts";
 
 const KEYS_A_PAGE = 64;
 

@@ -4,10 +4,10 @@
 import type { PreparedQuery, Unindexed } from "../types/records.ts";
 import { text } from "../util/shape-check.ts";
 import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
-import { sameRecord } from "./equal.ts";
-import { fold, isKeyPart } from "./key.ts";
+import { sameRecord } from "./deep-equal.ts";
+import { fold, isKeyPart } from "./row-key.ts";
 import { isTemplate, queryForm } from "./tables/queries.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** Creates a query or replaces the one with its ID. The result is that ID. */
 export const querySetCommand: CommandDescriptor<{ type: "query.set"; query: Unindexed<PreparedQuery> }, string> = {

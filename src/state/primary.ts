@@ -2,7 +2,7 @@
 
 import type { Primary } from "../types/records.ts";
 import type { Refusal } from "./command-descriptor.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** True if `primary` supersedes `than`. The higher epoch wins, and the greater name breaks a tie. */
 export function isNewer(primary: Primary, than: Primary | null): boolean {

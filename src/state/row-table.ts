@@ -1,6 +1,6 @@
 // Building blocks for tables that are held in memory: rows by key, secondary indexes, and tables with a single row.
 
-import { join, prefixEnd, under } from "./key.ts";
+import { join, prefixEnd, under } from "./row-key.ts";
 import { collect, createOrderedMap, hasPrefix, type OrderedMap } from "./ordered-map.ts";
 import type { Table, TableSnapshot } from "./table-descriptor.ts";
 

@@ -6,12 +6,12 @@ import type { HealthCheck, Session, Unindexed } from "../types/records.ts";
 import { text } from "../util/shape-check.ts";
 import { writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
-import { sameRecord } from "./equal.ts";
-import { fold, isKeyPart } from "./key.ts";
+import { sameRecord } from "./deep-equal.ts";
+import { fold, isKeyPart } from "./row-key.ts";
 import { kvDelete, kvRelease } from "./kv.ts";
 import { queryRemove } from "./prepared-query.ts";
 import { checkIds, sessionForm } from "./tables/sessions.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** Creates a session. The result is its ID. */
 export const sessionCreateCommand: CommandDescriptor<{ type: "session.create"; session: Unindexed<Session> }, string> =

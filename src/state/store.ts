@@ -18,10 +18,10 @@ import { applyCommand } from "./apply.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
-import { isFrozen } from "./fence.ts";
-import { fold } from "./key.ts";
+import { isFrozen } from "./source-of-truth-fence.ts";
+import { fold } from "./row-key.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
-import type { Read, ResolvedQuery, Usage } from "./read.ts";
+import type { Read, ResolvedQuery, Usage } from "./read-results.ts";
 import { AclReads } from "./reads/acl.ts";
 import { TABLE_BY_NAME, type TableName } from "./schema.ts";
 import { SnapshotLoader, type SnapshotRecord, type StateSnapshot, takeSnapshot } from "./snapshot.ts";
@@ -41,9 +41,9 @@ import { nodeSessionsTopic, SESSIONS_TOPIC, sessionTopic } from "./tables/sessio
 import type { Timeline } from "./tables/timeline.ts";
 import { VIRTUAL_IP_RANGE_TOPIC } from "./tables/virtual-ip-range.ts";
 import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
-import { timelineRestored } from "./timeline.ts";
+import { timelineRestored } from "./backup-timeline.ts";
 import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
-import { Transaction } from "./transaction.ts";
+import { Transaction } from "./command-in-progress.ts";
 import { runTxn, type TxnOperation, type TxnOutcome } from "./txn.ts";
 import { isInMesh } from "./virtual-ip.ts";
 

@@ -1,5 +1,5 @@
 // The storage-backed versions of the group index and the reap queue. Each has its own stored table.
-import { join, prefixEnd, under } from "./key.ts";
+import { join, prefixEnd, under } from "./row-key.ts";
 import type { Groups } from "./group-index.ts";
 import type { Queue } from "./tombstone.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";

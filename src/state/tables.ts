@@ -4,7 +4,7 @@
 import type { HealthCheck, KVEntry, NodeService } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import type { Change } from "./change.ts";
-import { fold, keyOf, prefixEnd, under } from "./key.ts";
+import { fold, keyOf, prefixEnd, under } from "./row-key.ts";
 import { nameWeight, RowCache } from "./row-cache.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES, type TablesByName } from "./schema.ts";
 import { StateHash } from "./state-hash.ts";

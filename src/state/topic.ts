@@ -4,7 +4,7 @@
 // This file has the topics that tables share with each other or with other code. The rest are in their table's file.
 
 import type { NodeService } from "../types/records.ts";
-import { fold } from "./key.ts";
+import { fold } from "./row-key.ts";
 
 /** The topic of a key starts with this. */
 export const KV_TOPIC = "kv:";

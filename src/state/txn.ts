@@ -16,7 +16,7 @@ import {
   serviceDelete,
 } from "./catalog.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
-import { prefixEnd } from "./key.ts";
+import { prefixEnd } from "./row-key.ts";
 import {
   KV_WRITE_FIELDS,
   kvCas,
@@ -34,7 +34,7 @@ import { endSessions } from "./session.ts";
 import { checkForm } from "./tables/checks.ts";
 import { nodeForm } from "./tables/nodes.ts";
 import { serviceForm } from "./tables/services.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 export type TxnKVVerb =
   | "set"

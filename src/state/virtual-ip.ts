@@ -7,14 +7,14 @@ import { formatIp, type IpNetwork, networkContains, parseCidr, parseIp } from ".
 import { list, text } from "../util/shape-check.ts";
 import { toUserMap } from "../util/user-map.ts";
 import type { CommandDescriptor } from "./command-descriptor.ts";
-import { sameData } from "./equal.ts";
-import { fold, isKeyPart, keyOf } from "./key.ts";
+import { sameData } from "./deep-equal.ts";
+import { fold, isKeyPart, keyOf } from "./row-key.ts";
 import type { Tables } from "./tables.ts";
 import { linkedServices } from "./tables/config.ts";
 import { cidrForm } from "./tables/virtual-ip-range.ts";
 import type { VirtualIp } from "./tables/virtual-ips.ts";
 import { connectTarget } from "./topic.ts";
-import type { Transaction } from "./transaction.ts";
+import type { Transaction } from "./command-in-progress.ts";
 
 /** An entry of one of these kinds puts the service of the same name in the mesh. */
 const SERVICE_KINDS = [

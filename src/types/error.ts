@@ -1,5 +1,5 @@
-// The class of all operational errors. Agents identify each other's errors by `code`, never by text. Only `http/errors`
-// maps them to Consul's replies. Bugs raise failed assertions instead.
+// The class of all operational errors. Agents identify each other's errors by `code`, never by text. Only
+// `http/error-replies` maps them to Consul's replies. Bugs raise failed assertions instead.
 
 export type ErrorCode =
   /** The request is malformed or has invalid content: Consul's 400. */

@@ -9,7 +9,7 @@ import type {
   Unindexed,
   Weights,
 } from "../types/records.ts";
-import { bool, type Decoder, int, list, map, nullable, object, raw, string } from "./decode.ts";
+import { bool, type Decoder, int, list, map, nullable, object, raw, string } from "./decode-json.ts";
 
 /** A decoder for each field of `T`. */
 export type FieldList<T> = { readonly [K in keyof T]: Decoder<T[K]> };

@@ -2,11 +2,11 @@
 // `<`, `>` and `&`, and errors use Go's wording. The engine's native JSON is used wherever possible.
 //
 // Parsed objects are ordinary objects in which every key, even `__proto__`, is an own property. Never test them with
-// `in`. Use Object.keys, or util/decode, whose user-keyed maps inherit nothing.
+// `in`. Use Object.keys, or util/decode-json, whose user-keyed maps inherit nothing.
 
 import { encodeBase64 } from "./base64.ts";
 import { wellFormed } from "./bytes.ts";
-import { finish, type Work } from "./work.ts";
+import { finish, type Work } from "./interruptible-work.ts";
 
 const DEPTH_MAX = 64;
 const INT64_MIN = -(2n ** 63n);

@@ -1,7 +1,7 @@
 // Lets a plain function that loops over long lists, such as a decoder, run in steps. At the end of a step the function
 // is abandoned. The next step calls it again, and its loops go on where they were. So one decoder serves both small
 // bodies, at full speed, and large ones, in turns.
-import type { Work } from "./work.ts";
+import type { Work } from "./interruptible-work.ts";
 
 /** How far one loop has come. */
 interface Loop {

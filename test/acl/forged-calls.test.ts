@@ -6,7 +6,7 @@ import { kvList } from "../../src/endpoint/kv.ts";
 import { ReadCache } from "../../src/server/reads/read-cache.ts";
 import type { Feed } from "../../src/state/kv-feed.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { Watches } from "../../src/state/watch.ts";
+import { Watches } from "../../src/state/topic-waiters.ts";
 import { decodeBase64 } from "../../src/util/base64.ts";
 import { hex } from "../../src/util/bytes.ts";
 import { aclOn, withServer } from "../agent/acl/fixture.ts";

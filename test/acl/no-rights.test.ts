@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { RouteRow } from "../../src/http/route-table.ts";
 import { callableEndpoints, routes } from "../../scripts/whole-api.ts";
-import { FORWARD_PATH } from "../../src/rpc/call.ts";
+import { FORWARD_PATH } from "../../src/rpc/forward-request.ts";
 import { notLeader } from "../../src/rpc/errors.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH } from "../../src/rpc/legacy-calls.ts";
 import type { AnyRequest } from "../../src/rpc/request.ts";

@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { anonymousToken, builtinPolicies } from "../../src/acl/builtin.ts";
 import { type Identities, normalizeIdentities } from "../../src/acl/identities.ts";
-import { isIdentityName, validateAuthMethodName, validatePolicyName, validateRoleName } from "../../src/acl/names.ts";
+import {
+  isIdentityName,
+  validateAuthMethodName,
+  validatePolicyName,
+  validateRoleName,
+} from "../../src/acl/name-rules.ts";
 import { mergePolicies, parsePolicy, targetOf } from "../../src/acl/policy.ts";
 import { POLICY_TEMPLATES, previewTemplate, renderTemplate } from "../../src/acl/templates.ts";
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ANONYMOUS_ACCESSOR_ID } from "../../src/acl/builtin.ts";
 import { explain } from "../../src/acl/explain.ts";
-import { permissionDenied } from "../../src/acl/refusal.ts";
+import { permissionDenied } from "../../src/acl/permission-denied.ts";
 import { type Need, toRead, toWrite } from "../../src/acl/rights.ts";
 import { RuleCache } from "../../src/acl/rule-cache.ts";
 import { agentRecoveryRules, ALLOW_ALL, DENY_ALL, type RuleSettings } from "../../src/acl/rule-set.ts";

@@ -6,8 +6,8 @@ import type { Resource } from "../../src/acl/rights.ts";
 import { RuleCache } from "../../src/acl/rule-cache.ts";
 import { ruleSources } from "../../src/acl/rule-sources.ts";
 import { Packer } from "../../src/features/migration/consul/msgpack.ts";
-import { TYPE } from "../../src/features/migration/consul/records.ts";
-import { packSnapshotFile } from "../../src/server/snapshots/saved-file.ts";
+import { TYPE } from "../../src/features/migration/consul/state-bin-layout.ts";
+import { packSnapshotFile } from "../../src/server/snapshots/pack-snapshot-file.ts";
 import { startTestAgent } from "../support/agent.ts";
 
 /** The highest access to the name "a". It must not depend on the order of the policies. */

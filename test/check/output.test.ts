@@ -9,7 +9,7 @@ import {
   scriptTimeout,
   splitAddress,
   tcpSuccess,
-} from "../../src/check/outcome.ts";
+} from "../../src/check/probe-outcome.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 
 const pushed: [string, number, string][] = [

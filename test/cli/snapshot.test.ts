@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FrameWriter } from "../../src/codec/frame.ts";
+import { FrameWriter } from "../../src/codec/snapshot-frame.ts";
 import { encode } from "../../src/codec/value.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
 import { concat, equal, utf8 } from "../../src/util/bytes.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildConfig } from "../../src/config/agent-config.ts";
-import { sanitise } from "../../src/config/sanitise.ts";
+import { sanitise } from "../../src/config/debug-config.ts";
 
 const build = (settings: Record<string, unknown>): ReturnType<typeof buildConfig> =>
   buildConfig({

@@ -5,7 +5,7 @@ import type { SettingValue } from "../../src/config/key-spec.ts";
 import { ignoredRows } from "../../src/config/rows/ignored.ts";
 import type { Fields, Row, RowContext } from "../../src/config/rows/row.ts";
 import { atLeast, block, duration, keysOf, readFields, reload, secret, shown } from "../../src/config/rows/row.ts";
-import { sanitise, showFields } from "../../src/config/sanitise.ts";
+import { sanitise, showFields } from "../../src/config/debug-config.ts";
 import { agentFields, configKeys } from "../../src/config/schema.ts";
 import { SettingReader } from "../../src/config/setting-reader.ts";
 import { built } from "./build.ts";

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { parseJson } from "../../src/config/syntax/json.ts";
 import { parseHcl } from "../../src/config/syntax/hcl.ts";
 import { configBlocks, configKeys, type KeyType } from "../../src/config/schema.ts";
-import { defaultSettings, mergeSettings, type Settings, settingsOf } from "../../src/config/settings.ts";
-import { whyUnused } from "../../src/config/unused-keys.ts";
+import { defaultSettings, mergeSettings, type Settings, settingsOf } from "../../src/config/parse-settings.ts";
+import { whyUnused } from "../../src/config/unused-key-reasons.ts";
 
 /** A valid and an invalid value for each type. */
 const samples: Readonly<Record<KeyType, { good: unknown; bad: unknown }>> = {

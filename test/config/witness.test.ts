@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { buildConfig } from "../../src/config/agent-config.ts";
-import { sanitise } from "../../src/config/sanitise.ts";
+import { sanitise } from "../../src/config/debug-config.ts";
 
 const BUILD = { version: "0", versionPrerelease: "", versionMetadata: "", revision: "", buildDate: "" };
 const FIXED = { server: true, bootstrap_expect: 2, data_dir: "/d", bind_addr: "10.0.0.1", node_name: "n" };

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import * as packets from "dns-packet";
 import type { DnsConfig } from "../../src/dns/config.ts";
-import { DnsService } from "../../src/dns/service.ts";
+import { DnsService } from "../../src/dns/dns-service.ts";
 import type { DnsSource, Transport } from "../../src/dns/source.ts";
 import { Random } from "../../src/util/random.ts";
 import { DEFAULT_DNS_CONFIG } from "./default-config.ts";

@@ -1,6 +1,6 @@
 // A small catalog for DNS tests. It accepts registrations in Consul's format, and answers lookups like the agent.
 
-import { canonicalAddress } from "../../src/dns/address.ts";
+import { canonicalAddress } from "../../src/dns/ip-addresses.ts";
 import type {
   AddressedServiceResult,
   Awaitable,

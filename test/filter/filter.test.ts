@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serviceDefaultsFields } from "../../src/features/mesh/endpoints/filter-fields.ts";
 import { nodeInfoFields } from "../../src/features/page/endpoints/catalog.ts";
-import { bool, fieldSet, int, list, map, object, string, uint } from "../../src/filter/field.ts";
+import { bool, fieldSet, int, list, map, object, string, uint } from "../../src/filter/field-types.ts";
 import {
   checkFields,
   checkServiceNodeFields,
@@ -10,9 +10,9 @@ import {
   nodeFields,
   nodeServiceFields,
   serviceNodeFields,
-} from "../../src/filter/fields.ts";
+} from "../../src/filter/record-fields.ts";
 import { compileFilter } from "../../src/filter/filter.ts";
-import { loadPatterns } from "../../src/filter/pattern.ts";
+import { loadPatterns } from "../../src/filter/regex.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { toUserMap } from "../../src/util/user-map.ts";
 

@@ -6,10 +6,10 @@ import { promisify } from "node:util";
 
 const PROGRAM = `
   import assert from "node:assert/strict";
-  import { encodeEvent, Events } from "./src/agent/events.ts";
-  import { nodeFields } from "./src/filter/fields.ts";
+  import { encodeEvent, Events } from "./src/agent/recent-user-events.ts";
+  import { nodeFields } from "./src/filter/record-fields.ts";
   import { compileFilter } from "./src/filter/filter.ts";
-  import { loadPatterns, matchesPattern } from "./src/filter/pattern.ts";
+  import { loadPatterns, matchesPattern } from "./src/filter/regex.ts";
   assert.throws(() => matchesPattern("n", "n"), /RE2 is not loaded/);
   assert.throws(() => compileFilter("Node not matches n", nodeFields), /RE2 is not loaded/);
   const events = new Events();
@@ -31,8 +31,8 @@ test("until the regex engine is loaded, a pattern gives no answer and events wai
 for (const args of ['"Node matches a"', '{ filter: "Node matches a" }'])
   test(`a server loads RE2 before it runs a forwarded query whose argument is ${args}`, async () => {
     const program = `
-      import { matchesPattern } from "./src/filter/pattern.ts";
-      import { ServerRequests } from "./src/server/requests.ts";
+      import { matchesPattern } from "./src/filter/regex.ts";
+      import { ServerRequests } from "./src/server/request-dispatch.ts";
       const server = { aclDuties: { settingUp: null }, reads: { after: (hold) => hold } };
       const meter = new Proxy({}, { get: () => () => ({}) });
       await new ServerRequests(server, { meter }).query({ endpoint: {}, args: ${args} });

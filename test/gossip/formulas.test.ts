@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Awareness } from "../../src/gossip/awareness.ts";
+import { Awareness } from "../../src/gossip/local-health.ts";
 import { incarnationAfter, isBefore } from "../../src/gossip/incarnation.ts";
 import { LamportClock } from "../../src/gossip/lamport.ts";
 import { ceilLog10, ceilLog2, log10Thousandths, logRatio } from "../../src/gossip/logarithm.ts";

@@ -1,5 +1,5 @@
 // Estimates the traffic of a simulated pool.
-import { recordSize, textSize, UPDATE_BYTES, updateSize } from "../../src/gossip/size.ts";
+import { recordSize, textSize, UPDATE_BYTES, updateSize } from "../../src/gossip/update-size.ts";
 import type { GossipAnswer, PoolState, Request, Update } from "../../src/gossip/types.ts";
 
 /** Envelope and fields of a message. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Outbox } from "../../src/gossip/outbox.ts";
-import { updateSize } from "../../src/gossip/size.ts";
+import { Outbox } from "../../src/gossip/leaf-outbox.ts";
+import { updateSize } from "../../src/gossip/update-size.ts";
 import type { Update } from "../../src/gossip/types.ts";
 import type { QueuedUpdate } from "../../src/gossip/update-queue.ts";
 import { UpdateQueue } from "../../src/gossip/update-queue.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseJsonBody, parseJsonBodyInSteps } from "../../src/util/json.ts";
 import { inSteps, mapInSteps } from "../../src/util/resumable.ts";
-import { finish } from "../../src/util/work.ts";
+import { finish } from "../../src/util/interruptible-work.ts";
 import { startTestAgent } from "../support/agent.ts";
 
 const many = (length, each) => Array.from({ length }, (_, at) => each(at));

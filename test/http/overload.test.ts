@@ -1,7 +1,7 @@
 // An agent with more long work than it can do. With tiny turns, a short list counts as a huge one.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { WorkPlaces } from "../../src/host/places.ts";
+import { WorkPlaces } from "../../src/host/long-work-limit.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { kvKeys } from "../../src/endpoint/kv.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";

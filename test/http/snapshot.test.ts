@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { recordsOf } from "../../src/cli/snapshot-file.ts";
-import { FrameReader, FrameWriter } from "../../src/codec/frame.ts";
+import { FrameReader, FrameWriter } from "../../src/codec/snapshot-frame.ts";
 import { decode, encode } from "../../src/codec/value.ts";
-import { unpackSnapshotFile } from "../../src/server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../src/server/snapshots/pack-snapshot-file.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, utf8 } from "../../src/util/bytes.ts";
 import { startTestAgent, type TestAgent } from "../support/agent.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Inflights } from "../../src/raft/inflights.ts";
 import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
 import { Progress } from "../../src/raft/progress.ts";
-import { Rounds } from "../../src/raft/rounds.ts";
+import { Rounds } from "../../src/raft/heartbeat-rounds.ts";
 
 const limits = { ...RAFT_DEFAULTS.limits, maxInflight: 2, maxInflightBytes: 100 };
 

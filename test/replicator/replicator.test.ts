@@ -1,7 +1,7 @@
 // Transcripts of the replicator machine, with a source that answers, fails, hangs or has more data.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Kind, Plan, Problem } from "../../src/replicator/kind.ts";
+import type { Kind, Plan, Problem } from "../../src/replicator/replicated-kind.ts";
 import { Replicator, type ReplicatorInput, type ReplicatorTimings } from "../../src/replicator/replicator.ts";
 import { Random } from "../../src/util/random.ts";
 

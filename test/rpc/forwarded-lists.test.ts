@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { decode } from "../../src/codec/value.ts";
-import { PAGE } from "../../src/rpc/call-pages.ts";
-import { FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/call.ts";
+import { PAGE } from "../../src/rpc/forward-in-pages.ts";
+import { FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/forward-request.ts";
 import { decodeRequest, encodeError } from "../../src/rpc/envelope.ts";
 import { text } from "../../src/util/bytes.ts";
 import { Cluster, type Node } from "../server/cluster.ts";

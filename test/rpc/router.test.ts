@@ -1,7 +1,7 @@
 // A server's routing to other datacenters, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PING_PATH } from "../../src/rpc/call.ts";
+import { PING_PATH } from "../../src/rpc/forward-request.ts";
 import { DatacenterRouter } from "../../src/rpc/datacenter-router.ts";
 import type { Peer, PeerClient } from "../../src/rpc/peer-door.ts";
 import { OperationalError } from "../../src/types/error.ts";

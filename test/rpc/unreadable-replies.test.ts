@@ -5,10 +5,10 @@ import { test } from "node:test";
 import { encode } from "../../src/codec/value.ts";
 import { kvGet, kvPut } from "../../src/endpoint/kv.ts";
 import type { Peers } from "../../src/platform.ts";
-import { callCommand, callQuery, type CallTarget, FORWARD_PATH } from "../../src/rpc/call.ts";
+import { callCommand, callQuery, type CallTarget, FORWARD_PATH } from "../../src/rpc/forward-request.ts";
 import { encodeAnswer } from "../../src/rpc/envelope.ts";
 import { PeerClient, PeerDoor } from "../../src/rpc/peer-door.ts";
-import { RequestIds } from "../../src/rpc/request-ids.ts";
+import { RequestIds } from "../../src/rpc/deduplicate-commands.ts";
 import { askedBy, newRequest } from "../../src/rpc/request.ts";
 import { utf8 } from "../../src/util/bytes.ts";
 

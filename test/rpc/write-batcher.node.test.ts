@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode } from "../../src/codec/value.ts";
-import { BATCH, FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/call.ts";
+import { BATCH, FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/forward-request.ts";
 import { decodeRequest, encodeError } from "../../src/rpc/envelope.ts";
 import { notLeader } from "../../src/rpc/errors.ts";
 import { OperationalError } from "../../src/types/error.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { BPlusTree } from "../../src/state/bplus-tree.ts";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
 import type { TxnOperation } from "../../src/state/txn.ts";
-import { Watches } from "../../src/state/watch.ts";
+import { Watches } from "../../src/state/topic-waiters.ts";
 import { kv, Log, op, register, session } from "./fixtures.ts";
 
 const SESSION = "11111111-1111-1111-1111-111111111111";

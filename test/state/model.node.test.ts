@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Change, topicsOf } from "../../src/state/change.ts";
-import type { Read } from "../../src/state/read.ts";
+import type { Read } from "../../src/state/read-results.ts";
 import { StateStore } from "../../src/state/store.ts";
-import { Watches } from "../../src/state/watch.ts";
+import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck } from "../../src/types/records.ts";
 import { canonical, freeze, random } from "./fixtures.ts";
 import { Generator, KEYS, NODES, PREFIXES, QUERIES, SERVICES, SESSIONS } from "./generator.ts";

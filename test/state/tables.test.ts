@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createTables } from "../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../src/codec/value.ts";
-import { NO_MIGRATION } from "../../src/features/migration/live/task.ts";
+import { NO_MIGRATION } from "../../src/features/migration/live/leader-task.ts";
 import { type Change, topicsOf } from "../../src/state/change.ts";
 import type { Command } from "../../src/state/command.ts";
 import { linkKey } from "../../src/state/federation.ts";

@@ -1,5 +1,5 @@
 // For tests of parts that record metrics.
-import { Counter, type Meter, Sample } from "../../src/util/instrument.ts";
+import { Counter, type Meter, Sample } from "../../src/util/metric-instruments.ts";
 
 /** A meter that nobody reads. */
 export const unreadMeter: Meter = {

@@ -1,7 +1,7 @@
 // Builds snapshot files of a given size, without an agent.
 import { createCipheriv } from "node:crypto";
 import { gzipSync } from "node:zlib";
-import { stateToRestore } from "../../src/features/backup/archive/restore.ts";
+import { stateToRestore } from "../../src/features/backup/archive/state-for-restore.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { Log } from "../state/fixtures.ts";

@@ -1,19 +1,24 @@
 // A Durable Object that runs about 200 of a datacenter's checks from one region. Its alarm starts each round
-// (src/check/rounds.ts). Changed results are sent to the datacenter object until it acknowledges them. The checker can
-// sleep between rounds, because its tasks and their state are stored in SQLite.
+// (src/check/checker-rounds.ts). Changed results are sent to the datacenter object until it acknowledges them. The
+// checker can sleep between rounds, because its tasks and their state are stored in SQLite.
 import { probe, type ProbeMeans } from "../../../src/agent/local/check-probe.ts";
 import type { CheckerAnswer, CheckerTask } from "../../../src/check/checker-orders.ts";
-import { type KeptResult, CheckRounds, type RoundsEffect, type RoundsInput } from "../../../src/check/rounds.ts";
+import {
+  type KeptResult,
+  CheckRounds,
+  type RoundsEffect,
+  type RoundsInput,
+} from "../../../src/check/checker-rounds.ts";
 import { MachineHost } from "../../../src/host/machine-host.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { fnv1a64 } from "../../../src/util/fnv.ts";
-import { type CheckerPlace, checkerName, type PlacedOrder, sendReports } from "./checkers.ts";
+import { type CheckerPlace, checkerName, type PlacedOrder, sendReports } from "./checker-protocol.ts";
 import { startedByAlarm } from "../failed-start.ts";
 import type { ObjectState, SqlStorage } from "../object-state.ts";
 import { probes } from "./probes.ts";
 import { createCheckerTables, readMeta, writeMeta } from "../storage/schema.ts";
-import { datacentersOf, type Environment } from "../settings.ts";
+import { datacentersOf, type Environment } from "../worker-variables.ts";
 
 /** An object may have six connections open. One is reserved for reports. */
 const RUNS_MAX = 5;

@@ -5,8 +5,8 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { quote } from "../../../src/util/quote.ts";
 import { objectAddress } from "./peers.ts";
-import { fetchRefusal } from "../reach.ts";
-import { datacentersOf, type Environment, WAIT_MAX_MS } from "../settings.ts";
+import { fetchRefusal } from "../unreachable-addresses.ts";
+import { datacentersOf, type Environment, WAIT_MAX_MS } from "../worker-variables.ts";
 import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { HIDDEN_SECRET } from "../../../src/state/acl/tokens.ts";
 

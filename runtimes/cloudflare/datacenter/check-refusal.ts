@@ -1,7 +1,7 @@
 // Detects checks that a Worker cannot run. They are refused at registration because they would stay critical forever.
-import { splitAddress } from "../../../src/check/outcome.ts";
+import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
-import { connectRefusal, fetchRefusal } from "../reach.ts";
+import { connectRefusal, fetchRefusal } from "../unreachable-addresses.ts";
 
 /** Why a check can never run on Cloudflare; null when it can. */
 export function checkRefusal(spec: CheckSpec): string | null {

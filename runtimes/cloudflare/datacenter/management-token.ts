@@ -5,7 +5,7 @@ import { ACL_LEVEL } from "../../../src/acl/rights.ts";
 import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { OperationalError } from "../../../src/types/error.ts";
-import { datacentersOf, type Environment } from "../settings.ts";
+import { datacentersOf, type Environment } from "../worker-variables.ts";
 
 /** In the reserved range, so that no client can create a token with it. */
 const ACCESSOR_ID = "00000000-0000-0000-0000-0000000000cf";

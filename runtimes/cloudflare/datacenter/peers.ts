@@ -2,11 +2,11 @@
 // the same Worker need no configuration to find each other, and their calls stay inside the Worker.
 import type { Peers } from "../../../src/platform.ts";
 import type { RunningAgent } from "../../../src/index.ts";
-import type { SAME_WORKER } from "../../../src/rpc/gateway-door.ts";
+import type { SAME_WORKER } from "../../../src/rpc/gateway-incoming.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectNamespace } from "../object-state.ts";
-import { marking } from "../acl-mark.ts";
+import { marking } from "../acl-mismatch.ts";
 import { limitedBody } from "../limited-body.ts";
 
 /** Maximum size of a call. An object has 128 MB of memory. */

@@ -1,6 +1,6 @@
 // A GET made on behalf of a socket: once when it opens, and again after each wake-up of the object.
 import type { HttpRequest } from "../../../src/http/request.ts";
-import { givenToken } from "../acl-mark.ts";
+import { givenToken } from "../acl-mismatch.ts";
 
 const EMPTY = new Uint8Array(0);
 

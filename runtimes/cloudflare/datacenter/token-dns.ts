@@ -1,10 +1,10 @@
 // DNS over HTTPS with the request's token. A DNS service caches whole replies, so each token gets its own service.
-import { aclNotFound } from "../../../src/acl/refusal.ts";
+import { aclNotFound } from "../../../src/acl/permission-denied.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { AgentDns } from "../../../src/agent/dns/agent-dns.ts";
-import { AgentTokens } from "../../../src/agent/tokens.ts";
+import { AgentTokens } from "../../../src/agent/agent-tokens.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
-import { answerDns, DNS_SERVICES_MAX } from "../dns.ts";
+import { answerDns, DNS_SERVICES_MAX } from "../dns-over-https.ts";
 import { rightsOf } from "./askers.ts";
 
 /** The DNS services of one agent, by token. */

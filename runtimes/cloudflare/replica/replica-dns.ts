@@ -1,8 +1,8 @@
 // DNS at a replica. Service and node names are resolved from cached answers, with the agent's DNS service and settings.
 // Prepared queries, reverse lookups and names in other datacenters are forwarded to the datacenter object.
 import { dnsConfig, dnsQueryOptions } from "../../../src/agent/dns/dns-settings.ts";
-import { RCODE } from "../../../src/dns/record.ts";
-import { DnsService } from "../../../src/dns/service.ts";
+import { RCODE } from "../../../src/dns/record-types.ts";
+import { DnsService } from "../../../src/dns/dns-service.ts";
 import type { DnsInstance, DnsSource } from "../../../src/dns/source.ts";
 import type { Node } from "../../../src/types/records.ts";
 import { OperationalError } from "../../../src/types/error.ts";

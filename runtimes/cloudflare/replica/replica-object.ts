@@ -1,19 +1,19 @@
 // Answers stale reads close to the client. Each datacenter has one object per region, named `<datacenter>:r:<region>`.
 // It only caches answers in memory (replica.ts), and fetches them again after it has been evicted.
 import { Timers } from "../../../src/host/timers.ts";
-import { answerDns, DNS_SERVICES_MAX, packetRequest } from "../dns.ts";
+import { answerDns, DNS_SERVICES_MAX, packetRequest } from "../dns-over-https.ts";
 import { held } from "../worker/held-watches.ts";
 import { DATACENTER_HEADER, DNS_PATH, REPLICA_HEADER } from "../object-protocol.ts";
 import type { ObjectState, ObjectStub } from "../object-state.ts";
 import { RegionReplica, type StaleAnswer } from "./replica.ts";
 import { ReplicaDns } from "./replica-dns.ts";
 import { openLink, SILENT_MS } from "./replica-link.ts";
-import { type Environment, objectOf } from "../settings.ts";
+import { type Environment, objectOf } from "../worker-variables.ts";
 import { addressOf } from "../datacenter/socket-request.ts";
 import { staleQuestionOf } from "../worker/stale-reads.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
-import { givenToken, marking, TOKEN_HEADER, unmarked } from "../acl-mark.ts";
+import { givenToken, marking, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";
 import { configOf } from "../datacenter/agent-settings.ts";
 
 /** The class to bind as `REPLICA`. */

@@ -6,7 +6,7 @@ import { concat, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { prepareDowngrade } from "./downgrade.ts";
 import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf } from "./schema.ts";
-import { beginStaging, commitStaged, discardStaged, STAGED } from "./staging.ts";
+import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-staging.ts";
 
 /** All tables of one object. */
 export class SqlTables implements TableStorage {

@@ -1,7 +1,7 @@
 // Holds event streams and blocking queries in the Worker, so that the datacenter object can sleep. Each has one
 // WebSocket to the object that stays open during sleep (sockets.ts). Cloudflare answers its pings.
-import type { FeedEvent } from "../../../src/http/change-feed.ts";
-import { EVENT_STREAM, eventText } from "../../../src/http/event-stream.ts";
+import type { FeedEvent } from "../../../src/http/watch-feed.ts";
+import { EVENT_STREAM, eventText } from "../../../src/http/watch-sse.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import {
   NEXT,
@@ -14,7 +14,7 @@ import {
   WATCH_PATH,
 } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
-import { WAIT_MAX_MS } from "../settings.ts";
+import { WAIT_MAX_MS } from "../worker-variables.ts";
 import { durationMs } from "./stale-reads.ts";
 
 /** Keep-alive interval. Proxies and clients drop a stream that stays silent for longer. */

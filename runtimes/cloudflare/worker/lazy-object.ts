@@ -1,7 +1,7 @@
 // Loads an object class when its first instance is created. The Worker starts at every location that gets a request,
 // and Cloudflare compiles only imported modules, so the Worker starts without the datacenter's code.
 import type { ObjectSocket, ObjectState } from "../object-state.ts";
-import { type Bindings, type Environment, environmentOf } from "../settings.ts";
+import { type Bindings, type Environment, environmentOf } from "../worker-variables.ts";
 
 /** The methods that Cloudflare calls on an object. */
 interface Handlers {

@@ -1,5 +1,5 @@
 // Serves the web page from the Worker, without waking an object. Cloudflare compresses the files.
-import { pageFile } from "../../../src/features/page/files.ts";
+import { pageFile } from "../../../src/features/page/built-in-files.ts";
 import { toResponse } from "../../../src/http/reply.ts";
 
 /** Answers a GET for `/`, or for a path below `root`. */

@@ -1,8 +1,8 @@
 // Routes stale reads and DNS queries to the nearest replica. It is loaded only if REPLICA_REGIONS is set.
-import { marking, TOKEN_HEADER } from "../acl-mark.ts";
+import { marking, TOKEN_HEADER } from "../acl-mismatch.ts";
 import { DNS_PATH, REPLICA_HEADER, replicaName } from "../object-protocol.ts";
 import type { AskerPlace } from "../regions.ts";
-import { type Environment, replicaRegionOf } from "../settings.ts";
+import { type Environment, replicaRegionOf } from "../worker-variables.ts";
 import { together } from "./shared-reads.ts";
 import { staleQuestionOf } from "./stale-reads.ts";
 

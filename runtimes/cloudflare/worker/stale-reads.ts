@@ -1,7 +1,7 @@
 // Decides which reads a replica may answer (replica.ts): those that allow a stale answer and whose index reveals every
 // change.
 import { nsPerMs, parseDuration } from "../../../src/util/duration.ts";
-import { WAIT_MAX_MS } from "../settings.ts";
+import { WAIT_MAX_MS } from "../worker-variables.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
 /** Parameters that the agent must handle, or that rule out a stale answer. */

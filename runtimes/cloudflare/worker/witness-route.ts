@@ -1,7 +1,7 @@
 // Routes `/witness/<datacenter>/…` to the witness of a datacenter listed in WITNESS_FOR.
 import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
-import type { Environment } from "../settings.ts";
-import { surviving } from "./lost-object.ts";
+import type { Environment } from "../worker-variables.ts";
+import { surviving } from "./failed-object-calls.ts";
 
 /** Splits a witness path into the datacenter and the call's path. Returns null for other paths. */
 export function witnessPathOf(path: string): { datacenter: string; path: string } | null {

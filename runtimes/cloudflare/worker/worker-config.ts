@@ -1,5 +1,5 @@
 // The settings in CONFIG that the Worker itself needs. The configuration code is loaded only if the text might set one.
-import { datacentersOf, type Environment } from "../settings.ts";
+import { datacentersOf, type Environment } from "../worker-variables.ts";
 
 interface WorkerConfig {
   readonly hasAcls: boolean;

@@ -1,14 +1,14 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
 // nearby replica for stale reads. It holds watches and blocking queries itself.
-import { aclTokenOf, refusalOf, tokenRefusal } from "./guard.ts";
+import { aclTokenOf, refusalOf, tokenRefusal } from "./secret-guard.ts";
 import { held } from "./held-watches.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
 import type { AskerPlace } from "../regions.ts";
-import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../settings.ts";
-import { surviving } from "./lost-object.ts";
+import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../worker-variables.ts";
+import { surviving } from "./failed-object-calls.ts";
 import { answerWitness } from "./witness-route.ts";
-import { marking, TOKEN_HEADER } from "../acl-mark.ts";
+import { marking, TOKEN_HEADER } from "../acl-mismatch.ts";
 import { workerConfig } from "./worker-config.ts";
 
 /** The Worker's liveness check. It calls no object, so it costs nothing and reveals nothing. */

@@ -6,8 +6,8 @@ import { connect, isIP, type Socket } from "node:net";
 import { childrenOf } from "../../../src/features/backup/archive/archive.ts";
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
-import { reasonOf } from "../../../src/util/reason-of.ts";
-import { connectTrusted, inTime } from "../tls/connections.ts";
+import { reasonOf } from "../../../src/util/error-reason.ts";
+import { connectTrusted, inTime } from "../tls/outside-connections.ts";
 
 type Reply = Uint8Array | string | null | Reply[];
 type Word = Uint8Array | string;

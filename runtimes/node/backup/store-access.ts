@@ -2,12 +2,12 @@
 // and with everything that the AWS SDKs read.
 import { buffer } from "node:stream/consumers";
 import { awsCredentials, configuredRegion } from "../../cloud/aws-credentials.ts";
-import { readRequired } from "../../cloud/host.ts";
+import { readRequired } from "../../cloud/cloud-host.ts";
 import { processHost } from "../../cloud/process-host.ts";
 import { type Bucket, openBucket } from "../../storage/bucket.ts";
 import type { Sender } from "../../storage/requests.ts";
 import type { Environment } from "../checks/proxy-environment.ts";
-import { httpsFetch, needsOwnFetch, withRedirects } from "../tls/deno-fetch.ts";
+import { httpsFetch, needsOwnFetch, withRedirects } from "../tls/outside-fetch.ts";
 import { machineRoots } from "../tls/machine-authorities.ts";
 
 /** The pauses between them add up to between 3 and 6 seconds. */

@@ -3,7 +3,7 @@
 import type { IncomingMessage, RequestOptions } from "node:http";
 import { setTimeout as pause } from "node:timers/promises";
 import type { CheckOutcome } from "../../../src/check/alias.ts";
-import { scriptOutcome, scriptTimeout, splitAddress } from "../../../src/check/outcome.ts";
+import { scriptOutcome, scriptTimeout, splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { unlessAborted } from "../../../src/host/unless-aborted.ts";
 import { text } from "../../../src/util/bytes.ts";

@@ -1,7 +1,7 @@
 // An OS service check asks systemd for the state of a unit (systemctl(1)). As in Consul, a running service passes, a
 // stopped one is critical, and any other state or a failed query is a warning.
 import type { CheckOutcome } from "../../../src/check/alias.ts";
-import { scriptTimeout } from "../../../src/check/outcome.ts";
+import { scriptTimeout } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { quote } from "../../../src/util/quote.ts";

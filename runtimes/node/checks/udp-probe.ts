@@ -2,7 +2,7 @@
 // such as ICMP's "port unreachable".
 import { once } from "node:events";
 import type { CheckOutcome } from "../../../src/check/alias.ts";
-import { splitAddress } from "../../../src/check/outcome.ts";
+import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { dialReason } from "../dial-error.ts";
 import { sendDatagram, withUdpSocket } from "../udp-socket.ts";

@@ -5,7 +5,7 @@ import type { Entry } from "../../../src/raft/types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import { messageOf } from "../../../src/util/reason-of.ts";
+import { messageOf } from "../../../src/util/error-reason.ts";
 import { type FileSystem, type OpenFile, readAll, writeAll } from "./file-system.ts";
 import { LogDamaged } from "./log-damaged.ts";
 import {

@@ -1,7 +1,7 @@
 // A segment: one file of the log. It begins with a header record, holds zeros where nothing was written yet, and ends
 // with a seal when the next one has taken over. Names are `0000000001.log` and so on, without gaps.
 import { OperationalError } from "../../../src/types/error.ts";
-import { messageOf } from "../../../src/util/reason-of.ts";
+import { messageOf } from "../../../src/util/error-reason.ts";
 import { type FileSystem, writeAll } from "./file-system.ts";
 import { LogDamaged } from "./log-damaged.ts";
 import {

@@ -7,7 +7,7 @@
 import type { LoadedLog, LogBatch, LogStore } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { assert } from "../../../src/util/assert.ts";
-import { messageOf } from "../../../src/util/reason-of.ts";
+import { messageOf } from "../../../src/util/error-reason.ts";
 import { isOutOfDescriptors } from "../spare-descriptors.ts";
 import {
   errorCode,
@@ -19,7 +19,7 @@ import {
   storageError,
   writeAll,
 } from "./file-system.ts";
-import { addToGroup, emptyState, type Group, newGroup } from "./log-group.ts";
+import { addToGroup, emptyState, type Group, newGroup } from "./log-write-batch.ts";
 import {
   encodeRecord,
   type LogState,

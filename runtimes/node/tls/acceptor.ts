@@ -3,8 +3,8 @@
 import type { Socket } from "node:net";
 import { createServer, type Server, type TlsOptions, type TLSSocket } from "node:tls";
 import { tlsReason } from "../dialler.ts";
-import type { TlsAcceptor } from "../listener.ts";
-import type { Certificates, TlsBlock, TlsState } from "./certificates.ts";
+import type { TlsAcceptor } from "../open-port.ts";
+import type { Certificates, TlsBlock, TlsState } from "./certificate-holder.ts";
 
 /** The first byte of a TLS connection. */
 const HANDSHAKE = 0x16;

@@ -8,18 +8,18 @@ import { usesTlsBetweenAgents } from "../../../src/config/tls-config.ts";
 import type { AgentTls, Peers, ReportEvent } from "../../../src/platform.ts";
 import { RefusalLog } from "../../../src/rpc/refusal-log.ts";
 import { callerRefusal, type PeerCredential, PLAIN } from "../../../src/rpc/tls-policy.ts";
-import type { CallSecurity } from "../call-listener.ts";
+import type { CallSecurity } from "../peer-listener.ts";
 import { checkTlsOptions } from "../checks/check-tls.ts";
 import { type Handle, type HttpListener, type HttpListenerOptions, listenHttpWithTls } from "../http.ts";
-import type { TlsAcceptor } from "../listener.ts";
+import type { TlsAcceptor } from "../open-port.ts";
 import { tlsAcceptor } from "./acceptor.ts";
-import { Certificates, type TlsState } from "./certificates.ts";
+import { Certificates, type TlsState } from "./certificate-holder.ts";
 import { IS_NODE } from "./deno-chain.ts";
-import { verifiedFetch } from "./deno-fetch.ts";
+import { verifiedFetch } from "./outside-fetch.ts";
 import { http2Server } from "./http2.ts";
-import { credentialOf, verifiedCertificate } from "./identity.ts";
-import { Outgoing } from "./outgoing.ts";
-import { allowsHttp2 } from "./protocol-options.ts";
+import { credentialOf, verifiedCertificate } from "./peer-identity.ts";
+import { Outgoing } from "./agent-connections.ts";
+import { allowsHttp2 } from "./versions-and-ciphers.ts";
 
 const NOT_HTTPS = "HTTP/1.0 400 Bad Request\r\n\r\nClient sent an HTTP request to an HTTPS server.\n";
 

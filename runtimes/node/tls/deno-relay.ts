@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 import type { Environment } from "../checks/proxy-environment.ts";
-import { connectToUrl } from "./connections.ts";
+import { connectToUrl } from "./outside-connections.ts";
 
 /** The part of https://docs.deno.com/api/deno/~/Deno.createHttpClient that is used here. */
 declare const Deno: {

@@ -5,11 +5,11 @@ import type { Socket } from "node:net";
 import type { Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
-import { bodyChunks, endedEarly } from "../body-chunks.ts";
+import { bodyChunks, endedEarly } from "../stream-request.ts";
 import { WriteTimeout } from "../connection-limits.ts";
 import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
-import { percentEncoded } from "../raw-targets.ts";
-import { pump } from "../stream-body.ts";
+import { percentEncoded } from "../non-ascii-urls.ts";
+import { pump } from "../stream-reply.ts";
 
 /** Concurrent requests per connection, as in Go. */
 const STREAMS_MAX = 250;

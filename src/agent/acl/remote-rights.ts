@@ -1,7 +1,7 @@
 // Caches rights that another agent resolves. A client agent asks a server, and a secondary datacenter asks the primary.
 // Rights are cached for their time to live. If no server answers, `down_policy` decides.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/acl
-import { aclNotFound } from "../../acl/refusal.ts";
+import { aclNotFound } from "../../acl/permission-denied.ts";
 import { ALLOW_ALL, defaultRules, DENY_ALL, type RuleSet } from "../../acl/rule-set.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import { isSilence } from "../../rpc/kept-answer.ts";

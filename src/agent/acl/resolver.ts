@@ -1,26 +1,26 @@
 // Turns tokens into rights for the gate. It picks the source: the `agent_recovery` token, the server's own store, or
 // another agent. See DESIGN.md.
 import { agentRecoveryAccessor, ANONYMOUS_ACCESSOR_ID, ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
-import { aclNotBootstrapped, aclNotFound } from "../../acl/refusal.ts";
+import { aclNotBootstrapped, aclNotFound } from "../../acl/permission-denied.ts";
 import { ACL_LEVEL, type Asker, type Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
 import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Platform } from "../../platform.ts";
 import { noLeader } from "../../rpc/errors.ts";
-import type { RightsResolver, RightsUse } from "../../rpc/gate.ts";
+import type { RightsResolver, RightsUse } from "../../rpc/acl-gate.ts";
 import type { Server } from "../../server/server.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { Counter, Meter, Sample } from "../../util/instrument.ts";
+import type { Counter, Meter, Sample } from "../../util/metric-instruments.ts";
 import { seedOf } from "../../util/random.ts";
-import type { Logs } from "../telemetry/logs.ts";
-import type { AgentTokens } from "../tokens.ts";
+import type { Logs } from "../telemetry/logger.ts";
+import type { AgentTokens } from "../agent-tokens.ts";
 import { INACTIVE_ACCESSOR, RemoteRights } from "./remote-rights.ts";
 import { isSameSecret } from "./secret-cache.ts";
 import { StoreRights } from "./store-rights.ts";
 import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";
-import { UnloadedRights } from "./unloaded-rights.ts";
+import { UnloadedRights } from "./rights-before-catch-up.ts";
 import { AclWarnings } from "./warnings.ts";
 
 /** Consul's names for its built-in rule sets. They are never tokens. */

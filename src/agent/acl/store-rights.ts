@@ -3,7 +3,7 @@
 import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
 import { ChangeSignal } from "../../rpc/change-signal.ts";
 import type { Server } from "../../server/server.ts";
-import type { Read } from "../../state/read.ts";
+import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { aclTokenTopic } from "../../state/tables/acl-tokens.ts";
 import { FEDERATION_TOPIC } from "../../state/tables/federation.ts";
@@ -11,7 +11,7 @@ import type { AclGrants, AclLink, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { SecretCache } from "./secret-cache.ts";
 import type { ResolvedToken, TokenRights } from "./token-rights.ts";
-import { mayRevoke } from "./unloaded-rights.ts";
+import { mayRevoke } from "./rights-before-catch-up.ts";
 
 const TOKENS_MAX = 16_384;
 /** How long a request with an unknown token waits for a lagging follower. */

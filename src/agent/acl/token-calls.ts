@@ -1,8 +1,8 @@
 // The call by which an agent has a server resolve a token.
-import { aclNotFound } from "../../acl/refusal.ts";
+import { aclNotFound } from "../../acl/permission-denied.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
-import { unknownEndpoint } from "../../rpc/call.ts";
+import { unknownEndpoint } from "../../rpc/forward-request.ts";
 import { newRequest, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -1,6 +1,6 @@
 // The rights of one token: its compiled rules, and how long they are valid.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { permissionDenied } from "../../acl/refusal.ts";
+import { permissionDenied } from "../../acl/permission-denied.ts";
 import type { Access, Need, Resource, Rights } from "../../acl/rights.ts";
 import type { RuleSet } from "../../acl/rule-set.ts";
 import type { TokenRecords } from "../../acl/rule-sources.ts";

@@ -2,7 +2,7 @@
 import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import type { Timers } from "../../host/timers.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 
 const REPEAT_MS = 60_000;
 

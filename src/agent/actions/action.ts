@@ -1,6 +1,6 @@
 // What the actions of an agent have in common.
 import type { Need, Rights } from "../../acl/rights.ts";
-import { keep } from "../../endpoint/visible.ts";
+import { keep } from "../../endpoint/acl-filter.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";

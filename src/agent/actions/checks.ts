@@ -1,13 +1,13 @@
 // Actions on the agent's own checks: https://developer.hashicorp.com/consul/api-docs/agent/check
 import { type Need, toWrite } from "../../acl/rights.ts";
 import type { CheckDefinition } from "../../config/definitions/check-definition.ts";
-import { checkOwner } from "../../endpoint/catalog-needs.ts";
+import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-view.ts";
 import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
-import { checkIdNeeds, tokenToStore } from "./registration-needs.ts";
+import { checkIdNeeds, tokenToStore } from "./registration-permissions.ts";
 import { localServiceNeeds } from "./services.ts";
 
 type ShownCheck = ReturnType<typeof agentChecks>[string];

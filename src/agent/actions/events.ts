@@ -3,9 +3,9 @@ import { toWrite } from "../../acl/rights.ts";
 import { encode } from "../../codec/value.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import { OperationalError } from "../../types/error.ts";
-import { decodeEvent, encodeEvent, type ReceivedEvent, USER_EVENT } from "../events.ts";
+import { decodeEvent, encodeEvent, type ReceivedEvent, USER_EVENT } from "../recent-user-events.ts";
 import { type AgentAction, type Listing, LOCAL_READ, visibleRows } from "./action.ts";
-import { untilChanged } from "./local-wait.ts";
+import { untilChanged } from "./local-blocking-reads.ts";
 
 /** Sends an event to every agent of a datacenter. */
 export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {

@@ -2,11 +2,11 @@
 // permissions. The agent checks because it cannot tell who is calling. The server checks because the agent may have
 // ACLs off.
 import { type Need, toWrite } from "../../acl/rights.ts";
-import { callAction } from "../../rpc/call.ts";
+import { callAction } from "../../rpc/forward-request.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import type { Peer } from "../../rpc/peer-door.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
-import { fold } from "../../state/key.ts";
+import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
 import { type AgentAction, LOCAL_WRITE } from "./action.ts";

@@ -2,15 +2,15 @@
 import { type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AgentMember } from "../../client/types.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
-import { seesNode } from "../../endpoint/visible.ts";
+import { seesNode } from "../../endpoint/acl-filter.ts";
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import type { Agent } from "../agent.ts";
 import { shownMember } from "../pool/member-tags.ts";
-import type { Logs } from "../telemetry/logs.ts";
+import type { Logs } from "../telemetry/logger.ts";
 import type { Metrics } from "../telemetry/metrics.ts";
-import { describeAgent, statistics } from "../telemetry/self.ts";
-import { tokenKind } from "../tokens.ts";
+import { describeAgent, statistics } from "../telemetry/agent-self-reply.ts";
+import { tokenKind } from "../agent-tokens.ts";
 import { type AgentAction, type Listing, LOCAL_READ, LOCAL_WRITE, visibleRows } from "./action.ts";
 
 const readsAgent = (_args: unknown, { config }: Agent): Need[] => [toRead("agent", config.nodeName)];

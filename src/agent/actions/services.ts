@@ -2,12 +2,12 @@
 import { type Access, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
-import { seesService } from "../../endpoint/visible.ts";
+import { seesService } from "../../endpoint/acl-filter.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Agent } from "../agent.ts";
 import { agentServices, type hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
 import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
-import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-needs.ts";
+import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-permissions.ts";
 import { readLocalService } from "./service-read.ts";
 
 type ShownService = ReturnType<typeof agentServices>[string];

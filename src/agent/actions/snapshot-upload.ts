@@ -3,7 +3,7 @@
 import { toWrite } from "../../acl/rights.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { BlobWriter } from "../../platform.ts";
-import { unknownEndpoint } from "../../rpc/call.ts";
+import { unknownEndpoint } from "../../rpc/forward-request.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { STAGED_PREFIX } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -1,6 +1,6 @@
 // Connects the DNS service to an agent: its settings, its token, its route and its metrics.
 import type { AgentConfig } from "../../config/config-types.ts";
-import { DnsService } from "../../dns/service.ts";
+import { DnsService } from "../../dns/dns-service.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
 import { type DnsAgent, dnsSource, type ExtraLookups } from "./dns-source.ts";

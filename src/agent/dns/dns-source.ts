@@ -10,17 +10,17 @@ import type {
 import { catalogNode, catalogNodeByAddress, catalogServiceByAddress } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { healthService } from "../../endpoint/health.ts";
-import { queryExecute, type QueryExecution } from "../../endpoint/query.ts";
+import { queryExecute, type QueryExecution } from "../../endpoint/prepared-query.ts";
 import type { Answer, QueryOptions } from "../../rpc/answer.ts";
 import { newRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
-import type { Meter } from "../../util/instrument.ts";
+import type { Meter } from "../../util/metric-instruments.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import { executeQuery } from "../serving/prepared-queries.ts";
-import type { AgentTokens } from "../tokens.ts";
+import type { AgentTokens } from "../agent-tokens.ts";
 
 const MS_PER_SECOND = 1000;
 /** Resolvers give up after 5 s (resolv.conf(5)). Failing earlier lets them try another server. */

@@ -1,7 +1,7 @@
 // Records DNS query latency under Consul's metric names. Queries forwarded to a recursor are not counted.
-import { TYPE } from "../../dns/record.ts";
-import type { DnsService } from "../../dns/service.ts";
-import type { Meter, Sample } from "../../util/instrument.ts";
+import { TYPE } from "../../dns/record-types.ts";
+import type { DnsService } from "../../dns/dns-service.ts";
+import type { Meter, Sample } from "../../util/metric-instruments.ts";
 
 /** Measures the latency of a DNS service. */
 export class DnsTiming {

@@ -11,7 +11,7 @@ import { OperationalError } from "../../types/error.ts";
 import { assert } from "../../util/assert.ts";
 import { decodeBase64, encodeBase64 } from "../../util/base64.ts";
 import { equal, text, utf8 } from "../../util/bytes.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 
 /** The keyring file, in Serf's format: a JSON array of base64 keys, primary key first. */
 const KEYRING_BLOB = "serf/local.keyring";

@@ -1,7 +1,7 @@
 // Calls to any member of the LAN pool. A client agent has no server port, so the call travels inside a query on the
 // pool's path, like a keyring operation. The gossip key and `verify_gossip` protect it.
 import type { Peers } from "../../platform.ts";
-import { FORWARD_PATH } from "../../rpc/call.ts";
+import { FORWARD_PATH } from "../../rpc/forward-request.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";

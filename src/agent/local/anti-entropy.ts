@@ -8,7 +8,7 @@ import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts"
 import { OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import {
   type CatalogNode,
   compare,

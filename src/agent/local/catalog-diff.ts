@@ -3,7 +3,7 @@
 // `consul` service, the `serfHealth` check, and the tags of a service with EnableTagOverride.
 // https://developer.hashicorp.com/consul/docs/concept/consistency (anti-entropy)
 import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts";
-import { sameData } from "../../state/equal.ts";
+import { sameData } from "../../state/deep-equal.ts";
 import type { HealthCheck, Node, NodeService, ServiceAddress } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
 import { SERVICE_FIELDS, type ServiceContent } from "../../util/catalog-fields.ts";

@@ -11,15 +11,15 @@ import {
   splitAddress,
   tcpFailure,
   tcpSuccess,
-} from "../../check/outcome.ts";
-import { withoutPasswords } from "../../check/passwords.ts";
+} from "../../check/probe-outcome.ts";
+import { withoutPasswords } from "../../check/mask-passwords.ts";
 import type { CheckSpec, SystemCheckSpec } from "../../check/spec.ts";
 import type { Timers } from "../../host/timers.ts";
 import { inTime, unlessAborted } from "../../host/unless-aborted.ts";
 import type { Platform } from "../../platform.ts";
 import { unreachable } from "../../util/assert.ts";
 import { text } from "../../util/bytes.ts";
-import { reasonOf } from "../../util/reason-of.ts";
+import { reasonOf } from "../../util/error-reason.ts";
 import { exchange } from "../http-exchange.ts";
 
 /** The result of one probe. */

@@ -2,10 +2,10 @@
 import type { Rights } from "../../acl/rights.ts";
 import { catalogDeregister, catalogNodeServices, catalogRegister } from "../../endpoint/catalog.ts";
 import { healthNode } from "../../endpoint/health.ts";
-import type { Gate } from "../../rpc/gate.ts";
+import type { Gate } from "../../rpc/acl-gate.ts";
 import { askedBy, newRequest, onAbort, type Origin, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { AgentTokens } from "../tokens.ts";
+import type { AgentTokens } from "../agent-tokens.ts";
 import type { CatalogClient } from "./anti-entropy.ts";
 import { tokenFor } from "./catalog-diff.ts";
 import type { AliasQuery } from "./check-runner.ts";

@@ -17,7 +17,7 @@ import {
   nullable,
   object,
   string,
-} from "../../util/decode.ts";
+} from "../../util/decode-json.ts";
 import { hex, text, utf8 } from "../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../util/json.ts";
 import type { LocalCheck, LocalService } from "./local-state.ts";

@@ -8,10 +8,10 @@ import type { Blobs, Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
-import type { Decoder } from "../../util/decode.ts";
-import { messageOf } from "../../util/reason-of.ts";
+import type { Decoder } from "../../util/decode-json.ts";
+import { messageOf } from "../../util/error-reason.ts";
 import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import {
   decodeRecord,
   encodeCheck,

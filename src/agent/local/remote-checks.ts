@@ -11,14 +11,14 @@ import {
   CHECKER_TASKS_MAX,
 } from "../../check/checker-orders.ts";
 import { type CheckSpec, isSameSpec } from "../../check/spec.ts";
-import { isUneasy, type RegionReport, verdict } from "../../check/verdict.ts";
+import { isUneasy, type RegionReport, verdict } from "../../check/region-verdict.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Checkers, Platform, StoredTable } from "../../platform.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { text, utf8 } from "../../util/bytes.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 
 /** Dependencies of `RemoteChecks`. */
 export interface RemoteChecksOptions {

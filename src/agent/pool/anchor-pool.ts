@@ -15,7 +15,7 @@ import { isUuid, text, utf8 } from "../../util/bytes.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
 import { CLOSED, decodeLeafMessage, encodeMessage, type AnchorMessage, type LeafRecord } from "./leaf-messages.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import { MEMBER_VERSIONS } from "./member-tags.ts";
 import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
 

@@ -7,9 +7,9 @@ import type { AgentBasics } from "../agent-options.ts";
 import { CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
 import { serversOfBefore } from "./known-servers.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import { memberTags, serverTags } from "./member-tags.ts";
-import { ServerSeeker } from "./server-seeker.ts";
+import { ServerSeeker } from "./rejoin-without-server.ts";
 
 /** The parts of the agent that `ClientCluster` uses. */
 export interface ClusteredAgent extends AgentBasics {

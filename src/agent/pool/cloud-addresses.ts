@@ -4,7 +4,7 @@ import type { RetryJoin } from "../../config/config-types.ts";
 import type { JoinFailure } from "../../gossip/types.ts";
 import type { Platform } from "../../platform.ts";
 import { backoffMs } from "../../util/backoff.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 
 /** The parts of the platform that lookups use. */
 export type CloudPlatform = Pick<Platform, "now" | "discover">;

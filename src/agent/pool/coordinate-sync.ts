@@ -11,8 +11,8 @@ import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
-import type { Logger } from "../telemetry/logs.ts";
-import type { AgentTokens } from "../tokens.ts";
+import type { Logger } from "../telemetry/logger.ts";
+import type { AgentTokens } from "../agent-tokens.ts";
 
 /** Dependencies of `CoordinateSync`. */
 export interface CoordinateSyncOptions {

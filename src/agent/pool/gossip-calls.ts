@@ -6,7 +6,7 @@ import type { Peers, Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { decodeReply } from "../../rpc/envelope.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import type { PoolInstruments } from "./gossip-metrics.ts";
 import { openAnswer, type PoolScope, requestHead } from "./datacenter-label.ts";
 

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
 import type { Gossip } from "../../gossip/gossip.ts";
 import type { MemberEventKind, Request } from "../../gossip/types.ts";
-import type { Counter, Labels, Meter, Sample } from "../../util/instrument.ts";
+import type { Counter, Labels, Meter, Sample } from "../../util/metric-instruments.ts";
 
 /** A member flaps if it returns within this time after it failed. */
 const FLAP_MS = 60_000;

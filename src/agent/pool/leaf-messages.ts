@@ -3,7 +3,18 @@
 // anchor's platform answers with `pong` even during hibernation.
 import type { MemberEventKind, MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
-import { bool, bytes, decode, DecodeError, type Decoder, int, list, map, object, string } from "../../util/decode.ts";
+import {
+  bool,
+  bytes,
+  decode,
+  DecodeError,
+  type Decoder,
+  int,
+  list,
+  map,
+  object,
+  string,
+} from "../../util/decode-json.ts";
 
 /** Where a leaf opens its WebSocket. */
 export const LEAF_PATH = "/rpc/1/leaf";

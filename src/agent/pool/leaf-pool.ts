@@ -4,7 +4,7 @@ import type { RetryJoin } from "../../config/config-types.ts";
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import { PING_PATH } from "../../rpc/call.ts";
+import { PING_PATH } from "../../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
@@ -13,7 +13,7 @@ import { Random, seedOf } from "../../util/random.ts";
 import { byName, LAN_PATH, type LanPool, poolStatistics } from "./lan-pool.ts";
 import { LeafLink } from "./leaf-link.ts";
 import { type AnchorMessage, CLOSED, LEAF_PATH, type LeafMessage } from "./leaf-messages.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import { Joiner, type JoinResult } from "./retry-join.ts";
 import { EVENT_WORDS, type PoolListener, type PoolOptions } from "./gossip-pool.ts";
 

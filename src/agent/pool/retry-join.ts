@@ -1,5 +1,5 @@
 // Joins a pool with retries, through `retry_join` or the members saved before a restart (Serf's rejoin). A join
-// succeeds once any address replies. If that agent knows no server either, server-seeker.ts keeps looking.
+// succeeds once any address replies. If that agent knows no server either, rejoin-without-server.ts keeps looking.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/join
 import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import type { RetryJoin } from "../../config/config-types.ts";
@@ -10,7 +10,7 @@ import { OperationalError } from "../../types/error.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import type { Random } from "../../util/random.ts";
 import { shuffled } from "../../util/shuffle.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import type { PoolKind } from "./datacenter-label.ts";
 import type { PoolMemory } from "./saved-members.ts";
 

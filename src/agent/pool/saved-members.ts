@@ -4,7 +4,7 @@ import { LAMPORT_TIME_MAX } from "../../gossip/lamport.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 
 /** The saved state of a pool. */
 export interface PoolMemory {

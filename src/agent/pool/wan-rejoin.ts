@@ -6,7 +6,7 @@ import { isCloudEntry } from "../../config/cloud-join.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import { joinError, type JoinResult } from "./retry-join.ts";
 import type { PoolMemory } from "./saved-members.ts";
 

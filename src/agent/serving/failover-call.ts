@@ -1,9 +1,9 @@
 // The action behind the failover of prepared queries.
 import type { Asker } from "../../acl/rights.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
-import type { FailoverArgs, FailoverResult } from "../../endpoint/failover.ts";
-import { withoutSecrets } from "../../endpoint/query-needs.ts";
-import { queryExecute, queryExplain } from "../../endpoint/query.ts";
+import type { FailoverArgs, FailoverResult } from "../../endpoint/failover-messages.ts";
+import { withoutSecrets } from "../../endpoint/prepared-query-permissions.ts";
+import { queryExecute, queryExplain } from "../../endpoint/prepared-query.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
 import { askedBy, newRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";

@@ -1,7 +1,7 @@
 // A server's answers to the requests that other agents forward, on its own port and behind its gateway.
-import { OpenAnswers } from "../../rpc/call-pages.ts";
-import { type CallServer, serveCalls } from "../../rpc/call-server.ts";
-import type { Gate } from "../../rpc/gate.ts";
+import { OpenAnswers } from "../../rpc/forward-in-pages.ts";
+import { type CallServer, serveCalls } from "../../rpc/serve-forwarded.ts";
+import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Peer } from "../../rpc/peer-door.ts";
 import type { AnyRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";

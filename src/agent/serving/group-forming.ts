@@ -12,9 +12,9 @@ import { ClusterId } from "../pool/cluster-id.ts";
 import { serversOf } from "../pool/known-servers.ts";
 import { serverAddress, splitHostPort } from "../pool/member-address.ts";
 import { catalogMember } from "../pool/member-tags.ts";
-import { ServerSeeker } from "../pool/server-seeker.ts";
-import { BootstrapDirectory } from "./bootstrap-directory.ts";
-import { Founders } from "./founders.ts";
+import { ServerSeeker } from "../pool/rejoin-without-server.ts";
+import { BootstrapDirectory } from "./bootstrap-polling.ts";
+import { Founders } from "./founding-servers.ts";
 import { GroupLevel, wantedLevel } from "./group-level.ts";
 import { WitnessEnlistment } from "./witness-enlistment.ts";
 

@@ -2,17 +2,17 @@
 // the query's other datacenters in order. A slow one does not block the next. The first answer with instances wins.
 import { catalogNodeByAddress } from "../../endpoint/catalog.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
-import type { FailoverResult } from "../../endpoint/failover.ts";
-import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoint/query-failover.ts";
-import type { ExecuteArgs, QueryExecution } from "../../endpoint/query.ts";
+import type { FailoverResult } from "../../endpoint/failover-messages.ts";
+import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoint/prepared-query-failover.ts";
+import type { ExecuteArgs, QueryExecution } from "../../endpoint/prepared-query.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, unshared } from "../../rpc/answer.ts";
 import type { DatacenterRouter } from "../../rpc/datacenter-router.ts";
 import { newRequest, type QueryRequest, READ_NOW, READ_STALE } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
-import type { InstanceHealth } from "../../state/read.ts";
+import type { InstanceHealth } from "../../state/read-results.ts";
 import { andThen } from "../../util/and-then.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import { type Failover, queryFailover } from "./failover-call.ts";
 
 /** How long to wait for a datacenter before also asking the next one. */

@@ -4,7 +4,7 @@ import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { HostFacts } from "../../platform.ts";
 import type { Server } from "../../server/server.ts";
-import type { GaugeSource, Labels } from "../../util/instrument.ts";
+import type { GaugeSource, Labels } from "../../util/metric-instruments.ts";
 import { CONSUL_VERSION } from "../../version.ts";
 
 /** The parts of an agent that the gauges read. */

@@ -1,8 +1,8 @@
 // Metrics that every agent has.
 import type { Timers } from "../../host/timers.ts";
-import { turnsOf } from "../../host/turns.ts";
-import type { Counter, Meter, Sample } from "../../util/instrument.ts";
-import type { Logger } from "./logs.ts";
+import { turnsOf } from "../../host/long-work-turns.ts";
+import type { Counter, Meter, Sample } from "../../util/metric-instruments.ts";
+import type { Logger } from "./logger.ts";
 
 const SERVERS_MAX = 64;
 const SLOW_LOG_INTERVAL_MS = 10_000;

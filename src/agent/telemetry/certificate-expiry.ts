@@ -1,7 +1,7 @@
 // Reports when certificates expire, as gauges and in the log. `telemetry.certificate` configures it.
 import type { Timer } from "../../host/timers.ts";
 import type { CertificateExpiry } from "../../platform.ts";
-import type { GaugeSource } from "../../util/instrument.ts";
+import type { GaugeSource } from "../../util/metric-instruments.ts";
 import type { TelemetryAgent } from "./telemetry-agent.ts";
 
 const HOUR_MS = 3_600_000;

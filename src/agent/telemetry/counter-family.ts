@@ -1,6 +1,6 @@
 // Counters with labels that clients choose, such as service names. Their number and size are bounded.
 import { text, utf8 } from "../../util/bytes.ts";
-import { Counter, type CounterFamily, type Labels, Sample } from "../../util/instrument.ts";
+import { Counter, type CounterFamily, type Labels, Sample } from "../../util/metric-instruments.ts";
 
 /** The label value of everything that has no series of its own. */
 const OVERFLOW = "_other";

@@ -1,6 +1,6 @@
 // The gauges of `telemetry.enable_host_metrics`. They are read in the background, so a hung disk blocks nothing.
 import type { HostUsage } from "../../platform.ts";
-import type { GaugeSource, Labels } from "../../util/instrument.ts";
+import type { GaugeSource, Labels } from "../../util/metric-instruments.ts";
 import type { TelemetryAgent } from "./telemetry-agent.ts";
 
 type Gauge = Parameters<GaugeSource>[0];

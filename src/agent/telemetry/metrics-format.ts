@@ -2,7 +2,7 @@
 // https://prometheus.io/docs/instrumenting/exposition_formats/
 import type { UserMap } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
-import type { Figures, Labels, Sample } from "../../util/instrument.ts";
+import type { Figures, Labels, Sample } from "../../util/metric-instruments.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import type { Series } from "./counter-family.ts";
 import type { GaugeReading, Interval, Metrics } from "./metrics.ts";

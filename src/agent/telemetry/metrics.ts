@@ -13,7 +13,7 @@ import {
   type Labels,
   type Meter,
   Sample,
-} from "../../util/instrument.ts";
+} from "../../util/metric-instruments.ts";
 import { BoundedFamily, type Series } from "./counter-family.ts";
 
 /** The length of an aggregation interval. */

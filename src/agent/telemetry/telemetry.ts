@@ -2,7 +2,7 @@
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { EngineFacts } from "../../platform.ts";
 import { nsPerMs } from "../../util/duration.ts";
-import { pollShare } from "../../util/instrument.ts";
+import { pollShare } from "../../util/metric-instruments.ts";
 import { ExpiryMonitor } from "./certificate-expiry.ts";
 import type { Sinks } from "./sinks/sinks.ts";
 import type { TelemetryAgent } from "./telemetry-agent.ts";

@@ -3,12 +3,12 @@
 // wrong name gets no requests. No pings are sent if either side hibernates. Requests then detect failures.
 import type { RemoteDatacenter } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { PING_PATH } from "../../rpc/call.ts";
+import { PING_PATH } from "../../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { KnownDatacenter } from "../../rpc/datacenter-router.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import type { Random } from "../../util/random.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import type { Logger } from "../telemetry/logger.ts";
 
 /** Dependencies of `Gateways`. */
 export interface GatewaysOptions {

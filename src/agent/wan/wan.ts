@@ -12,7 +12,7 @@ import type { KnownServer } from "../../rpc/datacenter-servers.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate, UserMap } from "../../types/records.ts";
-import type { Counter, Labels, Meter } from "../../util/instrument.ts";
+import type { Counter, Labels, Meter } from "../../util/metric-instruments.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { Random } from "../../util/random.ts";
 import { distance, HEIGHT_MIN, ORIGIN } from "../../util/vivaldi.ts";
@@ -23,7 +23,7 @@ import { splitHostPort } from "../pool/member-address.ts";
 import { serverTags, shownMember } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import type { JoinResult } from "../pool/retry-join.ts";
-import type { Logs } from "../telemetry/logs.ts";
+import type { Logs } from "../telemetry/logger.ts";
 import { Gateways } from "./gateways.ts";
 
 /** Dependencies of `Wan`. */

@@ -2,7 +2,7 @@
 // the same shape as in the `watch` command.
 // https://developer.hashicorp.com/consul/docs/automate/watch
 import type { Read } from "../../client/transport.ts";
-import type { Watched } from "../../client/watch.ts";
+import type { Watched } from "../../client/blocking-watch.ts";
 import type { WatchDefinition } from "../../config/definitions/watch-definition.ts";
 import { catalogNodes, catalogServices, tagsByService } from "../../endpoint/catalog.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
@@ -16,7 +16,7 @@ import { OperationalError } from "../../types/error.ts";
 import type { KVEntry } from "../../types/records.ts";
 import { eventList } from "../actions/events.ts";
 import { localServiceGet } from "../actions/services.ts";
-import type { AgentTokens } from "../tokens.ts";
+import type { AgentTokens } from "../agent-tokens.ts";
 
 /** The data sources for watches. */
 export interface WatchSource {

@@ -1,12 +1,12 @@
 // Runs the configured watches. Each calls its handler once at the start and then on every change, one call at a time.
-// The retry loop is in client/watch.ts, shared with the `watch` command.
-import { watch as changesOf } from "../../client/watch.ts";
+// The retry loop is in client/blocking-watch.ts, shared with the `watch` command.
+import { watch as changesOf } from "../../client/blocking-watch.ts";
 import { hidePasswords } from "../../config/definitions/definition-display.ts";
 import type { WatchDefinition, WatchHandler } from "../../config/definitions/watch-definition.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { reasonOf } from "../../util/reason-of.ts";
-import type { Logger } from "../telemetry/logs.ts";
+import { reasonOf } from "../../util/error-reason.ts";
+import type { Logger } from "../telemetry/logger.ts";
 import { callHandler, type HandlerMeans } from "./watch-handler.ts";
 import { watchedRead, type WatchSource } from "./watch-query.ts";
 

@@ -2,7 +2,7 @@
 import type { Client } from "../../client/client.ts";
 import type { Command, Invocation } from "../command.ts";
 import { attempt } from "../error-text.ts";
-import { printableLine } from "../printable.ts";
+import { printableLine } from "../escape-control-characters.ts";
 import { wideColumns } from "../table.ts";
 
 export const catalogServices: Command = {

@@ -3,7 +3,7 @@ import type { KeyValue } from "../../client/types.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import type { Command } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
-import { printable } from "../printable.ts";
+import { printable } from "../escape-control-characters.ts";
 import { withoutSlash } from "./kv-get.ts";
 
 export const kvExport: Command = {

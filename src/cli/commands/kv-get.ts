@@ -4,7 +4,7 @@ import { encodeBase64 } from "../../util/base64.ts";
 import { text } from "../../util/bytes.ts";
 import { CliError, type Command, type Invocation } from "../command.ts";
 import { readTree } from "../kv-tree.ts";
-import { printableLine } from "../printable.ts";
+import { printableLine } from "../escape-control-characters.ts";
 import { wideColumns } from "../table.ts";
 
 export const kvGet: Command = {

@@ -4,7 +4,7 @@ import type { Lock, LockOptions } from "../../client/lock.ts";
 import { acquireLock } from "../../client/lock.ts";
 import { acquireSemaphore } from "../../client/semaphore.ts";
 import { nsPerMs } from "../../util/duration.ts";
-import { childEnv, commandLine } from "../child.ts";
+import { childEnv, commandLine } from "../child-process.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";

@@ -2,7 +2,7 @@
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
-import { printableLine } from "../printable.ts";
+import { printableLine } from "../escape-control-characters.ts";
 
 const nodeCheck = "_node_maintenance";
 const serviceCheckPrefix = "_service_maintenance:";

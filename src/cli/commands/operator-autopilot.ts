@@ -5,7 +5,7 @@ import { formatDuration } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { CliError, type Command } from "../command.ts";
 import { attempt } from "../error-text.ts";
-import { printableLine } from "../printable.ts";
+import { printableLine } from "../escape-control-characters.ts";
 
 const getConfig: Command = {
   name: "operator autopilot get-config",

@@ -1,7 +1,7 @@
 // `snapshot inspect`: summarises a snapshot file without contacting a cluster.
-import { startsAsFrames } from "../../codec/frame.ts";
+import { startsAsFrames } from "../../codec/snapshot-frame.ts";
 import { encode } from "../../codec/value.ts";
-import { unpackSnapshotFile } from "../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { TABLES } from "../../state/schema.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";

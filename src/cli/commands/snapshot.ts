@@ -1,6 +1,6 @@
 // `snapshot`: saves, restores and inspects snapshot files.
 import type { Client } from "../../client/client.ts";
-import { unpackSnapshotFile } from "../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
 import type { Command, Invocation } from "../command.ts";
@@ -8,7 +8,7 @@ import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 import { adviseAfterRestore, warnOfReplication } from "../restore-warning.ts";
 import { openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
-import { isPlace, localPath, writePlace } from "../snapshot-place.ts";
+import { isPlace, localPath, writePlace } from "../snapshot-url.ts";
 import { snapshotInspect } from "./snapshot-inspect.ts";
 
 const nameParts = ["version", "dc", "node", "status"];

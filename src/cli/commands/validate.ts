@@ -58,7 +58,7 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   if ("errors" in result) throw new CliError(result.errors.join("\n"));
   for (const feature of await call.features.all()) await feature.validate?.(result.config);
   // Loaded on first use, because it brings parts of the agent with it.
-  const { checkStart } = await import("../start-faults.ts");
+  const { checkStart } = await import("../validate-start.ts");
   warnings.push(...(await checkStart(call.io, result.config)));
   if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
     warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));

@@ -2,12 +2,12 @@
 // https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
 import type { Client } from "../../client/client.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
-import { watch as watchChanges, type Watched } from "../../client/watch.ts";
-import { type FlagValues, parseBool } from "../../config/flags.ts";
+import { watch as watchChanges, type Watched } from "../../client/blocking-watch.ts";
+import { type FlagValues, parseBool } from "../../config/flag-parser.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { stringifyJson } from "../../util/json.ts";
-import { childEnv, commandLine } from "../child.ts";
+import { childEnv, commandLine } from "../child-process.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
 

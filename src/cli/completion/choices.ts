@@ -1,5 +1,5 @@
 // Derives from the command table what a shell can offer after each command.
-import type { FlagSpec } from "../../config/flags.ts";
+import type { FlagSpec } from "../../config/flag-parser.ts";
 import { type Command, program } from "../command.ts";
 import { flagsOf } from "../help.ts";
 

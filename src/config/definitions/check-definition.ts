@@ -1,7 +1,7 @@
 // Decodes health check definitions from files and requests.
 // https://developer.hashicorp.com/consul/docs/reference/service/health-check
-import { bool, duration, int, list, map, mapped, object, optional, string } from "../../util/decode.ts";
-import type { Decoded, Decoder } from "../../util/decode.ts";
+import { bool, duration, int, list, map, mapped, object, optional, string } from "../../util/decode-json.ts";
+import type { Decoded, Decoder } from "../../util/decode-json.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 import type { CheckStatus, UserMap } from "../../types/records.ts";

@@ -1,5 +1,5 @@
 // Helpers shared by the service, check and proxy decoders: both spellings of field names, and Consul's error formats.
-import { decode, DecodeError, type Decoder, list, madeOf } from "../../util/decode.ts";
+import { decode, DecodeError, type Decoder, list, madeOf } from "../../util/decode-json.ts";
 import { OperationalError } from "../../types/error.ts";
 
 /** Where a definition comes from: a request body, or a file read by the agent or by `services register`. */

@@ -3,7 +3,17 @@
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
-import { bool, type Decoder, int, madeOf, mapped, object, type ObjectOptions, raw, string } from "../../util/decode.ts";
+import {
+  bool,
+  type Decoder,
+  int,
+  madeOf,
+  mapped,
+  object,
+  type ObjectOptions,
+  raw,
+  string,
+} from "../../util/decode-json.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import type { ServicePort, UserMap } from "../../types/records.ts";
 import { blocks, strictFields } from "./definition-decoder.ts";

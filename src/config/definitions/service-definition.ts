@@ -13,7 +13,7 @@ import {
   optional,
   raw,
   string,
-} from "../../util/decode.ts";
+} from "../../util/decode-json.ts";
 import { isUnspecified, parseIp } from "../../util/ip-address.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -27,7 +27,7 @@ import {
   invalid,
   strictFields,
 } from "./definition-decoder.ts";
-import { serviceMetadataFault } from "../metadata.ts";
+import { serviceMetadataFault } from "../metadata-rules.ts";
 import {
   gatewayProxyFaults,
   type ProxyDefinition,

@@ -8,7 +8,7 @@ function all(support: Support, rows: readonly Row[]): readonly Row[] {
   return rows;
 }
 
-/** Validated, then ignored with a warning. unused-keys.ts gives the reasons. */
+/** Validated, then ignored with a warning. unused-key-reasons.ts gives the reasons. */
 const accepted = all("accepted", [
   int("ports.proxy_min_port", { default: 20_000 }),
   int("ports.proxy_max_port", { default: 20_255 }),

@@ -4,7 +4,7 @@ import { policyHash } from "../../acl/hash.ts";
 import type { Rights } from "../../acl/rights.ts";
 import { previewTemplate } from "../../acl/templates.ts";
 import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
-import { fold } from "../../state/key.ts";
+import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -4,7 +4,7 @@ import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID, RESERVED_ID_PREFIX } from 
 import { tokenHash } from "../../acl/hash.ts";
 import { nothingToDelete } from "../../state/acl/rows.ts";
 import { bootstrapRefusal } from "../../state/acl/tokens.ts";
-import { fold } from "../../state/key.ts";
+import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -17,7 +17,7 @@ import type { ForPrimary } from "../federation.ts";
 import { aclCommand, invalidAcl, requireAclId } from "./endpoint.ts";
 import { type LinkedGrants, resolveGrants, withCurrentLinks } from "./links.ts";
 import { isInReach } from "./token-reads.ts";
-import { requireLocalTokens } from "./view.ts";
+import { requireLocalTokens } from "./server-view.ts";
 
 /** The shortest lifetime of a token. */
 export const TOKEN_TTL_MIN_MS = 60_000;

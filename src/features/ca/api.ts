@@ -4,7 +4,7 @@ import { caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, ca
 import { caRoots } from "./endpoints.ts";
 import { caRoutes } from "./routes.ts";
 
-/** Listed in features/rest.ts. */
+/** Listed in features/on-demand-api.ts. */
 export const caApi: Api = {
   routes: caRoutes,
   endpoints: [caRoots, caConfigGet, caConfigSet, caEnsure, caFirstTrustDomain, caIntroduce, caSign],

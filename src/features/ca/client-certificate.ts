@@ -19,7 +19,7 @@ import {
   introduce,
 } from "./enrolment-call.ts";
 import type { Enrolment } from "./enrolment-server.ts";
-import { withoutIssuers } from "./roots.ts";
+import { withoutIssuers } from "./root-rotation.ts";
 import { type HeldCertificate, loadCertificate, saveCertificate } from "./saved-certificate.ts";
 import { type Issued, leafRenewalTime, type SigningRequest } from "./signing-request.ts";
 

@@ -1,13 +1,13 @@
 // /v1/connect/ca and /v1/agent/connect/ca: https://developer.hashicorp.com/consul/api-docs/connect/ca
 import { cachedReply } from "../../http/cache-control.ts";
-import type { Context } from "../../http/context.ts";
+import type { Context } from "../../http/handler-context.ts";
 import { asIs, type Encoding } from "../../http/json-encoding.ts";
 import { emptyReply, reply, type Reply } from "../../http/reply.ts";
 import type { RouteRow } from "../../http/route-table.ts";
 import { ANY_AGE } from "../../rpc/answer.ts";
 import type { CaRoots } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
-import { bool, map, object, raw, string } from "../../util/decode.ts";
+import { bool, map, object, raw, string } from "../../util/decode-json.ts";
 import { caConfigGet, caConfigSet, caLeaf, readRoots } from "./actions.ts";
 
 /** The routes of the certificate authority. */

@@ -13,8 +13,8 @@ import { utf8, uuid } from "../../util/bytes.ts";
 import { TokenBucket } from "../../util/token-bucket.ts";
 import { requireAuthority, trustDomain, trustedRoots } from "./endpoints.ts";
 import { type Authority, loadPki } from "./pki/index.ts";
-import { newRoot, pruned, renewalTime, rotated, termsUntil, withoutIssuers } from "./roots.ts";
-import type { CaSecrets } from "./secrets.ts";
+import { newRoot, pruned, renewalTime, rotated, termsUntil, withoutIssuers } from "./root-rotation.ts";
+import type { CaSecrets } from "./key-encryption-secrets.ts";
 import { acceptedSubject, type Issued, type SigningRequest, spiffePath } from "./signing-request.ts";
 
 /** A change of the configuration. */

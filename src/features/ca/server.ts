@@ -5,7 +5,7 @@ import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { introductionIn } from "./enrolment-call.ts";
 import { EnrolmentServer } from "./enrolment-server.ts";
 import { serverParts } from "./parts.ts";
-import { CaSecrets } from "./secrets.ts";
+import { CaSecrets } from "./key-encryption-secrets.ts";
 import { ServerCa } from "./server-ca.ts";
 
 export { checkAuthorization } from "./enrolment-server.ts";

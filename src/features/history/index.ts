@@ -1,7 +1,7 @@
 // The history of changes, reads at an earlier moment, and undo. See DESIGN.md.
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
-import { checkAtGateway } from "./routes/selection.ts";
+import { checkAtGateway } from "./routes/row-selection.ts";
 
 const loadServer = lazy(() => import("./server.ts"));
 const loadAt = lazy(() => import("./routes/at.ts"));

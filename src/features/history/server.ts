@@ -6,7 +6,7 @@ import type { JournalHost } from "./journal/host.ts";
 import { Journal } from "./journal/journal.ts";
 import { PastReads } from "./journal/past-reads.ts";
 import { JOURNAL_TOPICS } from "./journal/rows.ts";
-import { JournalTransfer } from "./journal/transfer.ts";
+import { JournalTransfer } from "./journal/fetch-segments.ts";
 
 /** Call it before the server starts. */
 export function attachJournal({ config, platform, timers, logs, network, server, serverRole }: Agent): void {

@@ -3,7 +3,7 @@
 import type { AclAuthMethod } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
-import { decode, DecodeError, type Decoder, duration, list, map, object, string } from "../../util/decode.ts";
+import { decode, DecodeError, type Decoder, duration, list, map, object, string } from "../../util/decode-json.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 

@@ -1,11 +1,11 @@
 // Auth methods, binding rules, login and logout: https://developer.hashicorp.com/consul/api-docs/acl/auth-methods
 // Each datacenter has its own methods and rules.
-import { validateAuthMethodName } from "../../acl/names.ts";
-import { aclNotFound } from "../../acl/refusal.ts";
+import { validateAuthMethodName } from "../../acl/name-rules.ts";
+import { aclNotFound } from "../../acl/permission-denied.ts";
 import { aclCommand, aclQuery, invalidAcl, requireAclId } from "../../endpoint/acl/endpoint.ts";
 import { isInReach } from "../../endpoint/acl/token-reads.ts";
 import { expiryAfter, hashedToken, TOKEN_TTL_MIN_MS, writtenToken } from "../../endpoint/acl/token-writes.ts";
-import { requireLocalTokens } from "../../endpoint/acl/view.ts";
+import { requireLocalTokens } from "../../endpoint/acl/server-view.ts";
 import { type CommandEndpoint, noToken, type PrepareContext, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
@@ -16,8 +16,8 @@ import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { invalidMethod } from "./auth-method.ts";
-import { authenticatorOf } from "./authenticators.ts";
-import { bind, validateBindingRule } from "./binding.ts";
+import { authenticatorOf } from "./load-authenticator.ts";
+import { bind, validateBindingRule } from "./binding-rules.ts";
 
 /** An auth method as a client sends it. `MaxTokenTTL` is in nanoseconds, or 0. */
 type MethodDraft = Required<Omit<Unindexed<AclAuthMethod>, "TokenLocality">> & { TokenLocality: string };

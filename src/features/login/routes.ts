@@ -1,14 +1,14 @@
 // The routes of /v1/acl for auth methods, binding rules, login and logout.
 import { type BodyOf, stored, variablesBody } from "../../http/acl-body.ts";
-import { aclReadRoute, aclRoute, agreedId, recordRoutes } from "../../http/acl-route.ts";
+import { aclReadRoute, aclRoute, agreedId, recordRoutes } from "../../http/acl-shared.ts";
 import { tokenShape } from "../../http/acl-tokens.ts";
-import { record, tenancy } from "../../http/body.ts";
-import type { Context } from "../../http/context.ts";
+import { record, tenancy } from "../../http/body-decoders.ts";
+import type { Context } from "../../http/handler-context.ts";
 import { jsonEncoding } from "../../http/json-encoding.ts";
 import type { Reply } from "../../http/reply.ts";
 import type { RouteRow } from "../../http/route-table.ts";
 import type { AclAuthMethod, AclBindingRule } from "../../types/acl.ts";
-import { duration, map, nullable, raw, string } from "../../util/decode.ts";
+import { duration, map, nullable, raw, string } from "../../util/decode-json.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
 import {

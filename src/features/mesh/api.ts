@@ -1,5 +1,5 @@
 // The routes and endpoints of the mesh.
-import { endpointsIn } from "../../endpoint/registry.ts";
+import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
 import { meshSettings } from "./actions/settings.ts";
 import { virtualIpEnsure } from "./actions/virtual-ips.ts";
@@ -17,7 +17,7 @@ import { gatewayServiceRoutes } from "./routes/gateways.ts";
 import { intentionRoutes } from "./routes/intentions.ts";
 import { peeringRoutes } from "./routes/peering.ts";
 
-/** Listed in features/rest.ts. */
+/** Listed in features/on-demand-api.ts. */
 export const meshApi: Api = {
   routes: [
     ...configRoutes,

@@ -1,5 +1,5 @@
 // A new leader writes the entries of `config_entries.bootstrap`.
-import type { Logger } from "../../agent/telemetry/logs.ts";
+import type { Logger } from "../../agent/telemetry/logger.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -1,6 +1,6 @@
 // The data of a service mesh: configuration entries, intentions, discovery chains, gateways and virtual IPs.
 // See DESIGN.md.
-import { endpointsIn } from "../../endpoint/registry.ts";
+import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
 import { addLookups } from "./dns.ts";

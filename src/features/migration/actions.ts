@@ -4,7 +4,13 @@ import type { AgentAction } from "../../agent/actions/action.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { noToken } from "../../endpoint/endpoint.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../types/migration.ts";
-import { type ConsulCall, type ConsulReply, migrationOf, type MigrationServer, type StepArgs } from "./link.ts";
+import {
+  type ConsulCall,
+  type ConsulReply,
+  migrationOf,
+  type MigrationServer,
+  type StepArgs,
+} from "./agent-migration.ts";
 
 const STEP_TIMEOUT_MS = 10 * 60_000;
 const RELAY_TIMEOUT_MS = 60_000;

@@ -3,7 +3,7 @@ import type { Api } from "../../http/feature.ts";
 import { migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite } from "./actions.ts";
 import { migrationRoutes } from "./routes.ts";
 
-/** Listed in features/rest.ts. */
+/** Listed in features/on-demand-api.ts. */
 export const migrationApi: Api = {
   routes: migrationRoutes,
   endpoints: [migrationRead, migrationRestoring, migrationStatus, migrationStep, migrationWrite],

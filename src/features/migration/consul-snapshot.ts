@@ -1,14 +1,14 @@
 // Reads and writes Consul's snapshot files. Import it lazily, because few agents ever need consul/.
-import { ownTurn } from "../../host/pacer.ts";
+import { ownTurn } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
-import { packSnapshotFile, unpackSnapshotFile } from "../../server/snapshots/saved-file.ts";
+import { packSnapshotFile, unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { encodeSnapshot } from "../../server/snapshots/snapshot-store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { LeftOut } from "../../types/left-out.ts";
 import { isConsulState } from "../../util/snapshot-tar.ts";
-import type { Pause } from "../../util/work.ts";
-import { type ConsulState, readConsulState } from "./consul/read.ts";
-import { type RowSource, writeConsulState, type WriteReport } from "./consul/write.ts";
+import type { Pause } from "../../util/interruptible-work.ts";
+import { type ConsulState, readConsulState } from "./consul/snapshot-to-rows.ts";
+import { type RowSource, writeConsulState, type WriteReport } from "./consul/rows-to-snapshot.ts";
 
 /** @throws OperationalError if the file is damaged or is not Consul's. */
 export async function readConsulSnapshotFile(file: Uint8Array, pause?: Pause): Promise<ConsulState> {

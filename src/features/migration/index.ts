@@ -2,7 +2,7 @@
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
 import { isConsulState } from "../../util/snapshot-tar.ts";
-import { AgentMigration, type MigrationLoader, migrations } from "./link.ts";
+import { AgentMigration, type MigrationLoader, migrations } from "./agent-migration.ts";
 import { relayedPath, relaying } from "./routes.ts";
 
 /** The options of `createAgent` that this feature reads. */

@@ -1,5 +1,5 @@
 // Restores a snapshot that Consul wrote.
-import { commonLevel } from "../../agent/actions/autopilot.ts";
+import { commonLevel } from "../../agent/actions/autopilot-level.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Origin } from "../../rpc/request.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";

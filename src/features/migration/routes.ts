@@ -1,6 +1,6 @@
 // /v1/operator/migration, which Consul does not have, and the handler that passes other routes to Consul.
 import type { Agent } from "../../agent/agent.ts";
-import type { Context } from "../../http/context.ts";
+import type { Context } from "../../http/handler-context.ts";
 import type { CallArgs } from "../../http/gateway-guard.ts";
 import { QueryString } from "../../http/query-string.ts";
 import { JSON_TYPE, type Reply, TEXT } from "../../http/reply.ts";
@@ -9,7 +9,7 @@ import { OperationalError } from "../../types/error.ts";
 import { MIGRATION_CHECKS, MIGRATION_STEPS, type MigrationStep } from "../../types/migration.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import { isRelayedPath, migrationStatus, migrationStep } from "./actions.ts";
-import { type ConsulReply, HOLD_MAX_MS, migrationOf } from "./link.ts";
+import { type ConsulReply, HOLD_MAX_MS, migrationOf } from "./agent-migration.ts";
 
 const SUMMARIES: Record<MigrationStep, string> = {
   copy: "Makes this datacenter a read-only copy of Consul",

@@ -8,7 +8,7 @@ import { checkSpec } from "../../check/spec-from-definition.ts";
 import type { Blobs } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex, isUuid, text, utf8 } from "../../util/bytes.ts";
-import { decode, DecodeError, map, string } from "../../util/decode.ts";
+import { decode, DecodeError, map, string } from "../../util/decode-json.ts";
 import { isJson, parseJson } from "../../util/json.ts";
 import { checkFile, serviceFile, stateFile } from "./consul/agent-files.ts";
 

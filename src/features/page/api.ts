@@ -1,5 +1,5 @@
 // The routes and endpoints of the web page.
-import { endpointsIn } from "../../endpoint/registry.ts";
+import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
 import * as catalog from "./endpoints/catalog.ts";
 import * as keys from "./endpoints/keys.ts";
@@ -7,10 +7,10 @@ import { sessionExpiry } from "./endpoints/session-expiry.ts";
 import * as topology from "./endpoints/topology.ts";
 import { consulUiRoutes } from "./routes/consul-ui.ts";
 import { metricsProxyRoute } from "./routes/metrics-proxy.ts";
-import { ownRoutes } from "./routes/own.ts";
+import { ownRoutes } from "./routes/page-only.ts";
 import { pageWatches } from "./routes/watches.ts";
 
-/** Listed in features/rest.ts. */
+/** Listed in features/on-demand-api.ts. */
 export const pageApi: Api = {
   routes: [...consulUiRoutes, metricsProxyRoute, ...ownRoutes],
   watches: pageWatches,

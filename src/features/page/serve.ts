@@ -21,7 +21,7 @@ export async function pageReply(
     return textReply(405, `method ${method} not allowed`, ["Allow", "GET,HEAD"]);
   const reply =
     dir !== "" && path.startsWith(contentPath)
-      ? await (await import("./directory.ts")).directoryFile(platform, dir, path.slice(contentPath.length))
-      : await (await import("./files.ts")).pageFile(contentPath, path, request.header("if-none-match"));
+      ? await (await import("./custom-ui-dir.ts")).directoryFile(platform, dir, path.slice(contentPath.length))
+      : await (await import("./built-in-files.ts")).pageFile(contentPath, path, request.header("if-none-match"));
   return isLarge(reply) && acceptsGzip(request) ? gzipped(reply) : reply;
 }

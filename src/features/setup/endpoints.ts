@@ -4,7 +4,7 @@ import type { AgentAction } from "../../agent/actions/action.ts";
 import { type CommandEndpoint, everything, keyOf, noToken, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import { refused, valueOf } from "../../server/consensus/proposal-errors.ts";
 import { noInvitation } from "../../state/invitation.ts";
-import { fold } from "../../state/key.ts";
+import { fold } from "../../state/row-key.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
 import type { Join, JoinTokens } from "./calls.ts";

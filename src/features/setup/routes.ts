@@ -1,10 +1,10 @@
 // /v1/operator/invitation, which Consul does not have.
-import type { Context } from "../../http/context.ts";
+import type { Context } from "../../http/handler-context.ts";
 import { jsonEncoding } from "../../http/json-encoding.ts";
 import type { Reply } from "../../http/reply.ts";
 import { PRESENT_PARAMS, type RouteRow } from "../../http/route-table.ts";
 import type { Invitation, ShownInvitation } from "../../types/invitation.ts";
-import { bool, duration, int, object, string } from "../../util/decode.ts";
+import { bool, duration, int, object, string } from "../../util/decode-json.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { invitationCreate, invitationDelete, invitationList } from "./endpoints.ts";

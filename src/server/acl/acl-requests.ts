@@ -1,9 +1,9 @@
 // Admits the requests for ACL endpoints at a server, and sends those about global tokens on to the primary.
 import { ACL_LEVEL } from "../../acl/rights.ts";
-import { aclsDisabled, type AclView } from "../../endpoint/acl/view.ts";
+import { aclsDisabled, type AclView } from "../../endpoint/acl/server-view.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import type { Answer } from "../../rpc/answer.ts";
-import type { Authority } from "../../rpc/authority.ts";
+import type { Authority } from "../../rpc/route-dependencies.ts";
 import { noLeader, notLeader } from "../../rpc/errors.ts";
 import type { CommandRequest, QueryRequest } from "../../rpc/request.ts";
 import type { Author, Command, CommandResult } from "../../state/command.ts";

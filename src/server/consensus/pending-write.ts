@@ -1,6 +1,6 @@
 // A command that has been proposed and is waiting for its result.
 import type { OperationalError } from "../../types/error.ts";
-import type { Sample } from "../../util/instrument.ts";
+import type { Sample } from "../../util/metric-instruments.ts";
 import type { Proposal } from "./consensus-host.ts";
 
 /** A proposal with result `R`. It keeps the command `C`, so that the proposing server need not decode it. */

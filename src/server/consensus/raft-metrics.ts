@@ -2,7 +2,7 @@
 // from its getters.
 import { findServer } from "../../raft/configuration.ts";
 import type { Raft } from "../../raft/raft.ts";
-import type { Counter, GaugeSource, Labels, Meter, Sample } from "../../util/instrument.ts";
+import type { Counter, GaugeSource, Labels, Meter, Sample } from "../../util/metric-instruments.ts";
 
 type RaftStatus = Omit<Raft, "step">;
 

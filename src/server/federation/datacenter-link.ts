@@ -5,15 +5,15 @@ import type { LinkStatus } from "../../endpoint/federation-view.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import type { Kind } from "../../replicator/kind.ts";
-import { type Question, QUESTION_WAIT_MS, type QuestionAnswer } from "../../replicator/questions.ts";
+import type { Kind } from "../../replicator/replicated-kind.ts";
+import { type Question, QUESTION_WAIT_MS, type QuestionAnswer } from "../../replicator/remote-queries.ts";
 import { Replicator, type ReplicatorEffect, type ReplicatorInput } from "../../replicator/replicator.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { newRequest, type Origin } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Random } from "../../util/random.ts";
-import { messageOf } from "../../util/reason-of.ts";
+import { messageOf } from "../../util/error-reason.ts";
 
 /** Sends requests to other datacenters. */
 export type Remote = Pick<Route, "query" | "command" | "topology">;

@@ -15,7 +15,7 @@ import { type PrimaryBatch, PrimaryKind } from "../../replicator/primary.ts";
 import { newRequest } from "../../rpc/request.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue } from "../../state/command.ts";
-import { sameData } from "../../state/equal.ts";
+import { sameData } from "../../state/deep-equal.ts";
 import type { KVReplicated } from "../../state/kv-replicate.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";

@@ -2,7 +2,7 @@
 // (https://developer.hashicorp.com/consul/docs/automate/session). The timer is set to twice the TTL and restarts on a
 // new leader, so an election never expires a session early. A server that wakes from sleep resumes its timers instead:
 // it may be started for every request, so restarted timers would never fire.
-import { WorkSlicer } from "../../host/work-slicer.ts";
+import { WorkSlicer } from "../../host/burst-slicer.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Session } from "../../types/records.ts";

@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Command } from "../../state/command.ts";
-import type { Sample } from "../../util/instrument.ts";
+import type { Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import type { Server } from "../server.ts";

@@ -7,13 +7,13 @@
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, type Consistency, currentAnswer } from "../../rpc/answer.ts";
-import { callQuery } from "../../rpc/call.ts";
+import { callQuery } from "../../rpc/forward-request.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import { deferred, type Deferred } from "../../util/deferred.ts";
-import { type Blocking, confirmAfterWait } from "./blocking.ts";
+import { type Blocking, confirmAfterWait } from "./blocking-queries.ts";
 
 /** The path on which a follower asks the leader for a read index. */
 const READ_INDEX_PATH = "/rpc/1/read-index";

@@ -2,7 +2,7 @@
 import type { ServiceArgs } from "../../endpoint/catalog.ts";
 import type { Answer } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
-import type { Meter } from "../../util/instrument.ts";
+import type { Meter } from "../../util/metric-instruments.ts";
 import type { Reads } from "./reads.ts";
 
 /** The most series per metric. Queries that find nothing get fewer, so made-up names cannot crowd out real ones. */

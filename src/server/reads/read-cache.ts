@@ -1,18 +1,18 @@
 // Caches the unfiltered answers of queries until their data changes. A thousand clients that watch one service cost one
-// query and one encoding for each change. `rpc/gate.ts` filters the answers for each asker.
+// query and one encoding for each change. `rpc/acl-gate.ts` filters the answers for each asker.
 import type { Rights } from "../../acl/rights.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
-import type { Shown } from "../../endpoint/wide.ts";
-import type { TurnScheduler } from "../../host/turns.ts";
+import type { Shown } from "../../endpoint/wide-reads.ts";
+import type { TurnScheduler } from "../../host/long-work-turns.ts";
 import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
-import type { Read } from "../../state/read.ts";
+import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { Watches, WatchHandle } from "../../state/watch.ts";
+import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
-import { SharedWork, type Work } from "../../util/work.ts";
-import { inPages } from "./lazy-rest.ts";
+import { SharedWork, type Work } from "../../util/interruptible-work.ts";
+import { inPages } from "./lazy-list-pages.ts";
 
 /**
  * Key characters per unit of weight. Keys count toward the cache's size, because even an asker without rights can make

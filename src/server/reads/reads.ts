@@ -9,7 +9,7 @@ import { afterHold, type QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Consensus } from "../consensus/consensus.ts";
 import type { ServerPart } from "../part.ts";
-import { confirmAfterWait } from "./blocking.ts";
+import { confirmAfterWait } from "./blocking-queries.ts";
 import { CatchUp } from "./catch-up.ts";
 import { FollowerReads, type FollowerReadsHost } from "./follower-reads.ts";
 

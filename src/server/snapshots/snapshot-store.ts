@@ -1,10 +1,10 @@
 // Snapshots on durable storage. Each is written in slices from an immutable view while writes continue, and is verified
-// in full before use. The newest two are kept. The file uses the framing of codec/frame.ts. Its first record is the log
-// position, and the rest come from state/snapshot.ts.
-import { FrameReader, FrameWriter } from "../../codec/frame.ts";
-import { arrayHead } from "../../codec/list.ts";
+// in full before use. The newest two are kept. The file uses the framing of codec/snapshot-frame.ts. Its first record
+// is the log position, and the rest come from state/snapshot.ts.
+import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
+import { arrayHead } from "../../codec/list-in-parts.ts";
 import { decode, Encoder } from "../../codec/value.ts";
-import { pacer, pushInTurns, STEP_BYTES } from "../../host/pacer.ts";
+import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -14,7 +14,7 @@ import { StateRestorer, type StateStore } from "../../state/store.ts";
 import type { StateStorage } from "../../state/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Chunks } from "../../util/chunks.ts";
-import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-files.ts";
+import { nameOf, pruneSnapshots, snapshotNames } from "./snapshot-file-names.ts";
 
 /** A snapshot that was read back. */
 export interface LoadedSnapshot {

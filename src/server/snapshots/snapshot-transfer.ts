@@ -1,8 +1,8 @@
 // Transfers the leader's newest snapshot to a server that is too far behind to catch up from the log (thesis §5). The
-// blob is sent in sequential parts, each with an offset and a checksum. The SHA-256 of codec/frame.ts covers the whole
-// file. The receiver replies with the next offset that it wants, so an interrupted transfer can resume.
+// blob is sent in sequential parts, each with an offset and a checksum. The SHA-256 of codec/snapshot-frame.ts covers
+// the whole file. The receiver replies with the next offset that it wants, so an interrupted transfer can resume.
 import { decode, encode } from "../../codec/value.ts";
-import { pacer, pushInTurns } from "../../host/pacer.ts";
+import { pacer, pushInTurns } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { BlobWriter, Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
@@ -10,7 +10,7 @@ import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { concat } from "../../util/bytes.ts";
 import { crc32c } from "../../util/crc32c.ts";
-import { newestSnapshot, placeOf } from "./snapshot-files.ts";
+import { newestSnapshot, placeOf } from "./snapshot-file-names.ts";
 
 /** The path for snapshot parts. */
 export const SNAPSHOT_PATH = "/raft/1/snapshot";

@@ -10,7 +10,7 @@ import type { LogLevel, Platform } from "../../platform.ts";
 import { isVoter } from "../../raft/configuration.ts";
 import { reconcileLog } from "../../raft/options.ts";
 import type { Message, SnapshotPoint } from "../../raft/types.ts";
-import { MESSAGE_PATH } from "../../rpc/message-sender.ts";
+import { MESSAGE_PATH } from "../../rpc/raft-message-sender.ts";
 import { type Peer, PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
@@ -26,7 +26,7 @@ import {
   placeOf,
   PointDecoder,
   pruneSnapshots,
-} from "../snapshots/snapshot-files.ts";
+} from "../snapshots/snapshot-file-names.ts";
 import { type Part, readParts, SNAPSHOT_PATH, SnapshotReceiver } from "../snapshots/snapshot-transfer.ts";
 import { type WitnessAnswer, type WitnessOrder, WITNESS_PATH } from "./witness-orders.ts";
 

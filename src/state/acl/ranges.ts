@@ -6,7 +6,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { utf8 } from "../../util/bytes.ts";
-import { fold } from "../key.ts";
+import { fold } from "../row-key.ts";
 
 /** In the order of replication, so that a link arrives after its target. */
 export const REPLICATED_ACL_TABLES: readonly AclChanges["table"][] = ["aclPolicies", "aclRoles", "aclTokens"];

@@ -3,9 +3,9 @@
 import type { Unindexed } from "../../types/records.ts";
 import type { Change } from "../change.ts";
 import type { Refusal } from "../command-descriptor.ts";
-import { fold } from "../key.ts";
+import { fold } from "../row-key.ts";
 import type { RowOf } from "../schema.ts";
-import type { Transaction } from "../transaction.ts";
+import type { Transaction } from "../command-in-progress.ts";
 
 type AclTable = "aclTokens" | "aclPolicies" | "aclRoles" | "aclAuthMethods" | "aclBindingRules";
 

@@ -4,7 +4,7 @@ import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import type { Refusal } from "../command-descriptor.ts";
 import { notPrimary } from "../primary.ts";
-import type { Transaction } from "../transaction.ts";
+import type { Transaction } from "../command-in-progress.ts";
 import { aclRefusal, putAclRow } from "./rows.ts";
 
 /** What an asker without acl:write sees in place of a secret. */

@@ -11,7 +11,7 @@ import {
   type GlobalAclRow,
   REPLICATED_ACL_TABLES,
 } from "../acl/ranges.ts";
-import type { Read } from "../read.ts";
+import type { Read } from "../read-results.ts";
 import { ACL_AUTH_METHODS_TOPIC, aclAuthMethodTopic } from "../tables/acl-auth-methods.ts";
 import { ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic } from "../tables/acl-binding-rules.ts";
 import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../tables/acl-policies.ts";

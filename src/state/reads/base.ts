@@ -2,7 +2,7 @@
 // callers see one flat interface: BaseReads, KVReads, CatalogReads, FederationReads, AclReads, then StateStore.
 
 import { IndexTable } from "../index-table.ts";
-import type { Read } from "../read.ts";
+import type { Read } from "../read-results.ts";
 import type { StateStorage } from "../stored-tables.ts";
 import { Tables } from "../tables.ts";
 import { topicExists } from "../topic-exists.ts";

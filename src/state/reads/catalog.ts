@@ -3,8 +3,8 @@
 import type { HealthCheck, Node, NodeService } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
 import { CatalogSnapshot } from "../catalog-snapshot.ts";
-import { fold } from "../key.ts";
-import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read.ts";
+import { fold } from "../row-key.ts";
+import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read-results.ts";
 import type { Tables } from "../tables.ts";
 import { CHECKS_TOPIC, checkStateTopic, nodeChecksTopic } from "../tables/checks.ts";
 import { configKindTopic, linkedServices } from "../tables/config.ts";

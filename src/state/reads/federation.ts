@@ -3,7 +3,7 @@
 import type { Federation, KVRule, ReplicationLink } from "../../types/records.ts";
 import type { KVVersion } from "../kv-replicate.ts";
 import { hasSeen, versionOf } from "../kv-version-stamp.ts";
-import type { Read } from "../read.ts";
+import type { Read } from "../read-results.ts";
 import { FEDERATION_TOPIC } from "../tables/federation.ts";
 import { LINKS_TOPIC } from "../tables/links.ts";
 import { CatalogReads } from "./catalog.ts";

@@ -1,11 +1,11 @@
 // The store's reads of keys and values, including the feeds for watches and for other datacenters.
 
 import type { KVEntry } from "../../types/records.ts";
-import { prefixEnd } from "../key.ts";
+import { prefixEnd } from "../row-key.ts";
 import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-feed.ts";
 import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "../kv-since.ts";
 import type { OrderedMapSnapshot } from "../ordered-map.ts";
-import type { Read } from "../read.ts";
+import type { Read } from "../read-results.ts";
 import { StoredMap } from "../stored-map.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 import { BaseReads } from "./base.ts";

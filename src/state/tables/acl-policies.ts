@@ -3,7 +3,7 @@
 import type { AclPolicy } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Form, list, optional, record, text } from "../../util/shape-check.ts";
-import { fold } from "../key.ts";
+import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 

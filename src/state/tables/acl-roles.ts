@@ -4,7 +4,7 @@ import type { AclRole } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Form, record, text } from "../../util/shape-check.ts";
 import { GRANT_FIELDS } from "../acl/grant-form.ts";
-import { fold } from "../key.ts";
+import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 

@@ -7,7 +7,7 @@ import { encodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
 import { GRANT_FIELDS, linksForm } from "../acl/grant-form.ts";
-import { fold, join, prefixEnd, under } from "../key.ts";
+import { fold, join, prefixEnd, under } from "../row-key.ts";
 import { collect, createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { StoredMap } from "../stored-map.ts";
 import type { StateStorage } from "../stored-tables.ts";

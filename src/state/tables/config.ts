@@ -2,7 +2,7 @@
 
 import type { ConfigEntry, Indexed } from "../../types/records.ts";
 import { record, text } from "../../util/shape-check.ts";
-import { configKey, exact, fold, under } from "../key.ts";
+import { configKey, exact, fold, under } from "../row-key.ts";
 import { collect } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { INDEX_FIELDS, type TableDescriptor } from "../table-descriptor.ts";

@@ -3,7 +3,7 @@
 import type { PreparedQuery, Unindexed } from "../../types/records.ts";
 import { flag, type Form, integer, list, map, nullable, record, text } from "../../util/shape-check.ts";
 import { GroupIndex } from "../group-index.ts";
-import { fold } from "../key.ts";
+import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
 

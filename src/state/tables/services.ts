@@ -3,11 +3,11 @@
 
 import type { NodeService, Unindexed } from "../../types/records.ts";
 import { SERVICE_FIELDS } from "../../util/catalog-fields.ts";
-import { string } from "../../util/decode.ts";
+import { string } from "../../util/decode-json.ts";
 import type { Form } from "../../util/shape-check.ts";
-import { formOf } from "../form-of.ts";
+import { formOf } from "../form-from-fields.ts";
 import { GroupIndex } from "../group-index.ts";
-import { fold, keyOf } from "../key.ts";
+import { fold, keyOf } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";

@@ -7,7 +7,7 @@ import {
   serviceRegistration,
   type Source,
 } from "../../../src/agent/local/registration.ts";
-import type { Logger } from "../../../src/agent/telemetry/logs.ts";
+import type { Logger } from "../../../src/agent/telemetry/logger.ts";
 import { decodeCheckDefinition } from "../../../src/config/definitions/check-definition.ts";
 import { decodeServiceDefinition } from "../../../src/config/definitions/service-definition.ts";
 import { Timers } from "../../../src/host/timers.ts";

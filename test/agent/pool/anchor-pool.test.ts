@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { AnchorPool } from "../../../src/agent/pool/anchor-pool.ts";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
 import { decodeAnchorMessage, encodeMessage, type AnchorMessage } from "../../../src/agent/pool/leaf-messages.ts";
-import { Logs } from "../../../src/agent/telemetry/logs.ts";
+import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import { buildConfig } from "../../../src/config/agent-config.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";

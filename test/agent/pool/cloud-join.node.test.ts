@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { formatText } from "../../../src/agent/telemetry/logs.ts";
+import { formatText } from "../../../src/agent/telemetry/logger.ts";
 import { encode } from "../../../src/codec/value.ts";
 import { autoConfigSource } from "../../../src/features/ca/auto-config.ts";
 import { configuredServers } from "../../../src/features/ca/enrolment-call.ts";

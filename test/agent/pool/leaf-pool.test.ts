@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
 import { encodeMessage } from "../../../src/agent/pool/leaf-messages.ts";
 import { LeafPool } from "../../../src/agent/pool/leaf-pool.ts";
-import { Logs } from "../../../src/agent/telemetry/logs.ts";
+import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import type { SocketListener } from "../../../src/platform.ts";
 import type { PeerClient } from "../../../src/rpc/peer-door.ts";
 import { testConfig } from "../../support/agent.ts";

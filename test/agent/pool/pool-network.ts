@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import type { PoolKind } from "../../../src/agent/pool/datacenter-label.ts";
 import { GossipPool, type PoolEvent } from "../../../src/agent/pool/gossip-pool.ts";
 import { poolSettings } from "../../../src/agent/pool/gossip-settings.ts";
-import { formatText, Logs } from "../../../src/agent/telemetry/logs.ts";
+import { formatText, Logs } from "../../../src/agent/telemetry/logger.ts";
 import type { AgentConfig } from "../../../src/config/agent-config.ts";
 import type { GossipPoolConfig } from "../../../src/config/config-types.ts";
 import type { MemberEventKind, MemberStatus, MemberView } from "../../../src/gossip/types.ts";

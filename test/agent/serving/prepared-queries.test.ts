@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { executeQuery, failoverOf } from "../../../src/agent/serving/prepared-queries.ts";
-import type { FailoverResult } from "../../../src/endpoint/failover.ts";
-import { queryExecute, type QueryExecution } from "../../../src/endpoint/query.ts";
+import type { FailoverResult } from "../../../src/endpoint/failover-messages.ts";
+import { queryExecute, type QueryExecution } from "../../../src/endpoint/prepared-query.ts";
 import type { Answer, QueryOptions } from "../../../src/rpc/answer.ts";
 import type { DatacenterRouter } from "../../../src/rpc/datacenter-router.ts";
 import { askedBy, newRequest, type Origin } from "../../../src/rpc/request.ts";
 import type { Route } from "../../../src/rpc/route.ts";
-import type { InstanceHealth } from "../../../src/state/read.ts";
+import type { InstanceHealth } from "../../../src/state/read-results.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { PreparedQuery } from "../../../src/types/records.ts";
 import { recordingLogger, VirtualTime } from "../local/local-fixture.ts";

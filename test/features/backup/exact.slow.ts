@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
 import { Archive } from "../../../src/features/backup/archive/archive.ts";
 import { pieceName } from "../../../src/features/backup/archive/format.ts";
-import { countPieces, survey } from "../../../src/features/backup/archive/survey.ts";
+import { countPieces, survey } from "../../../src/features/backup/archive/list-contents.ts";
 import type { BackupStatus } from "../../../src/types/backup.ts";
 import { toolFile } from "../../support/built.ts";
 import {

@@ -3,7 +3,7 @@ import { decode, encode } from "../../../src/codec/value.ts";
 import type { Archive } from "../../../src/features/backup/archive/archive.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
-import { survey } from "../../../src/features/backup/archive/survey.ts";
+import { survey } from "../../../src/features/backup/archive/list-contents.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { Random } from "../../../src/util/random.ts";

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import type { BackupConfig } from "../../../src/config/backup.ts";
-import { replay } from "../../../src/features/backup/archive/replay.ts";
-import { survey } from "../../../src/features/backup/archive/survey.ts";
+import { replay } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
+import { survey } from "../../../src/features/backup/archive/list-contents.ts";
 import { continuousBackups } from "../../../src/features/backup/status.ts";
 import { createAgent } from "../../../src/index.ts";
 import type { BackupStatus } from "../../../src/types/backup.ts";

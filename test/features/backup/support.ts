@@ -2,9 +2,9 @@
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
 import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
-import { parseKeys } from "../../../src/features/backup/archive/keys.ts";
+import { parseKeys } from "../../../src/features/backup/archive/encryption-keys.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
-import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
+import { runsOf, survey } from "../../../src/features/backup/archive/list-contents.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import type { ArchiveAccess, ObjectStorage } from "../../../src/types/object-storage.ts";

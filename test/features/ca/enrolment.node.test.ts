@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { introduce, type Welcome } from "../../../src/features/ca/enrolment-call.ts";
-import { SECRET_PATH } from "../../../src/features/ca/secrets.ts";
+import { SECRET_PATH } from "../../../src/features/ca/key-encryption-secrets.ts";
 import { newSigningRequest } from "../../../src/features/ca/signing-request.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import type { AgentTls, Peers } from "../../../src/platform.ts";
-import { FORWARD_PATH } from "../../../src/rpc/call.ts";
+import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { callerRefusal, serverRefusal } from "../../../src/rpc/tls-policy.ts";
 import { type TestAgent, testConfig } from "../../support/agent.ts";
 import { authorizing, introToken } from "./intro-token.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keptRecord } from "../../../src/features/history/journal/kept-records.ts";
 import { PastStore } from "../../../src/features/history/journal/past-store.ts";
-import { PAST_TABLES } from "../../../src/state/noteworthy.ts";
+import { PAST_TABLES } from "../../../src/state/noteworthy-changes.ts";
 import type { StateStore } from "../../../src/state/store.ts";
 import { type Api, manage } from "../../agent/acl/fixture.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import { type AgentConfig, buildConfig } from "../../../src/config/agent-config.ts";
-import { exposureOf } from "../../../src/config/exposure.ts";
+import { exposureOf } from "../../../src/config/exposed-ports.ts";
 import { type AgentFacts, type Facts, Unknown } from "../../../src/features/setup/doctor/facts.ts";
 import { judge, type Report } from "../../../src/features/setup/doctor/judge.ts";
 import { agentFile } from "../../../src/features/setup/init/agent-file.ts";

@@ -1,5 +1,5 @@
 // A machine on a cloud, in memory. It has no sockets, and sees nothing of the real environment, files or programs.
-import { type CloudHost, type CloudRequest, fail } from "../../../runtimes/cloud/host.ts";
+import { type CloudHost, type CloudRequest, fail } from "../../../runtimes/cloud/cloud-host.ts";
 
 /** A request with the fields of its query, form or JSON body. */
 export type Seen = CloudRequest & { fields: Record<string, string> };

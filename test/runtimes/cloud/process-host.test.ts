@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { basename, join } from "node:path";
 import { test } from "node:test";
 import { discover } from "../../../runtimes/cloud/discover.ts";
-import type { CloudRequest } from "../../../runtimes/cloud/host.ts";
+import type { CloudRequest } from "../../../runtimes/cloud/cloud-host.ts";
 import { processHost } from "../../../runtimes/cloud/process-host.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
 import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectNamespace, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
-import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
+import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import type { CheckerReport } from "../../../src/check/checker-orders.ts";
 import { FakeStorage } from "./fake-storage.ts";
 

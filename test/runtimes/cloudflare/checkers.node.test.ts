@@ -8,7 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { checkerName } from "../../../runtimes/cloudflare/checker/checkers.ts";
+import { checkerName } from "../../../runtimes/cloudflare/checker/checker-protocol.ts";
 import { Random } from "../../../src/util/random.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { encode } from "../../../src/codec/value.ts";
-import { FORWARD_PATH } from "../../../src/rpc/call.ts";
+import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
-import { RequestIds } from "../../../src/rpc/request-ids.ts";
+import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import {
   type AgentProcess,

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { hangUp } from "../../../runtimes/cloudflare/datacenter/sockets.ts";
 import worker from "../../../runtimes/cloudflare/index.ts";
 import type { ObjectSocket } from "../../../runtimes/cloudflare/object-state.ts";
-import { type Bindings, datacentersOf, environmentOf } from "../../../runtimes/cloudflare/settings.ts";
+import { type Bindings, datacentersOf, environmentOf } from "../../../runtimes/cloudflare/worker-variables.ts";
 
 /** Sends a request to an object whose first calls fail with errors that have these properties. */
 async function ask(method: string, failures: readonly object[]) {

@@ -3,9 +3,9 @@ import { CheckerObject as Checker } from "../../../runtimes/cloudflare/checker/c
 import { DatacenterObject as Product } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectState, SqlStorage } from "../../../runtimes/cloudflare/object-state.ts";
 import { PURPOSES } from "../../../runtimes/cloudflare/datacenter/socket-kinds.ts";
-import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
+import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import { attach, attachmentOf, type SocketPurpose } from "../../../runtimes/cloudflare/datacenter/sockets.ts";
-import { ACL_MARK } from "../../../runtimes/cloudflare/acl-mark.ts";
+import { ACL_MARK } from "../../../runtimes/cloudflare/acl-mismatch.ts";
 
 /** The instance count of each datacenter, and the crash countdown. Both outlive an instance, but not the process. */
 const instances = new Map<string, number>();

@@ -1,8 +1,8 @@
 // The Worker with objects that tests can abort (harness-objects.ts). They are loaded like the real ones.
-import { checkerName } from "../../../runtimes/cloudflare/checker/checkers.ts";
+import { checkerName } from "../../../runtimes/cloudflare/checker/checker-protocol.ts";
 import worker from "../../../runtimes/cloudflare/index.ts";
 import { loadedObject, type ObjectClass } from "../../../runtimes/cloudflare/worker/lazy-object.ts";
-import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
+import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 
 export { ReplicaObject, WitnessObject } from "../../../runtimes/cloudflare/index.ts";
 

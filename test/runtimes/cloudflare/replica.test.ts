@@ -13,7 +13,7 @@ import {
   type ReplicaAsk,
   type ReplicaTold,
 } from "../../../runtimes/cloudflare/replica/replica-protocol.ts";
-import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
+import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
 import { staleQuestionOf } from "../../../runtimes/cloudflare/worker/stale-reads.ts";
 import { Timers } from "../../../src/host/timers.ts";

@@ -5,7 +5,7 @@ import { request } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { FrameWriter } from "../../../src/codec/frame.ts";
+import { FrameWriter } from "../../../src/codec/snapshot-frame.ts";
 import { check, Log, register } from "../../state/fixtures.ts";
 import { fileOf, noise, stateOf, storeOfKeys } from "../../support/snapshot-files.ts";
 import { releasedWorker } from "../../system/upgrades/released-worker.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createServer } from "node:http";
 import { after, before, test } from "node:test";
 import { cliFetch } from "../../../runtimes/node/cli-fetch.ts";
-import { listen } from "../../../runtimes/node/listener.ts";
+import { listen } from "../../../runtimes/node/open-port.ts";
 
 const server = createServer((request, response) => {
   const [, status, location = ""] = /^\/(\d{3})\/(.*)$/.exec(request.url ?? "") ?? [];

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { PeerListener } from "../../../runtimes/node/call-listener.ts";
-import { listenGossip } from "../../../runtimes/node/gossip.ts";
+import type { PeerListener } from "../../../runtimes/node/peer-listener.ts";
+import { listenGossip } from "../../../runtimes/node/gossip-listener.ts";
 import { NodePlatform } from "../../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../../src/index.ts";

@@ -4,8 +4,8 @@ import { createServer as createHttpServer } from "node:http";
 import { connect, createServer, type Socket } from "node:net";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
-import { BodyBudget } from "../../../runtimes/body-budget.ts";
-import { readBody } from "../../../runtimes/node/call-body.ts";
+import { BodyBudget } from "../../../runtimes/peer-body-budget.ts";
+import { readBody } from "../../../runtimes/node/peer-call-body.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 
 declare const Bun: unknown;

@@ -1,7 +1,7 @@
 // ACL records in one datacenter: the set-up, concurrent and repeated writes, and restores.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { aclPolicySet } from "../../../src/endpoint/acl/policies.ts";
+import { aclPolicySet } from "../../../src/endpoint/acl/policies-and-roles.ts";
 import { aclTokenBootstrap, aclTokenClone } from "../../../src/endpoint/acl/token-writes.ts";
 import type { CommandEndpoint } from "../../../src/endpoint/endpoint.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { QueryEndpoint } from "../../../src/endpoint/endpoint.ts";
 import { ReadCache } from "../../../src/server/reads/read-cache.ts";
 import { StateStore } from "../../../src/state/store.ts";
-import { Watches } from "../../../src/state/watch.ts";
+import { Watches } from "../../../src/state/topic-waiters.ts";
 
 /** An endpoint that returns the same answer for every key. */
 const giving = (value: unknown): QueryEndpoint<number, unknown> =>

@@ -1,7 +1,7 @@
 // A large snapshot goes to the leader in parts, while it is still being uploaded.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { FORWARD_PATH, unknownEndpoint } from "../../../src/rpc/call.ts";
+import { FORWARD_PATH, unknownEndpoint } from "../../../src/rpc/forward-request.ts";
 import { encodeError } from "../../../src/rpc/envelope.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { Cluster, type Node } from "../cluster.ts";

@@ -5,7 +5,7 @@ import { encode } from "../../../src/codec/value.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { PeerClient, PeerDoor } from "../../../src/rpc/peer-door.ts";
-import { RequestIds } from "../../../src/rpc/request-ids.ts";
+import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import type { Consensus } from "../../../src/server/consensus/consensus.ts";
 import { RaftTransport } from "../../../src/server/consensus/raft-transport.ts";
 import { SNAPSHOT_PATH, SnapshotReceiver, SnapshotSender } from "../../../src/server/snapshots/snapshot-transfer.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
-import { ownTurn, pacer, pushInTurns } from "../../../src/host/pacer.ts";
+import { ownTurn, pacer, pushInTurns } from "../../../src/host/async-turns.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { encodeSnapshot } from "../../../src/server/snapshots/snapshot-store.ts";
 

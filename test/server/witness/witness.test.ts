@@ -7,9 +7,9 @@ import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { encodeConfiguration } from "../../../src/raft/configuration.ts";
 import type { AppendEntries, Entry, Message } from "../../../src/raft/types.ts";
-import { MESSAGE_PATH } from "../../../src/rpc/message-sender.ts";
+import { MESSAGE_PATH } from "../../../src/rpc/raft-message-sender.ts";
 import { PeerClient } from "../../../src/rpc/peer-door.ts";
-import { RequestIds } from "../../../src/rpc/request-ids.ts";
+import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { WITNESS_PATH } from "../../../src/server/witness/witness-orders.ts";
 import { Witness } from "../../../src/server/witness/witness.ts";
 

@@ -1,9 +1,9 @@
 // Asks at random moments what would come back if all servers were destroyed now. After the run, a new datacenter is
 // built from nothing but the storage as it was at one of these moments.
 import { ArchiveDamaged } from "../../../src/features/backup/archive/format.ts";
-import { replay, type Replayed } from "../../../src/features/backup/archive/replay.ts";
-import { indexAfterRestore, stateToRestore } from "../../../src/features/backup/archive/restore.ts";
-import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
+import { replay, type Replayed } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
+import { indexAfterRestore, stateToRestore } from "../../../src/features/backup/archive/state-for-restore.ts";
+import { runsOf, survey } from "../../../src/features/backup/archive/list-contents.ts";
 import { startsBy } from "../../../src/features/backup/archive/timelines.ts";
 import { continuousBackups } from "../../../src/features/backup/status.ts";
 import { OperationalError } from "../../../src/types/error.ts";

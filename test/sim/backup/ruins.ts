@@ -2,11 +2,11 @@
 // has for that moment, or fail.
 import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
 import { ArchiveDamaged } from "../../../src/features/backup/archive/format.ts";
-import { type Claim, holesIn } from "../../../src/features/backup/archive/path.ts";
+import { type Claim, holesIn } from "../../../src/features/backup/archive/chain-runs.ts";
 import { verify } from "../../../src/features/backup/archive/proof.ts";
-import { replay, type Replayed } from "../../../src/features/backup/archive/replay.ts";
+import { replay, type Replayed } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
 import { expire } from "../../../src/features/backup/archive/retention.ts";
-import { runsOf, survey } from "../../../src/features/backup/archive/survey.ts";
+import { runsOf, survey } from "../../../src/features/backup/archive/list-contents.ts";
 import { startsBy } from "../../../src/features/backup/archive/timelines.ts";
 import { keptChange } from "../../../src/features/history/journal/kept-records.ts";
 import { OperationalError } from "../../../src/types/error.ts";

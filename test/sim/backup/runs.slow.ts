@@ -1,7 +1,7 @@
 // Backups in the simulator. LOG_SECONDS sets how long version 0.1.0 writes the log that today's code replays.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { replay } from "../../../src/features/backup/archive/replay.ts";
+import { replay } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
 import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import type { Entry } from "../../../src/raft/types.ts";
 import { MemoryObjects } from "../../features/backup/support.ts";

@@ -83,7 +83,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "doubled-call-done-twice",
     "a write of another datacenter that comes twice is carried out twice",
     edit(
-      "rpc/call-server.ts",
+      "rpc/serve-forwarded.ts",
       "await outcomes.once(id, run, callerOf(host, request))",
       "await (request.hops > 0 ? answerer.command({ ...request, write: null }) : outcomes.once(id, run))",
     ),
@@ -91,7 +91,7 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "write-named-anew",
     "a server gives a write that it sends on a name of its own, and another one when the write comes again after a restart",
-    edit("rpc/call-server.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
+    edit("rpc/serve-forwarded.ts", "hops, read, write };", "hops, read, write: call.leaderOnly ? write : null };"),
   ),
   bug(
     "failover-old-answer",

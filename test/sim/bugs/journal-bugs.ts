@@ -53,14 +53,14 @@ export const JOURNAL_BUGS: readonly Bug[] = [
   bug(
     "journal-believes-clock",
     "one start with the clock far ahead deletes the history",
-    "features/history/journal/clock.ts",
+    "features/history/journal/retention-clock.ts",
     "const isBelieved = wallMs - state.believedMs <= this.#stepMs;",
     "const isBelieved = true;",
   ),
   bug(
     "hot-key-pushes-out",
     "one hot key pushes the history of all other keys out of the journal",
-    "features/history/journal/files.ts",
+    "features/history/journal/segment-files.ts",
     "await thin(young, this.room.bytesMax);",
     "",
   ),

@@ -97,7 +97,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     what: "what a server without a vote holds counts for the majority",
     edits: [
       edit(
-        "leadership.ts",
+        "leader-state.ts",
         "    return reachedByMajority(values);",
         `    for (const peer of this.progress.values()) {
       if (voters.includes(peer.id)) continue;
@@ -179,7 +179,7 @@ export const RAFT_BUGS: readonly Bug[] = [
   {
     name: "lease-survives-transfer",
     what: "a leader that has told another one to take over still trusts its lease",
-    edits: [edit("transfer.ts", "  lead.isLeaseRevoked = true;\n", "")],
+    edits: [edit("leadership-transfer.ts", "  lead.isLeaseRevoked = true;\n", "")],
   },
   {
     name: "promise-forgotten",
@@ -332,7 +332,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     what: "leadership is handed to a server that lacks entries",
     edits: [
       edit(
-        "transfer.ts",
+        "leadership-transfer.ts",
         "if (progress !== undefined && progress.match === core.log.lastIndex) sendTimeoutNow(core, lead, progress.id);",
         "if (progress !== undefined) sendTimeoutNow(core, lead, progress.id);",
       ),

@@ -198,7 +198,7 @@ export const SERVER_BUGS: readonly Bug[] = [
         "if (request.read.index === 0 || this.#stopped || this.#host.server.readable) return this.#answer(shared);",
         "if (request.read.index >= 0) return this.#answer(shared);",
       ),
-      edit("server/reads/answers.ts", "this.blocking.abandon();", "this.blocking.release();"),
+      edit("server/reads/invalidate-and-wake.ts", "this.blocking.abandon();", "this.blocking.release();"),
     ],
   },
   {
@@ -213,7 +213,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a write whose outcome is unknown is sent again",
     edits: [
       edit(
-        "rpc/upstream-link.ts",
+        "rpc/forward-in-datacenter.ts",
         'new Set(["not-leader", "no-leader", "unreachable"])',
         'new Set(["not-leader", "no-leader", "unreachable", "timeout", "outcome-unknown"])',
       ),
@@ -235,7 +235,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     what: "a change soon after the one that was seen wakes nobody",
     edits: [
       edit(
-        "server/reads/blocking.ts",
+        "server/reads/blocking-queries.ts",
         "Math.max(this.#request.read.index, index), wake",
         "Math.max(this.#request.read.index, index) + 20, wake",
       ),
@@ -244,14 +244,14 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "prefix-not-woken",
     what: "a deleted or changed key wakes nobody who waits for a prefix of it",
-    edits: [edit("state/watch.ts", "if (length > keyLength) continue;", "if (length < keyLength) continue;")],
+    edits: [edit("state/topic-waiters.ts", "if (length > keyLength) continue;", "if (length < keyLength) continue;")],
   },
   {
     name: "answered-early",
     what: "a blocking query is answered before its time, although nothing has changed",
     edits: [
       edit(
-        "server/reads/blocking.ts",
+        "server/reads/blocking-queries.ts",
         "timers.after(waitMs + jitterMs, () => this.finish());",
         "timers.after((waitMs + jitterMs) / 8, () => this.finish());",
       ),

@@ -10,8 +10,8 @@ import "../../client/kv-entry.test.ts";
 import "../../client/lock.test.ts";
 import "../../client/registration.test.ts";
 import "../../client/replica.test.ts";
-import "../../client/stream.test.ts";
-import "../../client/watch.test.ts";
+import "../../client/watch-stream.test.ts";
+import "../../client/blocking-watch.test.ts";
 
 /** Runs all tests. @param base a URL that serves an agent's API, and a test service under "/up/" */
 export async function runSuite(base: string): Promise<Result[]> {

@@ -1,10 +1,10 @@
 // Damages a recorded Consul snapshot. Each result must be refused with a clear error, or must convert to a state that
 // every server can load and that can be written for Consul again.
 import { decode, encode } from "../../../src/codec/value.ts";
-import { type ConsulState, readConsulState } from "../../../src/features/migration/consul/read.ts";
-import { visitRecords } from "../../../src/features/migration/consul/records.ts";
-import { writeConsulState } from "../../../src/features/migration/consul/write.ts";
-import { unpackSnapshotFile } from "../../../src/server/snapshots/saved-file.ts";
+import { type ConsulState, readConsulState } from "../../../src/features/migration/consul/snapshot-to-rows.ts";
+import { visitRecords } from "../../../src/features/migration/consul/state-bin-layout.ts";
+import { writeConsulState } from "../../../src/features/migration/consul/rows-to-snapshot.ts";
+import { unpackSnapshotFile } from "../../../src/server/snapshots/pack-snapshot-file.ts";
 import { checkSnapshotRecord } from "../../../src/state/record-form.ts";
 import type { SnapshotRecord } from "../../../src/state/snapshot.ts";
 import { StateStore } from "../../../src/state/store.ts";

@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
 import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectNamespace, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
-import type { Environment } from "../../../runtimes/cloudflare/settings.ts";
+import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import { WitnessObject } from "../../../runtimes/cloudflare/witness/witness-object.ts";
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
 import type { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";

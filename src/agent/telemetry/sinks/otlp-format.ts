@@ -1,6 +1,6 @@
 // Formats metrics as an OTLP export request in JSON. Totals are cumulative, so a lost request loses no counts.
 // https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding
-import type { Labels, Sample } from "../../../util/instrument.ts";
+import type { Labels, Sample } from "../../../util/metric-instruments.ts";
 import { VERSION } from "../../../version.ts";
 import { QUANTILES } from "../metrics-format.ts";
 import type { GaugeReading, Metrics } from "../metrics.ts";

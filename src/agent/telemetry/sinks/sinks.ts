@@ -4,8 +4,8 @@ import type { StatsdSink, TelemetryConfig } from "../../../config/config-types.t
 import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { text } from "../../../util/bytes.ts";
-import type { Labels } from "../../../util/instrument.ts";
-import { reasonOf } from "../../../util/reason-of.ts";
+import type { Labels } from "../../../util/metric-instruments.ts";
+import { reasonOf } from "../../../util/error-reason.ts";
 import { VERSION } from "../../../version.ts";
 import { exchange } from "../../http-exchange.ts";
 import type { Interval } from "../metrics.ts";

@@ -2,7 +2,7 @@
 // DogStatsD gets them as tags.
 // https://github.com/statsd/statsd/blob/master/docs/metric_types.md
 // https://docs.datadoghq.com/developers/dogstatsd/datagram_shell/
-import type { Figures, Labels, Sample } from "../../../util/instrument.ts";
+import type { Figures, Labels, Sample } from "../../../util/metric-instruments.ts";
 import type { Interval, Metrics } from "../metrics.ts";
 
 /** The most lines for one timer. This is enough for a 99th percentile. */

@@ -1,8 +1,8 @@
 // `acl token create-app`: a policy and a token for an application that uses the client.
 import type { AclArea } from "../../../client/acl.ts";
-import type { FlagValues } from "../../../config/flags.ts";
+import type { FlagValues } from "../../../config/flag-parser.ts";
 import { CliError, type Command, UsageError } from "../../command.ts";
-import { formatted, metaFlag } from "./action.ts";
+import { formatted, metaFlag } from "./shared-flags.ts";
 import { tokenView } from "./token-view.ts";
 
 /** What a policy's name allows, after the prefix "app-". */

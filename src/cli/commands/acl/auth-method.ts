@@ -1,15 +1,15 @@
 // `acl auth-method`: https://developer.hashicorp.com/consul/commands/acl/auth-method
 import type { AclAuthMethod, AclAuthMethodInput } from "../../../client/acl-types.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { formatDuration } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
 import { parseJsonText } from "../../text-input.ts";
-import type { View } from "./action.ts";
-import { action, dataFlag, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./action.ts";
-import { fieldLines, listView, metaFields, pick, section } from "./layout.ts";
-import { found } from "./lookup.ts";
+import type { View } from "./shared-flags.ts";
+import { action, dataFlag, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required } from "./shared-flags.ts";
+import { fieldLines, listView, metaFields, pick, section } from "./output-layout.ts";
+import { found } from "./find-record.ts";
 
 type Config = AclAuthMethod["Config"];
 

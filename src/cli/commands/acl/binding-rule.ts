@@ -1,11 +1,20 @@
 // `acl binding-rule`: https://developer.hashicorp.com/consul/commands/acl/binding-rule
 import type { AclBindingRule, AclBindingRuleInput, AclBindType } from "../../../client/acl-types.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { Command, Invocation } from "../../command.ts";
-import { action, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required, type View } from "./action.ts";
-import { variablesOf } from "./grants.ts";
-import { fieldLines, listView, metaFields, pick, section } from "./layout.ts";
-import { found, fullId, idFlag } from "./lookup.ts";
+import {
+  action,
+  descriptionFlag,
+  formatted,
+  kept,
+  metaFlag,
+  noMergeFlag,
+  required,
+  type View,
+} from "./shared-flags.ts";
+import { variablesOf } from "./link-flags.ts";
+import { fieldLines, listView, metaFields, pick, section } from "./output-layout.ts";
+import { found, fullId, idFlag } from "./find-record.ts";
 
 const methodFlag: FlagSpec = { name: "method", type: "string", usage: "The auth method's name." };
 const fieldFlags: readonly FlagSpec[] = [

@@ -3,8 +3,8 @@ import type { AclExplanation, AclNeed } from "../../../client/acl-types.ts";
 import type { Command } from "../../command.ts";
 import { UsageError } from "../../command.ts";
 import { columns } from "../../table.ts";
-import { formatted } from "./action.ts";
-import { fullId } from "./lookup.ts";
+import { formatted } from "./shared-flags.ts";
+import { fullId } from "./find-record.ts";
 
 const DENIED = 2;
 

@@ -3,7 +3,7 @@
 import type { Command } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
 import { readText, readTextOperand } from "../../text-input.ts";
-import { action, formatted } from "./action.ts";
+import { action, formatted } from "./shared-flags.ts";
 import { authMethodCommands } from "./auth-method.ts";
 import { bindingRuleCommands } from "./binding-rule.ts";
 import { explain } from "./explain.ts";

@@ -1,12 +1,12 @@
 // `login` and `logout`: https://developer.hashicorp.com/consul/commands/login
 import type { AclArea } from "../../../client/acl.ts";
 import { ClientError } from "../../../client/transport.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError } from "../../command.ts";
 import { readText } from "../../text-input.ts";
-import { action, required } from "./action.ts";
+import { action, required } from "./shared-flags.ts";
 
 const REPLICATION_TRIES = 20;
 const REPLICATION_PAUSE_MS = 100;

@@ -1,6 +1,6 @@
 // `acl policy`: https://developer.hashicorp.com/consul/commands/acl/policy
 import type { AclPolicy, AclPolicyInput } from "../../../client/acl-types.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { CliError, type Command, type Invocation } from "../../command.ts";
 import {
   action,
@@ -12,10 +12,10 @@ import {
   noMergeFlag,
   required,
   type View,
-} from "./action.ts";
+} from "./shared-flags.ts";
 import { missingAtHint } from "../../text-input.ts";
-import { byName, fieldLines, listView, metaFields, pick, section } from "./layout.ts";
-import { found, idFlag, selectedId } from "./lookup.ts";
+import { byName, fieldLines, listView, metaFields, pick, section } from "./output-layout.ts";
+import { found, idFlag, selectedId } from "./find-record.ts";
 
 const nameFlag: FlagSpec = { name: "name", type: "string", usage: "The policy's name." };
 const fieldFlags: readonly FlagSpec[] = [

@@ -1,11 +1,20 @@
 // `acl role`: https://developer.hashicorp.com/consul/commands/acl/role
 import type { AclRole } from "../../../client/acl-types.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { Command } from "../../command.ts";
-import { action, descriptionFlag, formatted, kept, metaFlag, noMergeFlag, required, type View } from "./action.ts";
-import { grantFlags, readNewGrants, templateFlags, templateUpdateFlags, updatedGrants } from "./grants.ts";
-import { byName, fieldLines, grantJson, grantLines, listView, metaFields, pick, section } from "./layout.ts";
-import { found, fullId, idFlag, selectedId } from "./lookup.ts";
+import {
+  action,
+  descriptionFlag,
+  formatted,
+  kept,
+  metaFlag,
+  noMergeFlag,
+  required,
+  type View,
+} from "./shared-flags.ts";
+import { grantFlags, readNewGrants, templateFlags, templateUpdateFlags, updatedGrants } from "./link-flags.ts";
+import { byName, fieldLines, grantJson, grantLines, listView, metaFields, pick, section } from "./output-layout.ts";
+import { found, fullId, idFlag, selectedId } from "./find-record.ts";
 
 const nameFlag: FlagSpec = { name: "name", type: "string", usage: "The role's name." };
 

@@ -1,11 +1,11 @@
 // `acl templated-policy`: https://developer.hashicorp.com/consul/commands/acl/templated-policy
 import type { AclTemplate } from "../../../client/acl-types.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { Command } from "../../command.ts";
 import { program, UsageError } from "../../command.ts";
-import { formatted, required } from "./action.ts";
-import { readTemplates, templateFileUsage, varFlag } from "./grants.ts";
-import { fieldLines } from "./layout.ts";
+import { formatted, required } from "./shared-flags.ts";
+import { readTemplates, templateFileUsage, varFlag } from "./link-flags.ts";
+import { fieldLines } from "./output-layout.ts";
 import { policyView } from "./policy.ts";
 
 const nameFlag: FlagSpec = { name: "name", type: "string", usage: "The template's name, such as builtin/service." };

@@ -2,7 +2,7 @@
 import { POLICY_TEMPLATES, renderTemplate } from "../../../acl/templates.ts";
 import type { AclExpandedToken, AclPolicy, AclToken } from "../../../client/acl-types.ts";
 import type { AclGrants } from "../../../types/acl.ts";
-import type { View } from "./action.ts";
+import type { View } from "./shared-flags.ts";
 import {
   fieldLines,
   grantJson,
@@ -14,7 +14,7 @@ import {
   section,
   serviceLine,
   templateLines,
-} from "./layout.ts";
+} from "./output-layout.ts";
 import { policyView } from "./policy.ts";
 import { roleView } from "./role.ts";
 

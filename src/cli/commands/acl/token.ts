@@ -1,10 +1,10 @@
 // `acl token`: https://developer.hashicorp.com/consul/commands/acl/token
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { formatDuration } from "../../../util/duration.ts";
 import type { Command, Invocation } from "../../command.ts";
-import { action, descriptionFlag, formatted, metaFlag, required } from "./action.ts";
+import { action, descriptionFlag, formatted, metaFlag, required } from "./shared-flags.ts";
 import { createAppToken } from "./app-token.ts";
-import type { Grants } from "./grants.ts";
+import type { Grants } from "./link-flags.ts";
 import {
   grantFlags,
   prefixed,
@@ -13,9 +13,9 @@ import {
   templateFlags,
   templateUpdateFlags,
   updatedGrants,
-} from "./grants.ts";
-import { listView } from "./layout.ts";
-import { found, fullId } from "./lookup.ts";
+} from "./link-flags.ts";
+import { listView } from "./output-layout.ts";
+import { found, fullId } from "./find-record.ts";
 import { expandedView, tokenView } from "./token-view.ts";
 
 const accessorFlags: readonly FlagSpec[] = [

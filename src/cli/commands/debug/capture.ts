@@ -1,5 +1,5 @@
 // Records the files of a `debug` archive. A file that cannot be captured is reported, and the others continue.
-import type { ClientOptions } from "../../../client/edge.ts";
+import type { ClientOptions } from "../../../client/app-client.ts";
 import { concat, text, utf8 } from "../../../util/bytes.ts";
 import { parseJson, stringifyJson } from "../../../util/json.ts";
 import type { Invocation } from "../../command.ts";

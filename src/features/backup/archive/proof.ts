@@ -1,8 +1,8 @@
 // Proves an archive by restoring it: each snapshot is loaded, and the log before it must replay to the same hash.
 import type { Archive } from "./archive.ts";
 import { asDamage, type Proof, proofName } from "./format.ts";
-import { Playback, startOf } from "./playback.ts";
-import { chainOf, countPieces, type Run, type Survey } from "./survey.ts";
+import { Playback, startOf } from "./apply-log.ts";
+import { chainOf, countPieces, type Run, type Survey } from "./list-contents.ts";
 
 /** The result of verifying a whole archive. */
 export interface Verified {

@@ -1,6 +1,6 @@
 // Deletes the runs of a timeline that are no longer needed. Their records stay, so that no number is used twice.
 import type { Archive } from "./archive.ts";
-import { countObjects } from "./counting.ts";
+import { countObjects } from "./find-gaps.ts";
 import {
   ArchiveDamaged,
   asDamage,
@@ -13,7 +13,7 @@ import {
   runName,
   type RunRecord,
 } from "./format.ts";
-import { chainOf, type Run, runsOf, type Survey } from "./survey.ts";
+import { chainOf, type Run, runsOf, type Survey } from "./list-contents.ts";
 
 /** How long moments can be restored, and how much longer their objects stay for a restore that is reading them. */
 export interface Retention {

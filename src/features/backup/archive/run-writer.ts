@@ -3,7 +3,7 @@ import { encode } from "../../../codec/value.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { type Archive, notReturned, type Packed } from "./archive.ts";
-import { courseAfter } from "./clock.ts";
+import { courseAfter } from "./time-to-index.ts";
 import {
   ArchiveDamaged,
   asDamage,
@@ -19,8 +19,8 @@ import {
   runName,
   type RunRecord,
 } from "./format.ts";
-import { timesOf } from "./playback.ts";
-import { newestRun, type RunEnd } from "./survey.ts";
+import { timesOf } from "./apply-log.ts";
+import { newestRun, type RunEnd } from "./list-contents.ts";
 
 /** A piece or part ends at this size before compression, so that writing one blocks the leader only briefly. */
 export const OBJECT_BYTES: number = 1024 * 1024;

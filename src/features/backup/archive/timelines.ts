@@ -2,11 +2,11 @@
 import { OperationalError } from "../../../types/error.ts";
 import type { Moment } from "../../../util/moment.ts";
 import type { Archive } from "./archive.ts";
-import { notedCourse } from "./clock.ts";
+import { notedCourse } from "./time-to-index.ts";
 import { ArchiveDamaged, asDamage, type RunRecord, seenName } from "./format.ts";
-import { pathOf, type Stretch } from "./path.ts";
-import { startOf } from "./playback.ts";
-import { countPieces, endOf, type Run, runsOf, type Survey } from "./survey.ts";
+import { pathOf, type Stretch } from "./chain-runs.ts";
+import { startOf } from "./apply-log.ts";
+import { countPieces, endOf, type Run, runsOf, type Survey } from "./list-contents.ts";
 
 /** A timeline without keys counts as a datacenter that waits for its restore, until it is this old. */
 const BLANK_MS = 86_400_000;

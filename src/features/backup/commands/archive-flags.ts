@@ -2,10 +2,10 @@
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { shownUrl } from "../../../config/backup.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import type { Archive } from "../archive/archive.ts";
-import type { Claim } from "../archive/path.ts";
+import type { Claim } from "../archive/chain-runs.ts";
 
 /** Every command that calls `openArchive` takes these, besides the connection flags. */
 export const archiveFlags: readonly FlagSpec[] = [

@@ -1,6 +1,6 @@
 // `backup`: the commands that read the archive of continuous backups. Their code is loaded when they run.
 import type { Command } from "../../../cli/command.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { archiveFlags } from "./archive-flags.ts";
 
 const at: FlagSpec = {

@@ -5,11 +5,11 @@ import { columns } from "../../../cli/table.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import type { Archive } from "../archive/archive.ts";
 import { ArchiveDamaged, asDamage, type Position } from "../archive/format.ts";
-import { holesIn } from "../archive/path.ts";
-import { chainOf, endOf, type Run, runsOf, type Survey, survey } from "../archive/survey.ts";
+import { holesIn } from "../archive/chain-runs.ts";
+import { chainOf, endOf, type Run, runsOf, type Survey, survey } from "../archive/list-contents.ts";
 import { selectRuns } from "../archive/timelines.ts";
 import { openArchive } from "./archive-flags.ts";
-import { checkEnds } from "./evidence.ts";
+import { checkEnds } from "./proof-report.ts";
 
 /** A snapshot, and the runs that build on it. */
 interface Period {

@@ -1,11 +1,11 @@
 // Replays the moment that a `backup` command asks for, and describes the result.
 import { CliError, type Invocation } from "../../../cli/command.ts";
 import { localTime, parseLocalMoment } from "../../../cli/moment.ts";
-import { isFrozen } from "../../../state/fence.ts";
+import { isFrozen } from "../../../state/source-of-truth-fence.ts";
 import { asDamage } from "../archive/format.ts";
-import { replay, type Replayed } from "../archive/replay.ts";
+import { replay, type Replayed } from "../archive/rebuild-at-moment.ts";
 import type { OpenArchive } from "./archive-flags.ts";
-import { printEnd } from "./evidence.ts";
+import { printEnd } from "./proof-report.ts";
 
 /** The servers' clocks may be this far ahead of this machine's. */
 const SKEW_MS = 60_000;

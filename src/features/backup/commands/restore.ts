@@ -6,11 +6,11 @@ import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warn
 import { fetchSnapshot, recordsOf, restoreErrorText } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/client.ts";
 import { ClientError } from "../../../client/transport.ts";
-import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
-import type { Claim } from "../archive/path.ts";
-import { indexAfterRestore, stateToRestore } from "../archive/restore.ts";
+import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
+import type { Claim } from "../archive/chain-runs.ts";
+import { indexAfterRestore, stateToRestore } from "../archive/state-for-restore.ts";
 import { openArchive } from "./archive-flags.ts";
-import { printChanges } from "./changes.ts";
+import { printChanges } from "./restore-preview.ts";
 import { confirmHash, replayAsked } from "./replay.ts";
 
 const LEADER_WAIT_MS = 120_000;

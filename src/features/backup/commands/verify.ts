@@ -2,12 +2,12 @@
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { type Archive, wrongKey } from "../archive/archive.ts";
-import { holeInNewest } from "../archive/path.ts";
+import { holeInNewest } from "../archive/chain-runs.ts";
 import { canReplay, proveNew, recordProof, verify } from "../archive/proof.ts";
-import { chainOf, type Run, type Survey, survey } from "../archive/survey.ts";
+import { chainOf, type Run, type Survey, survey } from "../archive/list-contents.ts";
 import { selectRuns } from "../archive/timelines.ts";
 import { openArchive } from "./archive-flags.ts";
-import { checkEnds } from "./evidence.ts";
+import { checkEnds } from "./proof-report.ts";
 import { confirmHash, counted, replayAsked } from "./replay.ts";
 
 /** Runs the command. */

@@ -10,14 +10,14 @@ import type { BackupStatus } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { ArchiveKey } from "../../../types/object-storage.ts";
 import { hex } from "../../../util/bytes.ts";
-import type { Counter, Meter } from "../../../util/instrument.ts";
-import { messageOf } from "../../../util/reason-of.ts";
+import type { Counter, Meter } from "../../../util/metric-instruments.ts";
+import { messageOf } from "../../../util/error-reason.ts";
 import { Archive } from "../archive/archive.ts";
-import { Agreement, serveAgreement } from "./agreement.ts";
+import { Agreement, serveAgreement } from "./compare-server-settings.ts";
 import { type BackupHost, type LeadingHost } from "./host.ts";
 import { Prover } from "./prover.ts";
-import { Shipping } from "./shipping.ts";
-import { Upkeep } from "./upkeep.ts";
+import { Shipping } from "./run-shipper.ts";
+import { Upkeep } from "./archive-upkeep.ts";
 
 /** The dependencies of `ContinuousBackup`. */
 export interface ContinuousBackupOptions extends BackupHost {

@@ -3,7 +3,7 @@ import { decode, encode } from "../../../codec/value.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { messageOf } from "../../../util/reason-of.ts";
+import { messageOf } from "../../../util/error-reason.ts";
 import { type BackupHost, otherServers } from "./host.ts";
 
 const PATH = "/rpc/1/backup-proof";

@@ -3,7 +3,7 @@
 import type { Command, Invocation } from "../../../cli/command.ts";
 import { CliError, UsageError } from "../../../cli/command.ts";
 import { asciiFileText } from "../../../config/file-text.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { hex, utf8 } from "../../../util/bytes.ts";
 import type { Authority, CertificateInfo, Terms } from "../pki/index.ts";
 import { loadPki } from "../pki/index.ts";

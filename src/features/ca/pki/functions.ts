@@ -2,9 +2,9 @@
 import { createAuthority, openAuthority } from "./authority.ts";
 import { readCertificate, readCertificates } from "./certificate.ts";
 import { generateKey, publicKeyOf } from "./key.ts";
-import { createRequest, readRequest } from "./request.ts";
+import { createRequest, readRequest } from "./signing-request.ts";
 import type { Pki } from "./types.ts";
-import { startExchange, unwrap, wrap } from "./wrapping.ts";
+import { startExchange, unwrap, wrap } from "./key-encryption.ts";
 
 /** The implementation of `Pki`. */
 export const pki: Pki = {

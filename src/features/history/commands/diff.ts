@@ -1,15 +1,15 @@
 // `diff`: reads a subject at an earlier moment and now, and prints the difference. `undo` shows its plan the same way.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
-import { printableLine } from "../../../cli/printable.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import type { Client } from "../../../client/client.ts";
 import type { Read, ReadOptions } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
-import { sameData } from "../../../state/equal.ts";
+import { sameData } from "../../../state/deep-equal.ts";
 import type { ConfigEntry, HealthCheck, Node, NodeService } from "../../../types/records.ts";
 import { SECRET_NAME } from "../endpoints/journal-rows.ts";
 import { without } from "../journal/kept-records.ts";
-import { entryName, type Subject, subjectOf } from "./subject.ts";
-import { changedLines, recordLines, valueLines } from "./text.ts";
+import { entryName, type Subject, subjectOf } from "./subject-operands.ts";
+import { changedLines, recordLines, valueLines } from "./text-diff.ts";
 
 /** A record as lines of text. `hidden` is what else it holds: that is compared, but not shown. */
 interface Item {

@@ -2,7 +2,7 @@
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import { confirm } from "../../../cli/confirm.ts";
 import { localTime } from "../../../cli/moment.ts";
-import { subjectOf } from "./subject.ts";
+import { subjectOf } from "./subject-operands.ts";
 
 /** Runs the command. */
 export async function forgetValues(call: Invocation): Promise<number> {

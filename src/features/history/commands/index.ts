@@ -1,8 +1,8 @@
 // The commands that look at the past: `history`, `history forget`, `diff` and `undo`.
 import type { Command } from "../../../cli/command.ts";
 import { yesFlag } from "../../../cli/confirm.ts";
-import { formatFlag } from "../../../cli/format.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import { formatFlag } from "../../../cli/format-flag.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { archiveFlags } from "../../backup/commands/archive-flags.ts";
 
 const recurseFlag: FlagSpec = {

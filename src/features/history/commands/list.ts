@@ -1,12 +1,12 @@
 // `history`: lists the changes to a subject, from an agent or from an archive.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
-import { wantsJson } from "../../../cli/format.ts";
+import { wantsJson } from "../../../cli/format-flag.ts";
 import { localTime } from "../../../cli/moment.ts";
-import { printableLine } from "../../../cli/printable.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import type { History } from "../../../types/journal.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { rowsTable } from "./rows.ts";
-import { historyOf, type Subject, subjectOf } from "./subject.ts";
+import { rowsTable } from "./print-rows.ts";
+import { historyOf, type Subject, subjectOf } from "./subject-operands.ts";
 
 const PAGE_ROWS = 1000;
 
@@ -18,7 +18,11 @@ export async function listHistory(call: Invocation): Promise<number> {
   const limit = Number(flags.string("limit", "50"));
   if (!Number.isSafeInteger(limit) || limit < 1) throw new UsageError("-limit must be a whole number above 0");
   const isArchive = flags.has("archive");
-  const history = await (isArchive ? (await import("./archived.ts")).archivedHistory : fromAgent)(call, subject, limit);
+  const history = await (isArchive ? (await import("./from-archive.ts")).archivedHistory : fromAgent)(
+    call,
+    subject,
+    limit,
+  );
   if (isJson) {
     call.print(stringifyJson(history, true));
     return 0;

@@ -2,7 +2,7 @@
 import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { confirm } from "../../../cli/confirm.ts";
 import { localTime } from "../../../cli/moment.ts";
-import { printableLine } from "../../../cli/printable.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
 import type { Client } from "../../../client/client.ts";
 import { decodeBase64 } from "../../../client/json.ts";
@@ -11,11 +11,11 @@ import type { KeyValue } from "../../../client/types.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import type { UndoPreview } from "../../../types/journal.ts";
 import type { Uint64 } from "../../../types/records.ts";
-import { hasNewHolder } from "../endpoints/history.ts";
-import { skipTest } from "../endpoints/kept-keys.ts";
+import { hasNewHolder } from "../endpoints/search-undo-forget.ts";
+import { skipTest } from "../endpoints/keys-for-undo.ts";
 import { differences, entryItems, keyItems, readKeyValues } from "./diff.ts";
-import { rowsTable } from "./rows.ts";
-import { entryName, historyOf, type Subject, subjectOf } from "./subject.ts";
+import { rowsTable } from "./print-rows.ts";
+import { entryName, historyOf, type Subject, subjectOf } from "./subject-operands.ts";
 
 const LOST_ROWS_SHOWN = 20;
 const SKIPPED_SHOWN = 20;

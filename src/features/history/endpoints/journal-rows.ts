@@ -1,7 +1,7 @@
 // The journal's rows as the API shows them. A row is shown to whoever may read its record now.
 import { type Resource, type Rights, toList, toRead } from "../../../acl/rights.ts";
 import { entryNeeds } from "../../../endpoint/config-entries.ts";
-import { seesCheck, seesKey, seesNode, seesService, withFields } from "../../../endpoint/visible.ts";
+import { seesCheck, seesKey, seesNode, seesService, withFields } from "../../../endpoint/acl-filter.ts";
 import type { Author } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/journal.ts";

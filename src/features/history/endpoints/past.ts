@@ -1,7 +1,7 @@
 // Which queries can be answered for an earlier moment (`?at=`), and which part of the store each of them needs.
 import { kvGet, kvKeys, type KvKeysArgs, kvList } from "../../../endpoint/kv.ts";
 import { operatorUsage } from "../../../endpoint/operator.ts";
-import { checkTxnLength } from "../../../endpoint/txn-needs.ts";
+import { checkTxnLength } from "../../../endpoint/txn-permissions-and-limits.ts";
 import { txnRead } from "../../../endpoint/txn.ts";
 import { noPast } from "../../../rpc/errors.ts";
 import type { KeyRange } from "../../../state/command.ts";
@@ -10,8 +10,8 @@ import { OperationalError } from "../../../types/error.ts";
 import { uiKeyCounts, uiLocks } from "../../page/endpoints/keys.ts";
 import type { PastScope } from "../journal/past-store.ts";
 import { inRange } from "../journal/rows.ts";
-import { journalSince } from "./journal.ts";
-import { keptKeys } from "./kept-keys.ts";
+import { journalSince } from "./journal-stream.ts";
+import { keptKeys } from "./keys-for-undo.ts";
 
 /** What a query needs of the past. */
 export interface PastRead extends PastScope {

@@ -1,8 +1,8 @@
 // What the parts of the journal need from their server.
 import type { JournalConfig } from "../../../config/config-types.ts";
-import { ownTurn } from "../../../host/pacer.ts";
+import { ownTurn } from "../../../host/async-turns.ts";
 import type { Timers } from "../../../host/timers.ts";
-import { turnsOf } from "../../../host/turns.ts";
+import { turnsOf } from "../../../host/long-work-turns.ts";
 import type { Platform } from "../../../platform.ts";
 import type { ServerOptions } from "../../../server/server-options.ts";
 

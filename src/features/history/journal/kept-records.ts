@@ -1,6 +1,6 @@
 // What the journal keeps of a change. Token secrets are removed here, before anything is stored.
 import type { KeyRange } from "../../../state/command.ts";
-import { isNoteworthy } from "../../../state/noteworthy.ts";
+import { isNoteworthy } from "../../../state/noteworthy-changes.ts";
 import type { KVEntry, PreparedQuery } from "../../../types/records.ts";
 import type { KeptChange } from "./rows.ts";
 

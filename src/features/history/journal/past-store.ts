@@ -1,9 +1,9 @@
 // A read-only store for an earlier index. It is built from the present records, which it shares, and from the journal.
 import type { KeyRange } from "../../../state/command.ts";
-import { fold, prefixEnd } from "../../../state/key.ts";
-import { PAST_TABLES } from "../../../state/noteworthy.ts";
+import { fold, prefixEnd } from "../../../state/row-key.ts";
+import { PAST_TABLES } from "../../../state/noteworthy-changes.ts";
 import { keysOf, type OrderedMapSnapshot } from "../../../state/ordered-map.ts";
-import type { Read } from "../../../state/read.ts";
+import type { Read } from "../../../state/read-results.ts";
 import { TABLE_BY_NAME, type TableName } from "../../../state/schema.ts";
 import { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";

@@ -3,7 +3,7 @@
 import { OperationalError } from "../../../types/error.ts";
 import { parseMoment } from "../../../util/moment.ts";
 import { readEntry, readHeads } from "./block.ts";
-import type { JournalFiles } from "./files.ts";
+import type { JournalFiles } from "./segment-files.ts";
 import { type JournalHost, pause, turnRows } from "./host.ts";
 import { withoutValues } from "./kept-records.ts";
 import type { JournalHead, JournalPoint, JournalScan, JournalView, Thinned } from "./rows.ts";

@@ -1,6 +1,6 @@
 // Keeps the store that the last restore replaced, for `undo restore`. It is an ordinary snapshot with token secrets, so
 // it is not part of the journal: no query reads it, and no other server can fetch it.
-import { pacer, pushInTurns } from "../../../host/pacer.ts";
+import { pacer, pushInTurns } from "../../../host/async-turns.ts";
 import type { Blobs } from "../../../platform.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
 import { encodeSnapshot, SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";

@@ -1,6 +1,6 @@
 // Compares two stores, so that the journal can record a restore as ordinary changes.
-import { sameData } from "../../../state/equal.ts";
-import { KEPT_TABLES } from "../../../state/noteworthy.ts";
+import { sameData } from "../../../state/deep-equal.ts";
+import { KEPT_TABLES } from "../../../state/noteworthy-changes.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { KeptChange } from "./rows.ts";
 

@@ -1,10 +1,10 @@
 // `?at=`: runs a route for an earlier moment. A reply must never pass off the present as the past, so a route that did
 // not read the past is refused.
-import { hasFailover } from "../../../endpoint/query-failover.ts";
-import { type ExecuteArgs, queryExecute, type QueryExecution } from "../../../endpoint/query.ts";
-import type { Context } from "../../../http/context.ts";
-import { explainOldServer, HttpError } from "../../../http/errors.ts";
-import { refuseBlocked } from "../../../http/guard.ts";
+import { hasFailover } from "../../../endpoint/prepared-query-failover.ts";
+import { type ExecuteArgs, queryExecute, type QueryExecution } from "../../../endpoint/prepared-query.ts";
+import type { Context } from "../../../http/handler-context.ts";
+import { explainOldServer, HttpError } from "../../../http/error-replies.ts";
+import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import type { Answer } from "../../../rpc/answer.ts";
@@ -15,7 +15,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { parseMoment } from "../../../util/moment.ts";
 import { pastReadOf } from "../endpoints/past.ts";
 import { notKept } from "../journal/rows.ts";
-import { blockedHistories } from "./selection.ts";
+import { blockedHistories } from "./row-selection.ts";
 
 /** Says which index answered. Clients check it, because Consul and version 0.1.0 ignore `?at=`. */
 const AT_HEADER = "X-Proconsul-At";

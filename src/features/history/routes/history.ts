@@ -1,10 +1,10 @@
 // /v1/history: searches the journal, undoes changes and forgets values (docs/history.md). Consul has no such routes.
 import { kvGet, kvList } from "../../../endpoint/kv.ts";
-import { soon } from "../../../host/soon.ts";
-import { turnsOf } from "../../../host/turns.ts";
-import type { Context } from "../../../http/context.ts";
-import { explainOldServer } from "../../../http/errors.ts";
-import { refuseBlocked } from "../../../http/guard.ts";
+import { soon } from "../../../host/inline-or-in-turns.ts";
+import { turnsOf } from "../../../host/long-work-turns.ts";
+import type { Context } from "../../../http/handler-context.ts";
+import { explainOldServer } from "../../../http/error-replies.ts";
+import { refuseBlocked } from "../../../http/access-guard.ts";
 import { listReply } from "../../../http/long-list.ts";
 import { type Reply, TRUE } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -17,12 +17,18 @@ import type { History, HistorySubject, UndoPreview } from "../../../types/journa
 import type { KVEntry } from "../../../types/records.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
-import type { Work } from "../../../util/work.ts";
-import { hasNewHolder, historyForget, historyRead, historyUndo, type KeyWrite } from "../endpoints/history.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
+import {
+  hasNewHolder,
+  historyForget,
+  historyRead,
+  historyUndo,
+  type KeyWrite,
+} from "../endpoints/search-undo-forget.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
-import { keptKeys, type KeptKeys, skipTest } from "../endpoints/kept-keys.ts";
+import { keptKeys, type KeptKeys, skipTest } from "../endpoints/keys-for-undo.ts";
 import { restoreUndo } from "../undo-restore.ts";
-import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./selection.ts";
+import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 
 const LIMIT_DEFAULT = 100;
 /** An undo is one log entry, which blocks every server while it is applied. */

@@ -1,6 +1,6 @@
 // /v1/watch/changes: the journal as a stream. Its state is the most recent rows, and each change adds more.
-import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "../../../http/change-feed.ts";
-import type { Context } from "../../../http/context.ts";
+import { type FeedState, type FeedStep, type Followed, type Place, putRow } from "../../../http/watch-feed.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import { continues, ensureHistoryId, Querier } from "../../../http/watch-querier.ts";
 import { batches, textsOf, worked } from "../../../http/watch-rows.ts";
 import type { Answer } from "../../../rpc/answer.ts";
@@ -8,8 +8,8 @@ import { OperationalError } from "../../../types/error.ts";
 import type { JournalRow } from "../../../types/journal.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
-import { journalPage, type JournalPage, type PlacedRow } from "../endpoints/journal.ts";
-import { isUnblocked, kindsOf, limitOf } from "./selection.ts";
+import { journalPage, type JournalPage, type PlacedRow } from "../endpoints/journal-stream.ts";
+import { isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 
 const LIMIT_DEFAULT = 1000;
 /** A stream reads back at most this many pages: about 10,000 small rows. */

@@ -1,7 +1,7 @@
 // The feature's routes below /v1/watch.
 import { checkRows, followList } from "../../../http/watch-sources.ts";
 import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
-import { journalSince } from "../endpoints/journal.ts";
+import { journalSince } from "../endpoints/journal-stream.ts";
 import { FollowedJournal } from "./watch-changes.ts";
 
 /** The watches that need the journal. */

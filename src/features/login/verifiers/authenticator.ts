@@ -1,8 +1,8 @@
-// Verifies the bearer token of a login with an auth method. binding.ts turns the result into a token's grants.
+// Verifies the bearer token of a login with an auth method. binding-rules.ts turns the result into a token's grants.
 import { OperationalError } from "../../../types/error.ts";
 import { TwoGenerationCache } from "../../../util/two-generation-cache.ts";
 import { hasJwtForm, invalidMethod, type MethodDefinition, parseMethodConfig } from "../auth-method.ts";
-import type { LoginIdentity } from "../binding.ts";
+import type { LoginIdentity } from "../binding-rules.ts";
 import { jwtVerifier } from "./jwt.ts";
 import { kubernetesVerifier } from "./kubernetes.ts";
 import { type LoginHost, refused, type Verifier } from "./verifier.ts";

@@ -4,7 +4,7 @@ import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { userMap } from "../../../util/user-map.ts";
 import type { JwtConfig } from "../auth-method.ts";
-import type { LoginIdentity } from "../binding.ts";
+import type { LoginIdentity } from "../binding-rules.ts";
 import { refused, valueAt } from "./verifier.ts";
 
 /** Checks times, issuer and audience. @param now milliseconds since the epoch. @throws OperationalError `refused` */

@@ -2,7 +2,7 @@
 import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
 import type { HttpProbeAnswer } from "../../../platform.ts";
 import { concat, text } from "../../../util/bytes.ts";
-import { reasonOf } from "../../../util/reason-of.ts";
+import { reasonOf } from "../../../util/error-reason.ts";
 import { isHttpUrl, type Remote } from "../auth-method.ts";
 import { type LoginHost, refused } from "./verifier.ts";
 

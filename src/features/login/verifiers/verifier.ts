@@ -2,7 +2,7 @@
 import type { Timers } from "../../../host/timers.ts";
 import type { Platform } from "../../../platform.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { LoginIdentity } from "../binding.ts";
+import type { LoginIdentity } from "../binding-rules.ts";
 
 /** How auth methods reach the network and the clocks. */
 export interface LoginHost {

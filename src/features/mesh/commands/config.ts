@@ -2,7 +2,7 @@
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt, errorText, failed } from "../../../cli/error-text.ts";
 import { readText } from "../../../cli/text-input.ts";
-import type { FlagSpec } from "../../../config/flags.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { parseHcl } from "../../../config/syntax/hcl.ts";
 import { plainObject, type RawObject } from "../../../config/syntax/raw-value.ts";
 import { stringifyJson } from "../../../util/json.ts";

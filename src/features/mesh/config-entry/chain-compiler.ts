@@ -8,8 +8,8 @@ import { parseDuration } from "../../../util/duration.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
 import { quote } from "../../../util/quote.ts";
 import { userMap } from "../../../util/user-map.ts";
-import { type ChainReference, type EntryView, LAYER_7, protocolOf } from "./chain.ts";
-import { items, WILDCARD } from "./rule.ts";
+import { type ChainReference, type EntryView, LAYER_7, protocolOf } from "./chain-rules.ts";
+import { items, WILDCARD } from "./rule-helpers.ts";
 
 /** Settings of one upstream that replace those of the entries. */
 export interface ChainOverrides {

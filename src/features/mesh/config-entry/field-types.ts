@@ -3,7 +3,7 @@
 // omits.
 //
 //   struct({ Mode: text, Paths: list(struct({ Path: text, ListenerPort: whole })), Meta: map(text) })
-import { parseBool } from "../../../config/flags.ts";
+import { parseBool } from "../../../config/flag-parser.ts";
 import type { UserMap } from "../../../types/records.ts";
 import { formatDuration, parseDuration } from "../../../util/duration.ts";
 import { isObject } from "../../../util/is-object.ts";

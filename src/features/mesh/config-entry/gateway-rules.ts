@@ -2,7 +2,7 @@
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { PROTOCOLS, TLS_VERSIONS } from "./field-rules.ts";
-import { type EntryFields, items, WILDCARD } from "./rule.ts";
+import { type EntryFields, items, WILDCARD } from "./rule-helpers.ts";
 
 /** The range of allowed TLS versions. */
 interface TlsVersions {

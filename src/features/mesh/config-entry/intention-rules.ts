@@ -1,6 +1,6 @@
 // Validation for `service-intentions`, which controls access between services.
 import { quote } from "../../../util/quote.ts";
-import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule.ts";
+import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule-helpers.ts";
 
 /** The providers whose tokens an intention requires. */
 export interface JwtRequirement {

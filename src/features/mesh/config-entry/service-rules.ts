@@ -4,7 +4,7 @@ import type { UserMap } from "../../../types/records.ts";
 import { isJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
 import { listed } from "./field-types.ts";
-import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule.ts";
+import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule-helpers.ts";
 
 interface Upstream {
   Name?: string;

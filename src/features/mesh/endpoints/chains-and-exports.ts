@@ -3,10 +3,10 @@
 import { toRead } from "../../../acl/rights.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { compileFilter } from "../../../filter/filter.ts";
-import { joined, type Read } from "../../../state/read.ts";
+import { joined, type Read } from "../../../state/read-results.ts";
 import { type ChainRequest, compileChain } from "../config-entry/chain-compiler.ts";
-import { storedEntryNeeds } from "../config-entry/needs.ts";
-import { items, WILDCARD } from "../config-entry/rule.ts";
+import { storedEntryNeeds } from "../config-entry/permissions.ts";
+import { items, WILDCARD } from "../config-entry/rule-helpers.ts";
 import { exportedServiceFields } from "./filter-fields.ts";
 import { typicalServices } from "./gateways.ts";
 

@@ -18,11 +18,11 @@ import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { fieldReader, listed, unknownKey } from "../config-entry/field-types.ts";
-import { configEntryFields } from "../config-entry/kinds.ts";
-import { entryWriteNeeds, storedEntryNeeds } from "../config-entry/needs.ts";
-import { checkChange } from "../config-entry/relations.ts";
-import type { EntryFields } from "../config-entry/rule.ts";
-import { checkEntry, completeEntry } from "../config-entry/rules.ts";
+import { configEntryFields } from "../config-entry/kind-fields.ts";
+import { entryWriteNeeds, storedEntryNeeds } from "../config-entry/permissions.ts";
+import { checkChange } from "../config-entry/cross-entry-rules.ts";
+import type { EntryFields } from "../config-entry/rule-helpers.ts";
+import { checkEntry, completeEntry } from "../config-entry/kind-rules.ts";
 import { serviceDefaultsFields } from "./filter-fields.ts";
 
 const refused = (message: string): OperationalError => new OperationalError("refused", message);

@@ -1,6 +1,16 @@
 // The selectors that `?filter=` takes for the records of the mesh.
-import { type Field, fieldSet, type FieldSet, int, list, map, object, string, uint } from "../../../filter/field.ts";
-import { envoyExtensions, expose, meshGateway, transparentProxy } from "../../../filter/fields.ts";
+import {
+  type Field,
+  fieldSet,
+  type FieldSet,
+  int,
+  list,
+  map,
+  object,
+  string,
+  uint,
+} from "../../../filter/field-types.ts";
+import { envoyExtensions, expose, meshGateway, transparentProxy } from "../../../filter/record-fields.ts";
 
 const upstream: Field = object({
   Name: string,

@@ -3,10 +3,10 @@
 import { toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { HealthServiceArgs } from "../../../endpoint/health.ts";
-import { byDistance } from "../../../endpoint/narrowing.ts";
-import { keep, seesInstance, seesService, visibleAmong } from "../../../endpoint/visible.ts";
-import { fold } from "../../../state/key.ts";
-import { type InstanceHealth, joined, type Read } from "../../../state/read.ts";
+import { byDistance } from "../../../endpoint/filter-and-sort.ts";
+import { keep, seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
+import { fold } from "../../../state/row-key.ts";
+import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { mergedHealth } from "./central-config.ts";
 

@@ -3,15 +3,15 @@
 import type { Need } from "../../../acl/rights.ts";
 import type { CommandEndpoint, PrepareContext, Prepared } from "../../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../../endpoint/federation.ts";
-import { sameData } from "../../../state/equal.ts";
+import { sameData } from "../../../state/deep-equal.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import { isUuid } from "../../../util/bytes.ts";
 import type { IntentionSource } from "../config-entry/intention-rules.ts";
-import { storedEntryNeeds } from "../config-entry/needs.ts";
-import { items } from "../config-entry/rule.ts";
+import { storedEntryNeeds } from "../config-entry/permissions.ts";
+import { items } from "../config-entry/rule-helpers.ts";
 import { configEntryDelete, configEntrySet, readConfigEntry } from "./config-entry.ts";
 import { describeIntention, findIntention, INTENTIONS, refuseIntention, type ServicePair } from "./intention.ts";
 

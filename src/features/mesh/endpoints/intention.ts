@@ -2,17 +2,17 @@
 // They are stored as the sources of `service-intentions` entries.
 import { type Need, type Rights, toRead, toWrite } from "../../../acl/rights.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import { visibleAmong } from "../../../endpoint/visible.ts";
+import { visibleAmong } from "../../../endpoint/acl-filter.ts";
 import { compileFilter } from "../../../filter/filter.ts";
-import { fold } from "../../../state/key.ts";
-import { joined, type Read } from "../../../state/read.ts";
+import { fold } from "../../../state/row-key.ts";
+import { joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
 import type { IntentionSource } from "../config-entry/intention-rules.ts";
-import { storedEntryNeeds } from "../config-entry/needs.ts";
-import { items, WILDCARD } from "../config-entry/rule.ts";
+import { storedEntryNeeds } from "../config-entry/permissions.ts";
+import { items, WILDCARD } from "../config-entry/rule-helpers.ts";
 import { intentionFields } from "./filter-fields.ts";
 
 /** The kind of the entries that hold intentions. */

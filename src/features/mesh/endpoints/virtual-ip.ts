@@ -7,7 +7,7 @@ import {
   type Prepared,
   type QueryEndpoint,
 } from "../../../endpoint/endpoint.ts";
-import { joined } from "../../../state/read.ts";
+import { joined } from "../../../state/read-results.ts";
 import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/virtual-ip.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { formatIp, networkContains, parseCidr, parseIp } from "../../../util/ip-address.ts";

@@ -1,12 +1,12 @@
 // /v1/discovery-chain and /v1/exported-services, which are computed from configuration entries, and virtual IPs:
 // https://developer.hashicorp.com/consul/api-docs/discovery-chain
-import { record, tenancy } from "../../../http/body.ts";
-import type { Context } from "../../../http/context.ts";
+import { record, tenancy } from "../../../http/body-decoders.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import type { Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { newRequest, READ_STALE } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { list, string } from "../../../util/decode.ts";
+import { list, string } from "../../../util/decode-json.ts";
 import { caFirstTrustDomain, readRoots } from "../../ca/actions.ts";
 import { caRoots } from "../../ca/endpoints.ts";
 import { virtualIpEnsure } from "../actions/virtual-ips.ts";

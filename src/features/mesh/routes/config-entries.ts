@@ -1,5 +1,5 @@
 // /v1/config: https://developer.hashicorp.com/consul/api-docs/config.
-import type { Context } from "../../../http/context.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import { type Encoding, jsonEncoding } from "../../../http/json-encoding.ts";
 import { parseUint64 } from "../../../http/query-values.ts";
 import { boolReply, jsonReply, type Reply, textReply } from "../../../http/reply.ts";

@@ -1,8 +1,8 @@
 // /v1/connect/intentions and /v1/agent/connect/authorize:
 // https://developer.hashicorp.com/consul/api-docs/connect/intentions
 import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
-import { indexes, noSamenessGroup, record } from "../../../http/body.ts";
-import type { Context } from "../../../http/context.ts";
+import { indexes, noSamenessGroup, record } from "../../../http/body-decoders.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import { jsonEncoding } from "../../../http/json-encoding.ts";
 import { jsonReply, type Reply, textReply, TRUE } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
@@ -10,7 +10,16 @@ import { ANY_AGE } from "../../../rpc/answer.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import { isUuid, uuid } from "../../../util/bytes.ts";
-import { type Decoded, DecodeError, type Decoder, madeOf, map, object, raw, string } from "../../../util/decode.ts";
+import {
+  type Decoded,
+  DecodeError,
+  type Decoder,
+  madeOf,
+  map,
+  object,
+  raw,
+  string,
+} from "../../../util/decode-json.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
 import { toUserMap } from "../../../util/user-map.ts";

@@ -1,7 +1,7 @@
 // The routes of cluster peering, which this build lacks. Reads find no peering, so that tools which list them work.
 import { toRead, toWrite } from "../../../acl/rights.ts";
 import { authorize } from "../../../agent/actions/action.ts";
-import type { Context } from "../../../http/context.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import { PRESENT_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { quote } from "../../../util/quote.ts";

@@ -1,6 +1,6 @@
 // Gives the mesh routes the settings of the requested datacenter. As in Consul, they come from the servers'
 // configuration, not from the agent that received the request.
-import type { Context } from "../../../http/context.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { isSilence } from "../../../rpc/kept-answer.ts";

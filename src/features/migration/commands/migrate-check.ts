@@ -1,7 +1,7 @@
 // `migrate check`: reports what would move from a Consul, what would not, and which settings differ.
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { readConfigFiles } from "../../../cli/config-files.ts";
-import { connectionOf } from "../../../cli/connection.ts";
+import { connectionOf } from "../../../cli/agent-address.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot } from "../../../cli/snapshot-file.ts";
 import { createClient } from "../../../client/client.ts";
@@ -10,16 +10,16 @@ import { buildConfig } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { leftOutLines } from "../../../util/left-out.ts";
+import { leftOutLines } from "../../../util/print-left-out.ts";
 import type { LeftOut } from "../consul/left-out.ts";
-import type { ConsulState } from "../consul/read.ts";
+import type { ConsulState } from "../consul/snapshot-to-rows.ts";
 import {
   differenceText,
   type SettingDifference,
   settingDifferences,
   settingsIn,
   usesMesh,
-} from "../consul/settings.ts";
+} from "../consul/compare-settings.ts";
 
 interface Survey {
   /** The distinct versions of the servers. */

@@ -1,7 +1,7 @@
 // `migrate` moves a running datacenter from Consul to Proconsul, and back. Consul has no such command.
 import { CliError, type Command } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
-import { printableLine } from "../../../cli/printable.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { columns } from "../../../cli/table.ts";
 import type { MigrationOutcome, MigrationPhase, MigrationStatus, MigrationStep } from "../../../types/migration.ts";
 

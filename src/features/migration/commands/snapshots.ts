@@ -2,11 +2,11 @@
 import type { ConsulSnapshots, Invocation } from "../../../cli/command.ts";
 import { failed } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot, recordsOf, warnLeftOut } from "../../../cli/snapshot-file.ts";
-import { unpackSnapshotFile } from "../../../server/snapshots/saved-file.ts";
+import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { isConsulState } from "../../../util/snapshot-tar.ts";
 import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../consul-snapshot.ts";
-import { readConsulState } from "../consul/read.ts";
-import { TYPE, typeName, visitRecords } from "../consul/records.ts";
+import { readConsulState } from "../consul/snapshot-to-rows.ts";
+import { TYPE, typeName, visitRecords } from "../consul/state-bin-layout.ts";
 
 /** Handed to the command line by features/commands.ts. */
 export const consulSnapshots: ConsulSnapshots = {

@@ -19,9 +19,9 @@ import {
   object,
   raw,
   string,
-} from "../../../util/decode.ts";
+} from "../../../util/decode-json.ts";
 import { nsPerMs } from "../../../util/duration.ts";
-import { binary, type Conversions, indexes, isEmpty, time, timeBytes } from "./fields.ts";
+import { binary, type Conversions, indexes, isEmpty, time, timeBytes } from "./go-types.ts";
 
 /** Like `object`, but omits the fields that decode to undefined. */
 const sparse = <Row>(fields: Record<keyof Row & string, Decoder<unknown>>): Decoder<Row> =>

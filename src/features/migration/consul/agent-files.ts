@@ -12,9 +12,9 @@ import {
   object,
   raw,
   string,
-} from "../../../util/decode.ts";
+} from "../../../util/decode-json.ts";
 import { toUserMap } from "../../../util/user-map.ts";
-import { checkRow, serviceRow } from "./rows.ts";
+import { checkRow, serviceRow } from "./decode-rows.ts";
 
 /** A file in `services/`. */
 export const serviceFile: Decoder<{ Token: string; Service: NodeService; LocallyRegisteredAsSidecar: boolean }> =

@@ -4,11 +4,11 @@ import type { ConfigEntryKind } from "../../../types/config-entry-kinds.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
-import { decode, DecodeError, map, object, raw, string } from "../../../util/decode.ts";
+import { decode, DecodeError, map, object, raw, string } from "../../../util/decode-json.ts";
 import { parseDuration } from "../../../util/duration.ts";
 import { fieldReader } from "../../mesh/config-entry/field-types.ts";
-import { configEntryFields } from "../../mesh/config-entry/kinds.ts";
-import { binary, type Conversions, converted, indexes, time, timeBytes } from "./fields.ts";
+import { configEntryFields } from "../../mesh/config-entry/kind-fields.ts";
+import { binary, type Conversions, converted, indexes, time, timeBytes } from "./go-types.ts";
 import { Packer, Unpacker } from "./msgpack.ts";
 
 /** The minor version of Consul 1 that introduced each kind. Consul 1.7 has all the others. */

@@ -1,14 +1,14 @@
 // Before 1.9, Consul stored each intention as a record of its own. We store one entry for each destination, as later
 // versions do.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { fold } from "../../../state/key.ts";
+import { fold } from "../../../state/row-key.ts";
 import type { ConfigEntry, Indexed } from "../../../types/records.ts";
 import { isUuid, utf8, uuid } from "../../../util/bytes.ts";
-import { decode, map, object, string } from "../../../util/decode.ts";
+import { decode, map, object, string } from "../../../util/decode-json.ts";
 import { completeIntentions, type IntentionSource } from "../../mesh/config-entry/intention-rules.ts";
-import { items } from "../../mesh/config-entry/rule.ts";
+import { items } from "../../mesh/config-entry/rule-helpers.ts";
 import { entryRow } from "./config-entries.ts";
-import { indexes, time, timeBytes } from "./fields.ts";
+import { indexes, time, timeBytes } from "./go-types.ts";
 import type { Losses } from "./left-out.ts";
 
 const intention = object({

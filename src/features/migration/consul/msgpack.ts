@@ -2,7 +2,7 @@
 // That older version has one type for both text and bytes, so the caller must say which fields hold bytes.
 import { allocate } from "../../../util/byte-pool.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
-import { DecodeError } from "../../../util/decode.ts";
+import { DecodeError } from "../../../util/decode-json.ts";
 import { userMap } from "../../../util/user-map.ts";
 
 /** Names the fields that hold bytes, as a tree of objects. A list has the tree of its items. */

@@ -1,14 +1,14 @@
 // Keeps the copy of Consul's tokens, roles and policies current. It reads them from Consul's API, because the time that
 // a snapshot takes grows with the number of keys. See DESIGN.md.
-import type { CopiedRow } from "../../../state/fence.ts";
+import type { CopiedRow } from "../../../state/source-of-truth-fence.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
-import { decode, type Decoder } from "../../../util/decode.ts";
+import { decode, type Decoder } from "../../../util/decode-json.ts";
 import { policyRow, roleRow, tokenRow } from "../consul/acl-rows.ts";
-import { type Conversions, converted, timeBytes } from "../consul/fields.ts";
-import { indexOf, jsonOf } from "./consul.ts";
-import { refusal } from "./survey.ts";
-import type { Task } from "./task.ts";
+import { type Conversions, converted, timeBytes } from "../consul/go-types.ts";
+import { indexOf, jsonOf } from "./consul-api.ts";
+import { refusal } from "./preflight.ts";
+import type { Task } from "./leader-task.ts";
 import { each, SerialWork } from "./waiting.ts";
 
 /** What a row and an item of Consul's list have in common. */

@@ -1,11 +1,11 @@
 // Carries Consul's autopilot settings over. The new servers keep their own values where nobody chose one in Consul.
-import { allowEnterpriseSettings } from "../../../agent/actions/autopilot.ts";
-import { sameRecord } from "../../../state/equal.ts";
+import { allowEnterpriseSettings } from "../../../agent/actions/autopilot-level.ts";
+import { sameRecord } from "../../../state/deep-equal.ts";
 import { ENTERPRISE_LEVEL, enterpriseSettings } from "../../../state/tables/autopilot.ts";
 import type { AutopilotConfig, Unindexed } from "../../../types/records.ts";
 import { nsPerMs } from "../../../util/duration.ts";
-import type { Rows } from "./rows.ts";
-import type { Task } from "./task.ts";
+import type { Rows } from "./compare-rows.ts";
+import type { Task } from "./leader-task.ts";
 
 type Settings = Unindexed<AutopilotConfig>;
 

@@ -1,10 +1,10 @@
 // Converts catalog rows to and from the JSON of Consul's HTTP API, whose fields differ between versions.
 import type { CatalogRegister } from "../../../state/catalog.ts";
-import type { InstanceHealth } from "../../../state/read.ts";
+import type { InstanceHealth } from "../../../state/read-results.ts";
 import { defaultPort } from "../../../types/default-port.ts";
 import type { HealthCheck, NodeService, Unindexed } from "../../../types/records.ts";
-import type { ConsulCall, ConsulReply } from "../link.ts";
-import { putCall } from "./consul.ts";
+import type { ConsulCall, ConsulReply } from "../agent-migration.ts";
+import { putCall } from "./consul-api.ts";
 
 /** Adds the fields that Consul omits. */
 export const serviceFrom = (Node: string, given: Partial<NodeService>): NodeService =>

@@ -1,9 +1,9 @@
 // The entry point of the migration's code. See DESIGN.md.
 import type { Agent } from "../../../agent/agent.ts";
-import type { MigrationCode } from "../link.ts";
-import type { ConsulTransport } from "./consul.ts";
-import { serveClient } from "./front.ts";
-import { ownCommand, ownQuery } from "./own-requests.ts";
+import type { MigrationCode } from "../agent-migration.ts";
+import type { ConsulTransport } from "./consul-api.ts";
+import { serveClient } from "./agent-front.ts";
+import { ownCommand, ownQuery } from "./translate-agent-requests.ts";
 import { ServerMigration } from "./server.ts";
 
 /** @param transport null if the agent has no `migration` block. */

@@ -3,7 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
 import { notLeader } from "../../../rpc/errors.ts";
 import { malformedCall } from "../../../rpc/legacy-calls.ts";
-import { isFrozen } from "../../../state/fence.ts";
+import { isFrozen } from "../../../state/source-of-truth-fence.ts";
 import { MIGRATION_TOPIC } from "../../../state/tables/migration.ts";
 import { OperationalError } from "../../../types/error.ts";
 import {
@@ -12,16 +12,22 @@ import {
   type MigrationOutcome,
   type MigrationStatus,
 } from "../../../types/migration.ts";
-import { type ConsulCall, type ConsulReply, HOLD_MAX_MS, type MigrationServer, type StepArgs } from "../link.ts";
+import {
+  type ConsulCall,
+  type ConsulReply,
+  HOLD_MAX_MS,
+  type MigrationServer,
+  type StepArgs,
+} from "../agent-migration.ts";
 import { ACL_KINDS, type AclCopy } from "./acl-copy.ts";
-import { ConsulLink, type ConsulTransport } from "./consul.ts";
+import { ConsulLink, type ConsulTransport } from "./consul-api.ts";
 import { handOverIfCutOff } from "./hand-over.ts";
-import { MigrationLeader } from "./leader.ts";
-import { ConsulMembers } from "./members.ts";
-import { Relay } from "./relay.ts";
-import { Step, type StepHost } from "./steps.ts";
-import type { Survey } from "./survey.ts";
-import { recordOf, Task } from "./task.ts";
+import { MigrationLeader } from "./leader-background.ts";
+import { ConsulMembers } from "./register-members.ts";
+import { Relay } from "./relay-to-consul.ts";
+import { Step, type StepHost } from "./operator-steps.ts";
+import type { Survey } from "./preflight.ts";
+import { recordOf, Task } from "./leader-task.ts";
 import { within } from "./waiting.ts";
 
 /** How long a request waits for the copy to catch up. */

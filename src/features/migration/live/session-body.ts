@@ -3,9 +3,9 @@ import type { Agent } from "../../../agent/agent.ts";
 import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
 import { text } from "../../../util/bytes.ts";
 import { parseJsonBody } from "../../../util/json.ts";
-import type { ConsulCall } from "../link.ts";
-import { putCall } from "./consul.ts";
-import { MOVED_CHECK } from "./rows.ts";
+import type { ConsulCall } from "../agent-migration.ts";
+import { putCall } from "./consul-api.ts";
+import { MOVED_CHECK } from "./compare-rows.ts";
 
 /** Returns the adapted request. A malformed one stays as it is, for Consul to refuse. */
 export function forSession({ config, lan }: Agent, call: ConsulCall): ConsulCall {

@@ -2,9 +2,9 @@
 // connection, so the token and certificates stay in this process. The browser exchanges a one-time code for a secret
 // (the pass) and sends that with each request. This keeps other local users and other web pages from using the port.
 import type { Fetch } from "../../../cli/io.ts";
-import type { ClientOptions } from "../../../client/edge.ts";
+import type { ClientOptions } from "../../../client/app-client.ts";
 import { toResponse } from "../../../http/reply.ts";
-import { pageFile } from "../files.ts";
+import { pageFile } from "../built-in-files.ts";
 
 const PASS_HEADER = "x-proconsul-pass";
 const NO_PASS = "This link has expired. Run `proconsul ui` again for a new one.";

@@ -1,16 +1,16 @@
 // The input of the web UI's summaries. Counts, tags and node names cannot be filtered after they are summed up, so an
 // asker's summaries are computed from the part of the catalog that it may see.
 import type { Rights } from "../../../acl/rights.ts";
-import { proxied } from "../../../endpoint/shape.ts";
-import { seesInstance, seesService } from "../../../endpoint/visible.ts";
-import { type Shown, shownRows } from "../../../endpoint/wide.ts";
+import { proxied } from "../../../endpoint/api-format.ts";
+import { seesInstance, seesService } from "../../../endpoint/acl-filter.ts";
+import { type Shown, shownRows } from "../../../endpoint/wide-reads.ts";
 import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
-import { type InstanceHealth, joined, type Read } from "../../../state/read.ts";
+import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CHECKS_TOPIC } from "../../../state/tables/checks.ts";
 import { NODES_TOPIC } from "../../../state/tables/nodes.ts";
 import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../../../state/tables/services.ts";
-import type { Work } from "../../../util/work.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
 
 /** The topics of a read that joins all three tables. */

@@ -1,20 +1,20 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
-import { permissionDenied } from "../../../acl/refusal.ts";
+import { permissionDenied } from "../../../acl/permission-denied.ts";
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { healthShape } from "../../../endpoint/health.ts";
-import { nodeServiceShape } from "../../../endpoint/shape.ts";
-import { keep, seesNode, seesService, visibleChecks, withFields } from "../../../endpoint/visible.ts";
-import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
-import { fieldSet, type FieldSet, list, map, object, string } from "../../../filter/field.ts";
-import { checkFields, checkServiceNodeFields, nodeServiceFields } from "../../../filter/fields.ts";
+import { nodeServiceShape } from "../../../endpoint/api-format.ts";
+import { keep, seesNode, seesService, visibleChecks, withFields } from "../../../endpoint/acl-filter.ts";
+import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
+import { fieldSet, type FieldSet, list, map, object, string } from "../../../filter/field-types.ts";
+import { checkFields, checkServiceNodeFields, nodeServiceFields } from "../../../filter/record-fields.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
-import { type InstanceHealth, joined } from "../../../state/read.ts";
+import { type InstanceHealth, joined } from "../../../state/read-results.ts";
 import { SERVICES_TOPIC } from "../../../state/tables/services.ts";
 import type { HealthCheck, Node, NodeService } from "../../../types/records.ts";
-import { sorted, type Work } from "../../../util/work.ts";
+import { sorted, type Work } from "../../../util/interruptible-work.ts";
 import { CATALOG_TOPICS, catalogRows, CatalogView } from "./catalog-view.ts";
 import { type ServiceSummary, Summaries } from "./service-summary.ts";
 

@@ -1,11 +1,11 @@
 // What the web page needs to know about all keys, without downloading them.
 import { type Rights, toList } from "../../../acl/rights.ts";
 import { anyToken, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import { keep, seesKey, seesTree } from "../../../endpoint/visible.ts";
-import type { Shown } from "../../../endpoint/wide.ts";
+import { keep, seesKey, seesTree } from "../../../endpoint/acl-filter.ts";
+import type { Shown } from "../../../endpoint/wide-reads.ts";
 import { keysOf, type OrderedMapView } from "../../../state/ordered-map.ts";
 import type { Lock } from "../../../state/reads/kv.ts";
-import type { Work } from "../../../util/work.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 
 /** A lock reveals the name of its key, so the asker must be allowed to list that name. */
 const visibleLocks = (locks: readonly Lock[], rights: Rights): readonly Lock[] =>

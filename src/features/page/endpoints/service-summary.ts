@@ -1,8 +1,8 @@
 // Service summaries for the web UI: instances grouped by service, with check counts.
-import { proxied } from "../../../endpoint/shape.ts";
-import type { InstanceHealth } from "../../../state/read.ts";
+import { proxied } from "../../../endpoint/api-format.ts";
+import type { InstanceHealth } from "../../../state/read-results.ts";
 import type { HealthCheck } from "../../../types/records.ts";
-import { sorted, type Work } from "../../../util/work.ts";
+import { sorted, type Work } from "../../../util/interruptible-work.ts";
 
 /** A service in a list. */
 export interface ServiceSummary {

@@ -2,14 +2,14 @@
 // and the configuration entries.
 import { ALL_RIGHTS, type Rights, toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import { proxied } from "../../../endpoint/shape.ts";
-import { keep, seesService } from "../../../endpoint/visible.ts";
-import { type Shown, wideQuery } from "../../../endpoint/wide.ts";
-import { sameData } from "../../../state/equal.ts";
-import { joined } from "../../../state/read.ts";
+import { proxied } from "../../../endpoint/api-format.ts";
+import { keep, seesService } from "../../../endpoint/acl-filter.ts";
+import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
+import { sameData } from "../../../state/deep-equal.ts";
+import { joined } from "../../../state/read-results.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { NodeService, UserMap } from "../../../types/records.ts";
-import type { Work } from "../../../util/work.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
 import { allIntentions, decidingIntention, seesIntention } from "../../mesh/endpoints/intention.ts";
 import { catalogRows, CatalogView } from "./catalog-view.ts";

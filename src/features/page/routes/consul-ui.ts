@@ -1,5 +1,5 @@
 // /v1/internal/ui: the undocumented API that Consul's web UI and tools use.
-import type { Context } from "../../../http/context.ts";
+import type { Context } from "../../../http/handler-context.ts";
 import { type Encoding, jsonEncoding } from "../../../http/json-encoding.ts";
 import { jsonReply, type Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";

@@ -2,14 +2,14 @@
 import { toRead } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import { inTime } from "../../../host/unless-aborted.ts";
-import type { Context } from "../../../http/context.ts";
-import { untilGone } from "../../../http/diagnostics.ts";
+import type { Context } from "../../../http/handler-context.ts";
+import { untilGone } from "../../../http/pprof.ts";
 import { reply, type Reply, TEXT } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
-import { reasonOf } from "../../../util/reason-of.ts";
+import { reasonOf } from "../../../util/error-reason.ts";
 
 const PROXY_TIMEOUT_MS = 30_000;
 

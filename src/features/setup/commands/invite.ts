@@ -1,7 +1,7 @@
 // `invite`: creates, lists and deletes the invitations with which machines join. Not in Consul.
 import { type Command, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
-import { formatFlag, wantsJson } from "../../../cli/format.ts";
+import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { columns } from "../../../cli/table.ts";
 import { segment } from "../../../client/transport.ts";
 import type { ShownInvitation } from "../../../types/invitation.ts";

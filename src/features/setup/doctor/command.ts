@@ -1,6 +1,6 @@
 // `doctor`: says what an experienced operator would find. Not in Consul.
 import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
-import { formatFlag, wantsJson } from "../../../cli/format.ts";
+import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { gather } from "./gather.ts";
 import { judge, type Report } from "./judge.ts";

@@ -1,5 +1,5 @@
 // What `doctor` knows before it judges.
-import type { Exposure } from "../../../config/exposure.ts";
+import type { Exposure } from "../../../config/exposed-ports.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 
 /**

@@ -4,7 +4,7 @@ import type { Installer } from "../../../cli/io.ts";
 import type { Peers } from "../../../platform.ts";
 import { type ErrorCode, OperationalError } from "../../../types/error.ts";
 import { equal } from "../../../util/bytes.ts";
-import { messageOf } from "../../../util/reason-of.ts";
+import { messageOf } from "../../../util/error-reason.ts";
 import { toPem } from "../../ca/pki/encoding.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import { askToJoin, type Join, type Welcome } from "../calls.ts";

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { readConsulSnapshotFile, writeConsulSnapshotFile } from "../../../../src/features/migration/consul-snapshot.ts";
 import { packEntry, unpackEntry } from "../../../../src/features/migration/consul/config-entries.ts";
 import { Packer, Unpacker } from "../../../../src/features/migration/consul/msgpack.ts";
-import { type ConsulState, readConsulState } from "../../../../src/features/migration/consul/read.ts";
-import { TYPE, visitRecords } from "../../../../src/features/migration/consul/records.ts";
-import { writeConsulState } from "../../../../src/features/migration/consul/write.ts";
+import { type ConsulState, readConsulState } from "../../../../src/features/migration/consul/snapshot-to-rows.ts";
+import { TYPE, visitRecords } from "../../../../src/features/migration/consul/state-bin-layout.ts";
+import { writeConsulState } from "../../../../src/features/migration/consul/rows-to-snapshot.ts";
 import { hex } from "../../../../src/util/bytes.ts";
-import { leftOutLines } from "../../../../src/util/left-out.ts";
+import { leftOutLines } from "../../../../src/util/print-left-out.ts";
 import { recordedFile, stateOf } from "./recorded.ts";
 
 const sourceOf = ({ index, rows }: ConsulState) => ({ index, records: () => rows.records(index) });

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { packEntry } from "../../../../src/features/migration/consul/config-entries.ts";
-import { TYPE } from "../../../../src/features/migration/consul/records.ts";
+import { TYPE } from "../../../../src/features/migration/consul/state-bin-layout.ts";
 import { register } from "../../../../src/features/migration/live/catalog-json.ts";
-import { packSnapshotFile } from "../../../../src/server/snapshots/saved-file.ts";
+import { packSnapshotFile } from "../../../../src/server/snapshots/pack-snapshot-file.ts";
 import { text, utf8 } from "../../../../src/util/bytes.ts";
 import { stateOf } from "../consul/recorded.ts";
 import { World } from "./world.ts";

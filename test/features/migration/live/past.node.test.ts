@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { verify } from "../../../../src/features/backup/archive/proof.ts";
-import { replay } from "../../../../src/features/backup/archive/replay.ts";
-import { survey } from "../../../../src/features/backup/archive/survey.ts";
+import { replay } from "../../../../src/features/backup/archive/rebuild-at-moment.ts";
+import { survey } from "../../../../src/features/backup/archive/list-contents.ts";
 import { FakeIo } from "../../../cli/fake-io.ts";
 import { keysOf, MemoryObjects } from "../../backup/support.ts";
 import { World } from "./world.ts";

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
-import { consulTransport } from "../../../../runtimes/node/migration.ts";
+import { consulTransport } from "../../../../runtimes/node/consul-transport.ts";
 
 test("a migration sends each request to Consul once, and treats a truncated reply as an error", async () => {
   const seen: string[] = [];

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { writeConsulSnapshotFile } from "../../../../src/features/migration/consul-snapshot.ts";
-import type { ConsulCall, ConsulReply } from "../../../../src/features/migration/link.ts";
+import type { ConsulCall, ConsulReply } from "../../../../src/features/migration/agent-migration.ts";
 import { startMigration } from "../../../../src/features/migration/live/index.ts";
 import { unlessAborted } from "../../../../src/host/unless-aborted.ts";
 import { makeConfiguration } from "../../../../src/raft/configuration.ts";

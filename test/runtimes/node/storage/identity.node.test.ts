@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { trackLastSeen } from "../../../../runtimes/node/storage/last-seen.ts";
+import { trackLastSeen } from "../../../../runtimes/node/storage/rejoin-age.ts";
 import { withNodeId } from "../../../../runtimes/node/storage/node-id.ts";
 import { MemoryBlobs } from "../../../../src/host/memory-store.ts";
 import { testConfig } from "../../../support/agent.ts";

@@ -11,7 +11,7 @@ import { createServer } from "node:tls";
 import { httpProbeBy } from "../../../../runtimes/node/checks/http-probe.ts";
 import { cliFetch } from "../../../../runtimes/node/cli-fetch.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
-import { httpsFetch, verifiedFetchWithRedirects } from "../../../../runtimes/node/tls/deno-fetch.ts";
+import { httpsFetch, verifiedFetchWithRedirects } from "../../../../runtimes/node/tls/outside-fetch.ts";
 import { openRelayed, openWebSocket } from "../../../../runtimes/node/web-socket.ts";
 import { openStorage } from "../../../../runtimes/storage/unstorage.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";

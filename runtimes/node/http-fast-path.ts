@@ -1,0 +1,322 @@
+// A fast path for simple HTTP/1.1 requests, where the overhead of `node:http` is several times the cost of answering. A
+// plain request arrives complete, with a request line, ordinary headers and a body of known length. On anything else
+// (chunks, `Expect`, an upgrade, a partial or malformed request), `node:http` takes over the connection permanently,
+// from the start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC
+// 9112).
+import type { Socket } from "node:net";
+import { isEndless, type Reply } from "../../src/http/reply.ts";
+import type { HttpRequest } from "../../src/http/request.ts";
+import { tooLarge } from "../../src/http/web-request.ts";
+import { headOf, type LastLines, writeReply } from "./http-fast-reply.ts";
+import { percentEncoded } from "./non-ascii-urls.ts";
+import { pump } from "./stream-reply.ts";
+
+/** Options shared by all connections of a listener. */
+export interface PlainOptions {
+  readonly handle: (request: HttpRequest) => Reply | Promise<Reply>;
+  /** Takes over a connection at the start of a request. */
+  readonly others: (socket: Socket) => void;
+  /** Timeout for a new connection's first bytes. */
+  readonly firstMs: number;
+  /** Idle timeout between requests. */
+  readonly idleMs: number;
+  readonly lastLines: LastLines;
+  /** The sockets served here, to be closed with the listener. */
+  readonly open: Set<Socket>;
+}
+
+const END_OF_HEAD: Buffer = Buffer.from("\r\n\r\n");
+const HEAD_BYTES_MAX = 16 * 1024;
+/** Reading pauses once this many bytes are queued behind the current request. */
+const WAITING_BYTES_MAX = 64 * 1024;
+
+const METHODS: ReadonlySet<string> = new Set(["GET", "PUT", "POST", "DELETE"]);
+const VERSION = " HTTP/1.1";
+const TARGET = /^\/[!"$-~]*$/;
+const HEADER = /^([!#$%&'*+.^_`|~0-9A-Za-z-]+):[\t ]*([\t -~]*)$/;
+const LENGTH = /^\d{1,8}$/;
+/** Headers that change how a request is parsed or answered. */
+const SPECIAL: ReadonlySet<string> = new Set([
+  "transfer-encoding",
+  "expect",
+  "upgrade",
+  "http2-settings",
+  "proxy-connection",
+  "trailer",
+  "te",
+]);
+
+/** The headers of a request, by lower-case name. */
+interface Headers {
+  readonly values: ReadonlyMap<string, string>;
+  readonly bodyBytes: number;
+  /** `Connection: close`: nothing after this request is read. */
+  readonly isLast: boolean;
+}
+
+/** Parses headers. Returns null if they are not plain. */
+function readHeaders(lines: string): Headers | null {
+  const values = new Map<string, string>();
+  for (const line of lines.split("\r\n")) {
+    const header = HEADER.exec(line);
+    if (header === null) return null;
+    const name = (header[1] as string).toLowerCase();
+    if (SPECIAL.has(name) || values.has(name)) return null;
+    values.set(name, (header[2] as string).trimEnd());
+  }
+  const length = values.get("content-length") ?? "0";
+  const connection = (values.get("connection") ?? "keep-alive").toLowerCase();
+  const isLast = connection === "close";
+  const isPlain = values.has("host") && (isLast || connection === "keep-alive") && LENGTH.test(length);
+  return isPlain ? { values, bodyBytes: Number(length), isLast } : null;
+}
+
+class PlainRequest implements HttpRequest {
+  readonly method: string;
+  readonly target: string;
+  readonly #headers: ReadonlyMap<string, string>;
+  readonly #body: Uint8Array;
+  readonly #connection: PlainConnection;
+
+  constructor(method: string, target: string, headers: Headers["values"], body: Uint8Array, from: PlainConnection) {
+    this.method = method;
+    this.target = target;
+    this.#headers = headers;
+    this.#body = body;
+    this.#connection = from;
+  }
+
+  get remoteAddress(): string {
+    return this.#connection.remoteAddress;
+  }
+
+  header(name: string): string | null {
+    return this.#headers.get(name) ?? null;
+  }
+
+  body(limitBytes: number): Promise<Uint8Array> {
+    const body = this.#body;
+    return body.length > limitBytes ? Promise.reject(tooLarge(body.length, limitBytes)) : Promise.resolve(body);
+  }
+
+  onGone(gone: () => void): () => void {
+    return this.#connection.onGone(gone);
+  }
+}
+
+/** Serves one connection until it closes or is handed to `node:http`. */
+export class PlainConnection {
+  readonly #socket: Socket;
+  readonly #options: PlainOptions;
+  /** The previous request's headers, raw and parsed. Clients tend to repeat them exactly. */
+  #lines = "";
+  #headers: Headers | null = null;
+  /** A reply is pending or not yet flushed. Later requests wait, since they may depend on this one. */
+  #isBusy = false;
+  #waiting: Buffer | null = null;
+  /** The client has half-closed the connection and is still reading. */
+  #isHalf = false;
+  /** The reply is a stream that ends only when the client leaves. */
+  #isEndless = false;
+  #gone: Set<() => void> | null = null;
+
+  constructor(socket: Socket, options: PlainOptions) {
+    this.#socket = socket;
+    this.#options = options;
+    options.open.add(socket);
+    socket.setTimeout(options.firstMs);
+    socket.once("data", this.#began);
+    socket.on("data", this.#came).on("end", this.#ended).on("timeout", this.#silent);
+    socket.on("error", this.#failed).on("close", this.#closed);
+  }
+
+  get remoteAddress(): string {
+    return this.#socket.remoteAddress ?? "";
+  }
+
+  /** Calls `gone` if the client goes away before it has its answer. */
+  onGone(gone: () => void): () => void {
+    const listeners = (this.#gone ??= new Set());
+    listeners.add(gone);
+    return () => listeners.delete(gone);
+  }
+
+  readonly #began = (): void => void this.#socket.setTimeout(this.#options.idleMs);
+
+  readonly #came = (bytes: Buffer): void => {
+    if (!this.#isBusy) {
+      this.#serve(bytes);
+      return;
+    }
+    this.#waiting = this.#waiting === null ? bytes : Buffer.concat([this.#waiting, bytes]);
+    if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
+  };
+
+  /**
+   * After a half-close, ordinary requests are still answered. Blocking queries and endless streams are not, because
+   * the client may be gone: a full close looks the same until something is written.
+   */
+  readonly #ended = (): void => {
+    if (this.#isEndless) this.#socket.destroy();
+    else if (this.#isBusy && (this.#gone === null || this.#gone.size === 0)) this.#isHalf = true;
+    else this.#socket.end();
+  };
+
+  /** After a process stall, the timer may fire before pending data is read. Read first, then decide. */
+  readonly #silent = (): void => {
+    const socket = this.#socket;
+    const { bytesRead } = socket;
+    setImmediate(() => {
+      if (!this.#isBusy && socket.bytesRead === bytesRead) socket.destroy();
+    });
+  };
+
+  readonly #failed = (): void => void this.#socket.destroy();
+
+  readonly #closed = (): void => {
+    this.#options.open.delete(this.#socket);
+    this.#isBusy = true;
+    this.#waiting = null;
+    const gone = this.#gone;
+    this.#gone = null;
+    for (const tell of gone ?? []) tell();
+  };
+
+  /** Answers the requests in `bytes`, in order. */
+  #serve(bytes: Buffer): void {
+    let at = 0;
+    while (at < bytes.length) {
+      const end = bytes.indexOf(END_OF_HEAD, at);
+      const request = end === -1 || end - at > HEAD_BYTES_MAX ? null : this.#read(bytes, at, end);
+      // The connection was refused when it opened, so its requests must not run.
+      if (this.#socket.writableEnded) return;
+      if (request === null) {
+        this.#handOn(at === 0 ? bytes : bytes.subarray(at));
+        return;
+      }
+      at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
+      const answer = this.#options.handle(request);
+      if (answer instanceof Promise || this.#isLast || answer.body instanceof ReadableStream) {
+        this.#isBusy = true;
+        if (at < bytes.length) this.#waiting = bytes.subarray(at);
+        if (answer instanceof Promise) void answer.then((reply) => this.#answer(reply));
+        else this.#answer(answer);
+        return;
+      }
+      this.#write(answer);
+      if (!this.#socket.writableNeedDrain) continue;
+      this.#isBusy = true;
+      if (at < bytes.length) this.#waiting = bytes.subarray(at);
+      this.#socket.once("drain", () => this.#next());
+      return;
+    }
+  }
+
+  /** Parses the request whose head spans `at` to `end`. Returns null unless it is plain and complete. */
+  #read(bytes: Buffer, at: number, end: number): PlainRequest | null {
+    const head = bytes.toString("latin1", at, end);
+    const lineEnd = head.indexOf("\r\n");
+    const methodEnd = head.indexOf(" ");
+    if (lineEnd === -1 || !head.startsWith(VERSION, lineEnd - VERSION.length)) return null;
+    const method = head.slice(0, methodEnd);
+    let target = head.slice(methodEnd + 1, lineEnd - VERSION.length);
+    if (!METHODS.has(method)) return null;
+    if (!TARGET.test(target)) {
+      target = percentEncoded(target);
+      if (!TARGET.test(target)) return null;
+    }
+    const lines = head.slice(lineEnd + 2);
+    if (lines !== this.#lines) {
+      this.#headers = readHeaders(lines);
+      this.#lines = lines;
+    }
+    const headers = this.#headers;
+    const bodyAt = end + END_OF_HEAD.length;
+    if (headers === null || bytes.length - bodyAt < headers.bodyBytes) return null;
+    return new PlainRequest(method, target, headers.values, bytes.subarray(bodyAt, bodyAt + headers.bodyBytes), this);
+  }
+
+  /** Hands the connection to `node:http`, putting `bytes` back to be read first. */
+  #handOn(bytes: Buffer): void {
+    const socket = this.#socket;
+    if (this.#isHalf) {
+      // The stream has already ended, so `node:http` could not read from it.
+      socket.end();
+      return;
+    }
+    this.#options.open.delete(socket);
+    socket.off("data", this.#came).off("end", this.#ended).off("timeout", this.#silent);
+    socket.off("error", this.#failed).off("close", this.#closed);
+    socket.setTimeout(0);
+    socket.pause();
+    socket.unshift(bytes);
+    this.#options.others(socket);
+    socket.resume();
+  }
+
+  /** Writes a delayed reply, then continues with the queued requests. */
+  #answer(reply: Reply): void {
+    const socket = this.#socket;
+    this.#gone = null;
+    const { body } = reply;
+    if (!socket.writable) {
+      if (body instanceof ReadableStream) void body.cancel().catch(() => {});
+    } else if (body instanceof ReadableStream) void this.#pump(reply, body);
+    else {
+      this.#write(reply);
+      if (socket.writableNeedDrain) socket.once("drain", () => this.#next());
+      else this.#next();
+    }
+  }
+
+  get #isLast(): boolean {
+    return this.#headers?.isLast === true;
+  }
+
+  /** Closes the connection once the reply is flushed to the kernel. The client need not close its side first. */
+  #close(): void {
+    const socket = this.#socket;
+    if (socket.writableLength === 0 && !("encrypted" in socket)) socket.destroy();
+    else socket.destroySoon();
+  }
+
+  #next(): void {
+    if (this.#isLast) return this.#close();
+    const waiting = this.#waiting;
+    this.#isBusy = false;
+    this.#waiting = null;
+    if (waiting !== null) this.#serve(waiting);
+    if (this.#isBusy) return;
+    if (this.#isHalf) this.#socket.end();
+    else if (this.#socket.isPaused()) this.#socket.resume();
+  }
+
+  /** Sends a streamed body with chunked encoding. */
+  async #pump(reply: Reply, body: ReadableStream<Uint8Array>): Promise<void> {
+    const socket = this.#socket;
+    socket.write(
+      `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text(this.#isLast)}`,
+      "latin1",
+    );
+    this.#isEndless = isEndless(body);
+    if (this.#isEndless && this.#isHalf) socket.destroySoon();
+    const isWhole = await pump(body, socket, (piece) => {
+      // An empty chunk would end the body.
+      if (piece.length === 0) return true;
+      socket.cork();
+      socket.write(`${piece.length.toString(16)}\r\n`, "latin1");
+      socket.write(piece);
+      const isTaken = socket.write("\r\n", "latin1");
+      socket.uncork();
+      return isTaken;
+    });
+    this.#isEndless = false;
+    if (!isWhole) return;
+    socket.write("0\r\n\r\n", "latin1");
+    this.#next();
+  }
+
+  #write(reply: Reply): void {
+    writeReply(this.#socket, reply, this.#options.lastLines.text(this.#isLast));
+  }
+}

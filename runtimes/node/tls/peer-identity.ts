@@ -1,0 +1,41 @@
+// Works out who is at the other end of a connection, from the certificate that it presented.
+import { X509Certificate } from "node:crypto";
+import type { TLSSocket } from "node:tls";
+import type { PeerCredential } from "../../../src/rpc/tls-policy.ts";
+import type { Profile, TlsState } from "./certificate-holder.ts";
+import { hasSigned, isChainSigned, mayBeUnusual, NOT_SIGNED } from "./deno-chain.ts";
+import { isUnusualButValid, type Role } from "./unusual-chain.ts";
+
+/** One alternative name. A value with a comma in it is quoted, so that it cannot pass for several names. */
+const ALT_NAME = /([^:,]+):("(?:[^"\\]|\\.)*"|[^,]*)(?:, |$)/gy;
+
+/** Returns the peer's certificate if it chains to the profile's roots, or else the reason why not. */
+export function verifiedCertificate(
+  socket: TLSSocket,
+  { roots }: Pick<Profile, "roots">,
+  role: Role,
+): X509Certificate | string {
+  // A resumed session can count as authorized although no certificate was ever presented.
+  const raw = socket.getPeerCertificate()?.raw as Buffer | undefined;
+  if (raw === undefined) return "it presented no certificate";
+  if (roots.length === 0) return "there is no ca_file to verify its certificate with";
+  if (!socket.authorized && mayBeUnusual(socket.authorizationError) && isUnusualButValid(socket, roots, role))
+    return new X509Certificate(raw);
+  if (!socket.authorized) return `its certificate is not valid under ca_file (${String(socket.authorizationError)})`;
+  return isChainSigned(socket, () => roots) ? new X509Certificate(raw) : NOT_SIGNED;
+}
+
+/** The credential of another agent. @param state the state that the handshake used */
+export function credentialOf(socket: TLSSocket, state: TlsState, role: Role): PeerCredential {
+  const certificate = verifiedCertificate(socket, state.internalRpc, role);
+  if (typeof certificate === "string") return { kind: "anonymous", why: certificate };
+  const names = [...(certificate.subjectAltName ?? "").matchAll(ALT_NAME)];
+  const valuesOf = (type: string): string[] => names.flatMap(([, each, value = ""]) => (each === type ? [value] : []));
+  const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);
+  return {
+    kind: "verified",
+    dnsNames: valuesOf("DNS").map((name) => name.toLowerCase()),
+    uris: valuesOf("URI"),
+    isIssued: state.issuedRoots.some(signed) && !state.files.internalRpc.roots.some(signed),
+  };
+}

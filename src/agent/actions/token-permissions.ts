@@ -1,0 +1,66 @@
+// Actions that tell an asker about a token's rights: for an agent's cache, for a web page, and for a person.
+import { explain, type Explanation } from "../../acl/explain.ts";
+import { type Need, toRead } from "../../acl/rights.ts";
+import { aclsDisabled } from "../../endpoint/acl/server-view.ts";
+import { anyToken } from "../../endpoint/endpoint.ts";
+import { newRequest } from "../../rpc/request.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { TokenResolver } from "../acl/resolver.ts";
+import { resolvedToken } from "../acl/store-rights.ts";
+import { AT_SERVER, unlessForeign } from "../acl/token-calls.ts";
+import type { ResolvedToken } from "../acl/token-rights.ts";
+import type { Agent } from "../agent.ts";
+import type { AgentAction } from "./action.ts";
+
+function resolverOf({ resolver }: Agent): TokenResolver {
+  if (resolver === null) throw aclsDisabled();
+  return resolver;
+}
+
+/** Whether the asker has each of some permissions in a datacenter. */
+export const rightsCheck: AgentAction<readonly Need[], boolean[]> = {
+  kind: "action",
+  at: "datacenter",
+  isWrite: false,
+  readsStore: true,
+  name: "acl.authorize",
+  needs: anyToken,
+  run(agent, needs, { asker }) {
+    const rights = resolverOf(agent).rightsOf(asker);
+    return needs.map((need) =>
+      need.scope === undefined ? rights.allows(need.resource, need.name, need.access) : rights.meets(need),
+    );
+  },
+};
+
+/** Returns the rules of the token with the given accessor, or null if there is no such token. */
+export const tokenRules: AgentAction<string, ResolvedToken | null> = {
+  ...AT_SERVER,
+  name: "acl.token-rules",
+  needs: () => [toRead("acl")],
+  async run(agent, accessor, { asker }) {
+    const { server, route, platform } = agent;
+    const { primary } = resolverOf(agent);
+    await server.reads.isCurrent("default");
+    const token = server.state.aclToken(String(accessor)).value;
+    if (primary !== null && token?.Local !== true)
+      return unlessForeign(await route.act(newRequest(tokenRules, accessor, { asker, datacenter: primary })), 1);
+    const isValid = token !== null && (token.ExpirationTime ?? Infinity) > platform.wall();
+    return isValid ? resolvedToken(server.state, token) : null;
+  },
+};
+
+/** Reports which rule grants or denies each permission, for the asker or for the token with the given accessor. */
+export const rightsExplain: AgentAction<{ accessor: string; needs: readonly Need[] }, Explanation[]> = {
+  ...AT_SERVER,
+  name: "acl.explain",
+  needs: ({ accessor }) => (accessor === "" ? [] : [toRead("acl")]),
+  async run(agent, { accessor, needs }, { asker }) {
+    const token =
+      accessor === ""
+        ? resolverOf(agent).tokenOf(asker)
+        : await agent.route.act(newRequest(tokenRules, accessor, { asker, datacenter: "" }));
+    if (token === null) throw new OperationalError("not-found", "Requested token does not exist: ACL not found");
+    return needs.map((need) => explain(need, token.records, agent.datacenter, agent.config.acl));
+  },
+};

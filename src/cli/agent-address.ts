@@ -1,0 +1,253 @@
+// Locates the agent: flags first, then the environment, then http://127.0.0.1:8500. Variable names follow
+// https://developer.hashicorp.com/consul/commands#environment-variables
+import type { Client } from "../client/client.ts";
+import { createClient } from "../client/client.ts";
+import type { ClientOptions } from "../client/app-client.ts";
+import { asciiFileText } from "../config/file-text.ts";
+import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
+import { parseBool } from "../config/flag-parser.ts";
+import { encodeBase64 } from "../util/base64.ts";
+import { utf8 } from "../util/bytes.ts";
+import { CliError } from "./cli-error.ts";
+import type { CliIo, Fetch, TransportOptions } from "./io.ts";
+
+const group = "HTTP API Options";
+
+/** The flags of every command that talks to an agent. */
+export const connectionFlags: readonly FlagSpec[] = [
+  {
+    name: "http-addr",
+    type: "string",
+    placeholder: "address",
+    group,
+    usage:
+      "Address and port of the agent: an IP address or a DNS name, optionally prefixed with http:// or https://, or unix:// and the path of a socket. Also CONSUL_HTTP_ADDR. The default is http://127.0.0.1:8500. CONSUL_HTTP_SSL=true turns TLS on for any address.",
+  },
+  {
+    name: "token",
+    type: "string",
+    group,
+    usage: "ACL token of the requests. Also CONSUL_HTTP_TOKEN. Without one the agent's own token is used.",
+  },
+  {
+    name: "token-file",
+    type: "string",
+    placeholder: "path",
+    group,
+    usage: "File that holds the ACL token. Also CONSUL_HTTP_TOKEN_FILE.",
+  },
+  {
+    name: "ca-file",
+    type: "string",
+    placeholder: "path",
+    group,
+    usage: "PEM file of CA certificates to trust. Also CONSUL_CACERT.",
+  },
+  {
+    name: "ca-path",
+    type: "string",
+    placeholder: "path",
+    group,
+    usage: "Directory of CA certificates to trust. Also CONSUL_CAPATH.",
+  },
+  {
+    name: "client-cert",
+    type: "string",
+    placeholder: "path",
+    group,
+    usage: "PEM client certificate to present to the agent; needs -client-key. Also CONSUL_CLIENT_CERT.",
+  },
+  {
+    name: "client-key",
+    type: "string",
+    placeholder: "path",
+    group,
+    usage: "Private key of -client-cert. Also CONSUL_CLIENT_KEY.",
+  },
+  {
+    name: "tls-server-name",
+    type: "string",
+    placeholder: "name",
+    group,
+    usage: "Name that the agent's certificate must match. Also CONSUL_TLS_SERVER_NAME.",
+  },
+  {
+    name: "datacenter",
+    type: "string",
+    placeholder: "name",
+    group,
+    usage: "Datacenter to ask. Without it, the agent's own.",
+  },
+  {
+    name: "namespace",
+    type: "string",
+    placeholder: "name",
+    group,
+    usage: 'Kept for compatibility: only "default" exists. Also CONSUL_NAMESPACE.',
+  },
+  {
+    name: "partition",
+    type: "string",
+    placeholder: "name",
+    group,
+    usage: 'Kept for compatibility: only "default" exists. Also CONSUL_PARTITION.',
+  },
+  {
+    name: "stale",
+    type: "bool",
+    group,
+    usage:
+      "Let any server answer, not only the leader. This is faster and works without a leader, but the answer may be stale.",
+  },
+];
+
+/** How to reach an agent. Each setting overrides the environment variable that its comment names. */
+export interface ConnectionSettings {
+  /** `host:port`, or a URL with `http://`, `https://` or `unix://`. CONSUL_HTTP_ADDR. */
+  address?: string;
+  /** CONSUL_HTTP_TOKEN. */
+  token?: string;
+  /** CONSUL_HTTP_TOKEN_FILE. */
+  tokenFile?: string;
+  datacenter?: string;
+  /** A PEM file of CA certificates to trust instead of the runtime's. CONSUL_CACERT. */
+  caFile?: string;
+  /** A directory of such files, used if there is no `caFile`. CONSUL_CAPATH. */
+  caPath?: string;
+  /** A PEM file with the certificate to present. CONSUL_CLIENT_CERT. */
+  certFile?: string;
+  /** A PEM file with that certificate's key. CONSUL_CLIENT_KEY. */
+  keyFile?: string;
+  /** The name that the agent's certificate must have, if not the address's host. CONSUL_TLS_SERVER_NAME. */
+  serverName?: string;
+  /** False accepts any certificate. CONSUL_HTTP_SSL_VERIFY. */
+  verify?: boolean;
+}
+
+/** What is needed to resolve the settings. */
+export type ConnectionIo = Pick<CliIo, "env" | "readFile" | "listDir" | "stat" | "fetch" | "transport">;
+
+/** Creates a command's client. @throws CliError as `resolveConnection` does. */
+export async function connect(io: CliIo, flags: FlagValues): Promise<Client> {
+  const options = await connectionOf(io, flags);
+  return createClient({ ...options, ...(options.fetch as Fetch).light });
+}
+
+/** Resolves a command's connection flags. @throws CliError as `resolveConnection` does. */
+export async function connectionOf(io: CliIo, flags: FlagValues, address?: string): Promise<ClientOptions> {
+  refuseTenancy("namespace", flags.string("namespace") || io.env.CONSUL_NAMESPACE);
+  refuseTenancy("partition", flags.string("partition") || io.env.CONSUL_PARTITION);
+  return resolveConnection(io, {
+    address: address ?? flags.string("http-addr"),
+    token: flags.string("token"),
+    tokenFile: flags.string("token-file"),
+    datacenter: flags.string("datacenter"),
+    caFile: flags.string("ca-file"),
+    caPath: flags.string("ca-path"),
+    certFile: flags.string("client-cert"),
+    keyFile: flags.string("client-key"),
+    serverName: flags.string("tls-server-name"),
+  });
+}
+
+/** @throws CliError if an address, file or variable is invalid, or the runtime lacks the transport. */
+export async function resolveConnection(io: ConnectionIo, settings: ConnectionSettings): Promise<ClientOptions> {
+  const { env } = io;
+  const given = settings.address || env.CONSUL_HTTP_ADDR || "127.0.0.1:8500";
+  const ssl = envBool(env, "CONSUL_HTTP_SSL") ?? false;
+  const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(given)?.[1]?.toLowerCase() ?? "http";
+  const rest = given.replace(/^[^:/]*:\/\//, "");
+  // Either one turns TLS on, and neither turns it off.
+  const isTls = ssl || scheme === "https";
+  if (scheme !== "http" && scheme !== "https" && scheme !== "unix")
+    throw new CliError(`Error connecting to Consul agent: Unknown protocol scheme: ${scheme}`);
+  const transport: TransportOptions = {};
+  if (scheme === "unix" && rest === "") throw new CliError("Error connecting to Consul agent: unix:// needs a path");
+  if (scheme === "unix") transport.unixSocket = rest;
+  if (isTls) await readTls(io, settings, transport);
+  const headers: Record<string, string> = {};
+  const auth = env.CONSUL_HTTP_AUTH;
+  if (auth) headers.Authorization = `Basic ${encodeBase64(utf8(auth.includes(":") ? auth : `${auth}:`))}`;
+  const place = scheme === "unix" ? "localhost" : rest.replace(/^(?=:\d)/, "127.0.0.1");
+  const address = `${isTls ? "https" : "http"}://${place}`;
+  if (!URL.canParse(address)) throw new CliError(`Error connecting to Consul agent: bad address "${given}"`);
+  return {
+    address,
+    token: await resolveToken(io, settings),
+    datacenter: settings.datacenter || undefined,
+    headers,
+    fetch: await openTransport(io, transport),
+  };
+}
+
+async function openTransport(io: ConnectionIo, options: TransportOptions): Promise<Fetch> {
+  if (Object.keys(options).length === 0) return io.fetch;
+  const what = options.unixSocket === undefined ? "Custom certificates" : "Unix sockets";
+  if (io.transport === undefined)
+    throw new CliError(`${what} are unsupported: this runtime cannot make such connections`);
+  return io.transport(options).catch((error: Error) => {
+    throw new CliError(`Error connecting to Consul agent: ${error.message}`, { cause: error });
+  });
+}
+
+/** Refuses any name but "default". Silently using the default instead would be worse. */
+function refuseTenancy(what: string, name: string | undefined): void {
+  if (name && name !== "default")
+    throw new CliError(
+      `Error connecting to Consul agent: there is no ${what} "${name}": this build has only "default"`,
+    );
+}
+
+/** Settings override the environment. Within each, a token file that is not empty overrides a literal token. */
+async function resolveToken(io: ConnectionIo, { token, tokenFile }: ConnectionSettings): Promise<string | undefined> {
+  const file = tokenFile || (token ? undefined : io.env.CONSUL_HTTP_TOKEN_FILE);
+  const fromFile = file && (await readText(io, file, "token file")).trim();
+  return fromFile || token || io.env.CONSUL_HTTP_TOKEN || undefined;
+}
+
+async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: TransportOptions): Promise<void> {
+  const { env } = io;
+  const caFile = settings.caFile || env.CONSUL_CACERT;
+  const caPath = settings.caPath || env.CONSUL_CAPATH;
+  const cert = settings.certFile || env.CONSUL_CLIENT_CERT;
+  const key = settings.keyFile || env.CONSUL_CLIENT_KEY;
+  const serverName = settings.serverName || env.CONSUL_TLS_SERVER_NAME;
+  if (caFile) into.ca = await readText(io, caFile, "CA file");
+  else if (caPath) into.ca = await readCaDirectory(io, caPath);
+  if (Boolean(cert) !== Boolean(key)) throw new CliError("Both client cert and client key must be provided");
+  if (cert && key) {
+    into.cert = await readText(io, cert, "client certificate");
+    into.key = await readText(io, key, "client key");
+  }
+  if (serverName) into.serverName = serverName.replace(/^(?:\[(.*)\]|([^:]*)):\d*$/, "$1$2");
+  if ((settings.verify ?? envBool(env, "CONSUL_HTTP_SSL_VERIFY")) === false) into.insecure = true;
+}
+
+/** Joins all files in a directory and its subdirectories. */
+async function readCaDirectory(io: ConnectionIo, directory: string): Promise<string> {
+  const names = await io.listDir(directory).catch((error: Error) => {
+    throw new CliError(`Error reading CA directory: ${error.message}`);
+  });
+  const texts: string[] = [];
+  for (const path of names.map((name) => `${directory}/${name}`))
+    texts.push(
+      (await io.stat(path))?.isDirectory ? await readCaDirectory(io, path) : await readText(io, path, "CA file"),
+    );
+  return texts.join("\n");
+}
+
+async function readText(io: ConnectionIo, path: string, what: string): Promise<string> {
+  try {
+    return asciiFileText(await io.readFile(path));
+  } catch (error) {
+    throw new CliError(`Error reading ${what}: ${(error as Error).message}`, { cause: error });
+  }
+}
+
+function envBool(env: CliIo["env"], name: string): boolean | null {
+  const value = env[name];
+  if (value === undefined || value === "") return null;
+  const parsed = parseBool(value);
+  if (parsed === null) throw new CliError(`Could not parse ${name}: "${value}" is not a boolean`);
+  return parsed;
+}

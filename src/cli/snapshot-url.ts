@@ -1,0 +1,50 @@
+// Stores snapshots at a URL: an object store, Redis or a web server. The last path segment is the snapshot's name.
+import type { ClientStorage } from "../client/replica-storage.ts";
+import { equal } from "../util/bytes.ts";
+import type { CliIo } from "./io.ts";
+
+/** True for a URL. The slashes are required, because "a:b" is a valid file name. */
+export function isPlace(path: string): boolean {
+  return /^[a-z][a-z\d+.-]+:\/\//.test(path);
+}
+
+/** Converts a `file:` URL to a path, so that the command itself syncs and atomically replaces the file. */
+export function localPath(path: string): string {
+  return path.startsWith("file://") ? decodeURIComponent(new URL(path).pathname) : path;
+}
+
+/** @throws Error if the snapshot does not exist or the storage cannot be used. */
+export async function readPlace(io: CliIo, url: string): Promise<Uint8Array> {
+  const { storage, name } = await open(io, url);
+  const bytes = await storage.get(name);
+  if (!bytes) throw new Error(`${shown(url)}: no such snapshot`);
+  return bytes;
+}
+
+/** Buffers the snapshot, writes it, and reads it back, since these stores guarantee little. @throws Error */
+export async function writePlace(io: CliIo, url: string, content: ReadableStream<Uint8Array>): Promise<void> {
+  const { storage, name } = await open(io, url);
+  const bytes = new Uint8Array(await new Response(content as BodyInit).arrayBuffer());
+  await storage.set(name, bytes);
+  // A presigned URL allows only one HTTP method, so the snapshot cannot be read back.
+  if (isPresigned(url)) return;
+  const stored = await storage.get(name);
+  if (!stored) throw new Error(`${shown(url)}: not found after writing: check that the bucket exists`);
+  if (!equal(stored, bytes)) throw new Error(`${shown(url)}: the stored snapshot differs from the one written`);
+}
+
+/** Strips the query, which may hold a secret. */
+const shown = (url: string): string => url.replace(/\?.*/s, "");
+
+/** Recognises both signature versions of S3 and of compatible stores. */
+const isPresigned = (url: string): boolean => /^https?:.*[?&](?:X-[a-z]+-)?Signature=/is.test(url);
+
+/** Splits a URL into folder (with scheme and host), name and query. Extra slashes belong to the name. */
+const PARTS = /^([a-z][a-z\d+.-]+:\/\/[^?]*?[^/?])\/(\/*[^/?]+)(\?.*)?$/s;
+
+async function open(io: CliIo, url: string): Promise<{ storage: ClientStorage; name: string }> {
+  if (io.storage === undefined) throw new Error(`${url}: this runtime has no storage by URL`);
+  const [, place = "", name = "", query = ""] = PARTS.exec(url) ?? [];
+  if (name === "") throw new Error(`${url}: the URL has no snapshot name`);
+  return { storage: await io.storage(place + query), name };
+}

@@ -1,0 +1,124 @@
+// The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
+// Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
+import type { Clock } from "./clock.ts";
+import { asyncDispose, systemClock } from "./clock.ts";
+import type { TransportOptions } from "./transport.ts";
+import { Transport } from "./transport.ts";
+import type { AgentArea } from "./agent.ts";
+import { agentArea } from "./agent.ts";
+import type { CatalogArea } from "./catalog.ts";
+import { catalogArea } from "./catalog.ts";
+import type { HealthArea } from "./health.ts";
+import { healthArea } from "./health.ts";
+import type { QueryArea } from "./prepared-query.ts";
+import { queryArea } from "./prepared-query.ts";
+import type { SessionArea } from "./session.ts";
+import { sessionArea } from "./session.ts";
+import type { StatusArea } from "./status.ts";
+import { statusArea } from "./status.ts";
+import type { Txn } from "./txn.ts";
+import { txnCall } from "./txn.ts";
+import type { KvArea } from "./kv.ts";
+import { kvArea } from "./kv.ts";
+import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
+import { acquireLock } from "./lock.ts";
+import type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
+import { register } from "./registration.ts";
+import type { UrlServiceOptions } from "./url-service.ts";
+import { registerUrl } from "./url-service.ts";
+import { sharedFeeds } from "./replica-registry.ts";
+import type { Feed } from "./replica-feed.ts";
+import type { ClientStorage } from "./replica-storage.ts";
+import { streamsOrPolls } from "./watch-stream.ts";
+import type { WatchSource } from "./blocking-watch.ts";
+import type { DiscoverOptions, Discovery } from "./discovery.ts";
+import { discover } from "./discovery.ts";
+
+/** Options for `createClient`. */
+export interface ClientOptions extends TransportOptions {
+  /** A second-level cache for the data that `discover` and `kv.follow` hold in memory. */
+  storage?: ClientStorage;
+  /** Keeps work alive after a response. It must serve all requests, as the one from "cloudflare:workers" does. */
+  waitUntil?(promise: Promise<unknown>): void;
+  /** How to receive changes. Defaults to a stream if the server supports it, and long polling otherwise. */
+  watchSource?: WatchSource;
+  /** Overrides the runtime's time and randomness. */
+  clock?: Partial<Clock>;
+}
+
+/**
+ * One member per area of the API. Reads return a `Read`, which holds the value and header metadata, or the bare value
+ * if the endpoint has no such headers. All methods reject with `ClientError`, or with the signal's reason if aborted.
+ */
+export interface Client extends AsyncDisposable {
+  /** Tracks a service's healthy instances in memory. The same arguments return the same object. */
+  discover(service: string, options?: DiscoverOptions): Discovery;
+  /** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
+  lock(key: string, options?: PatientLockOptions): Promise<Lock>;
+  /**
+   * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
+   * @throws LockConflict, ClientError
+   */
+  lock(key: string, options?: LockOptions): Promise<Lock | null>;
+  /**
+   * Registers this program as an instance of a service, and keeps it passing with heartbeats.
+   * @throws ClientError, or an Error in an edge runtime unless `background` or `node` is set
+   */
+  register(service: RegisteredService, options?: RegisterOptions): Promise<Registration>;
+  /**
+   * Registers a URL as an instance of a service, with an HTTP check that the agent runs. It stays until
+   * `agent.deregisterService` removes it. Returns its id. @throws ClientError
+   */
+  registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
+  /** Stops background watches and registrations. Locks must be released separately. */
+  close(): Promise<void>;
+  /** Keys and values. */
+  readonly kv: KvArea;
+  /** Registered nodes and services. */
+  readonly catalog: CatalogArea;
+  /** Instances with their checks. */
+  readonly health: HealthArea;
+  /** The services and checks of the agent that answers. */
+  readonly agent: AgentArea;
+  /** Sessions, which own locks. */
+  readonly session: SessionArea;
+  /** Runs several operations atomically. */
+  readonly txn: Txn;
+  /** Executes prepared queries. */
+  readonly query: QueryArea;
+  /** The Raft leader and its peers. */
+  readonly status: StatusArea;
+  /** Gives access to endpoints that have no method of their own. */
+  readonly transport: Transport;
+}
+
+/** Creates a client. This sends no requests and starts no background work. */
+export function createClient(options: ClientOptions = {}): Client {
+  const transport = new Transport(options);
+  const clock: Clock = { ...systemClock, ...options.clock };
+  const { storage, waitUntil, watchSource = streamsOrPolls } = options;
+  const feeds = new Map<string, Feed<unknown>>();
+  const feedOf = sharedFeeds(feeds, transport, clock, watchSource, storage);
+  const registrations = new Set<Registration>();
+  const close = async (): Promise<void> => {
+    await Promise.all([...feeds.values(), ...registrations].map((each) => each.close()));
+  };
+  const client: Client = {
+    discover: (name, given) => discover(feedOf, clock, waitUntil, name, given),
+    lock: ((key, given) => acquireLock(client, key, { ...clock, ...given })) as Client["lock"],
+    register: (service, given) => register(client, clock, registrations, service, given),
+    registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),
+    close,
+    [asyncDispose]: close,
+    kv: kvArea(transport, feedOf, watchSource, waitUntil),
+    catalog: catalogArea(transport),
+    health: healthArea(transport),
+    agent: agentArea(transport),
+    session: sessionArea(transport),
+    txn: txnCall(transport),
+    query: queryArea(transport),
+    status: statusArea(transport),
+    transport,
+  };
+  return client;
+}

@@ -1,0 +1,104 @@
+// Finds the place in the log that a time selects: the last write that is not after it, as in the journal. If a leader's
+// clock has jumped, that write can lie behind writes with later times.
+import { isNoteworthy } from "../../../state/noteworthy-changes.ts";
+import type { Archive } from "./archive.ts";
+import { asDamage, ArchiveDamaged, type PieceHeader, pieceName, type SetBack } from "./format.ts";
+import type { Stretch } from "./chain-runs.ts";
+import { READ_AHEAD, startOf, timesOf } from "./apply-log.ts";
+
+/** Where to start looking for the first write after a time. */
+export interface Place {
+  /** The position in the path, or -1 if the archive begins later. */
+  readonly stretch: number;
+  readonly index: number;
+  /** False if part of the log could not be searched for a clock that was set back. */
+  readonly isCertain: boolean;
+}
+
+/** The course of the clock in a stretch. */
+interface Course {
+  lastMs: number;
+  setBack: SetBack;
+}
+
+/** What a reader could find out about it. */
+interface Found extends Course {
+  readonly isWhole: boolean;
+}
+
+/** Version 0.2.0 did not note jumps, so its pieces have to be read. This is more than two days of a busy log. */
+const SEARCHED_PIECES_MAX = 20_000;
+
+/** Follows the clock through more times. */
+export function courseAfter({ lastMs, setBack }: Course, times: readonly number[]): Course {
+  const course = { lastMs, setBack };
+  for (const atMs of times) {
+    const [low, high] = course.setBack ?? [Infinity, -Infinity];
+    if (atMs < course.lastMs) course.setBack = [Math.min(low, atMs), Math.max(high, course.lastMs)];
+    course.lastMs = atMs;
+  }
+  return course;
+}
+
+/** @throws ArchiveDamaged if the clock went back past this time, and the log around it cannot be replayed. */
+export async function placeOf(archive: Archive, path: readonly Stretch[], atMs: number): Promise<Place> {
+  const usual = path.findLastIndex(({ run }) => run.record.start.atMs <= atMs);
+  const courses: Found[] = [];
+  let isCertain = true;
+  let budget = SEARCHED_PIECES_MAX;
+  for (const [at, stretch] of path.entries()) {
+    const noted = await notedCourse(archive, stretch);
+    // Earlier runs of 0.2.0 matter only if the clock went back at their end, and that shows without a search.
+    const isEnough = noted !== null && (noted.isWhole || at < usual);
+    const pieces = isEnough ? 0 : Math.min(budget, stretch.pieces);
+    const course = isEnough ? noted : await searchCourse(archive, stretch, pieces);
+    budget -= pieces;
+    isCertain &&= isEnough || course.isWhole;
+    courses.push(course);
+  }
+  const wentBack = ({ setBack }: Course): boolean => setBack !== null && setBack[0] <= atMs && atMs < setBack[1];
+  const nextStart = (at: number): number[] => path.slice(at + 1, at + 2).map(({ run }) => run.record.start.atMs);
+  if (!courses.some((course, at) => wentBack(courseAfter(course, nextStart(at)))))
+    return { stretch: usual, index: 0, isCertain };
+
+  for (const [stretch, { run, pieces }] of [...path.entries()].reverse()) {
+    const { start } = run.record;
+    const { setBack, isWhole } = courses[stretch] as Found;
+    if (Math.min(start.atMs, setBack?.[0] ?? Infinity) > atMs && (isWhole || stretch >= usual)) continue;
+    // A snapshot stands for the writes before it, unless the log has them.
+    let index = run.parent === null && start.atMs <= atMs ? start.index : -1;
+    const playback = await startOf(archive, run);
+    await playback.play(pieces, {
+      observe(entry) {
+        const isWrite = entry.command.forget !== undefined || entry.changes.some(isNoteworthy);
+        if (isWrite && entry.atMs <= atMs) index = entry.index;
+      },
+    });
+    if (index >= 0) return { stretch, index, isCertain };
+  }
+  return { stretch: -1, index: 0, isCertain };
+}
+
+/** The course that the last piece notes, or null if that cannot be read. */
+export async function notedCourse(archive: Archive, { run: { record }, pieces }: Stretch): Promise<Found | null> {
+  if (pieces === 0) return { lastMs: record.start.atMs, setBack: null, isWhole: true };
+  const last = await archive.require<PieceHeader>(pieceName(record, pieces - 1)).catch(asDamage);
+  if (last instanceof ArchiveDamaged) return null;
+  const { end, setBack } = last.header;
+  return { lastMs: end.atMs, setBack: setBack ?? null, isWhole: setBack !== undefined };
+}
+
+async function searchCourse(archive: Archive, stretch: Stretch, pieces: number): Promise<Found> {
+  const { run } = stretch;
+  let course: Course = { lastMs: run.record.start.atMs, setBack: null };
+  let isWhole = archive.canOpen(run.object.keyId);
+  const read = async (piece: number): Promise<number[]> =>
+    timesOf(await (await archive.require(pieceName(run.record, piece))).items());
+  for (let from = isWhole ? 0 : pieces; from < pieces; from += READ_AHEAD) {
+    const length = Math.min(READ_AHEAD, pieces - from);
+    for (const times of await Promise.all(Array.from({ length }, (_, at) => read(from + at).catch(asDamage))))
+      if (times instanceof ArchiveDamaged) isWhole = false;
+      else course = courseAfter(course, times);
+  }
+  return { ...course, isWhole: isWhole && pieces === stretch.pieces };
+}

@@ -1,0 +1,64 @@
+// Says what a restore would change, by comparing the backup with a snapshot of the datacenter.
+import type { Invocation } from "../../../cli/command.ts";
+import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
+import type { Client } from "../../../client/client.ts";
+import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
+import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
+import { StateHash } from "../../../state/state-hash.ts";
+import { quote } from "../../../util/quote.ts";
+import { counted } from "./replay.ts";
+
+type Named = readonly [kind: string, name: string];
+
+/** Prints how many records are removed, reverted and brought back. With `-show` it also names them. */
+export async function printChanges(call: Invocation, client: Client, backup: StateSnapshot): Promise<void> {
+  const unmatched = new Map<string, SnapshotRecord>();
+  for (const record of backup.records()) {
+    const named = nameOf(record);
+    if (named !== null) unmatched.set(named.join(), record);
+  }
+  const removed: Named[] = [];
+  const reverted: Named[] = [];
+  const { state } = await unpackSnapshotFile(await fetchSnapshot(call, client));
+  for (const record of recordsOf(state)) {
+    const named = nameOf(record);
+    if (named === null) continue;
+    const old = unmatched.get(named.join());
+    unmatched.delete(named.join());
+    if (old === undefined) removed.push(named);
+    else if (hashOf(old) !== hashOf(record)) reverted.push(named);
+  }
+  const missing = Array.from(unmatched.values(), (record) => nameOf(record) as Named);
+  for (const [verb, records] of Object.entries({ removes: removed, reverts: reverted, "brings back": missing })) {
+    if (records.length > 0) call.print(`The restore ${verb} ${summaryOf(records)}.`);
+    if (call.flags.bool("show")) for (const [kind, name] of records) call.print(`  ${kind} ${quote(name)}`);
+  }
+}
+
+function summaryOf(records: readonly Named[]): string {
+  const counts = new Map<string, number>();
+  for (const [kind] of records) counts.set(kind, (counts.get(kind) ?? 0) + 1);
+  return Array.from(counts, ([kind, count]) => counted(count, kind, `${kind.replace(/(?<!e)y$/, "ie")}s`)).join(", ");
+}
+
+function hashOf(record: SnapshotRecord): string {
+  const hash = new StateHash();
+  hash.add("", "", record);
+  return hash.toString();
+}
+
+/** Names the records that people create. */
+function nameOf(row: SnapshotRecord): Named | null {
+  if (row.table === "kv") return ["key", row.record.Key];
+  if (row.table === "services")
+    return row.record.ID === "consul" ? null : ["instance", `${row.record.Node}/${row.record.ID}`];
+  if (row.table === "sessions") return ["session", row.record.ID];
+  if (row.table === "config") return ["configuration entry", `${row.record.Kind}/${row.record.Name}`];
+  if (row.table === "queries") return ["prepared query", row.record.Name || row.record.ID];
+  if (row.table === "aclTokens") return ["token", row.record.AccessorID];
+  if (row.table === "aclPolicies") return ["policy", row.record.Name];
+  if (row.table === "aclRoles") return ["role", row.record.Name];
+  if (row.table === "aclAuthMethods") return ["auth method", row.record.Name];
+  if (row.table === "aclBindingRules") return ["binding rule", row.record.ID];
+  return null;
+}

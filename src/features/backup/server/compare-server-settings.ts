@@ -1,0 +1,116 @@
+// Checks that all servers would write to the same archive, with keys that the others have. If they would not, the
+// backup falls apart at the next election.
+import { decode, encode } from "../../../codec/value.ts";
+import { shownUrl } from "../../../config/backup.ts";
+import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { messageOf } from "../../../util/error-reason.ts";
+import type { Archive } from "../archive/archive.ts";
+import { runName, type RunRecord } from "../archive/format.ts";
+import { type BackupHost, type LeadingHost, otherServers } from "./host.ts";
+import { NO_PROOFS, type Prover } from "./prover.ts";
+
+const PATH = "/rpc/1/backup-settings";
+const CALL_MS = 20_000;
+/** A server of version 0.2.0 can only be asked for a proof, which starts a process. */
+const OLD_SERVER_MS = 600_000;
+
+/** The leader's key, and a run that it has stored. */
+interface Question extends Pick<RunRecord, "number" | "id"> {
+  readonly keyId: string;
+}
+
+interface Answer {
+  readonly keyId: string;
+  readonly hasKey: boolean;
+  /** Why the server does not see the run, or "". */
+  readonly flaw: string;
+}
+
+/** Answers the leader's questions. @param open gives this server's archive, with its current keys */
+export function serveAgreement({ server, config }: BackupHost, door: PeerDoor, open: () => Archive): void {
+  let seenId = "";
+  door.serve(PATH, async (from, body) => {
+    if (from.id !== server.leader) throw new OperationalError("refused", "only the leader asks for backup settings");
+    const { number, id, keyId } = decode(body) as Question;
+    const archive = open();
+    let flaw = `does not find the leader's backup at ${shownUrl(config.to)}: all servers must share one storage`;
+    try {
+      if (seenId !== id && (await archive.read<RunRecord>(runName(number)))?.header.id === id) seenId = id;
+    } catch (error) {
+      flaw = `cannot read the archive: ${messageOf(error)}`;
+    }
+    const answer: Answer = { keyId: archive.keyId, hasKey: archive.canOpen(keyId), flaw: seenId === id ? "" : flaw };
+    return encode(answer);
+  });
+}
+
+/** What the leader knows about one other server. */
+interface Known {
+  flaw: string;
+  /** How often in a row it was found. One failed request, or a reload in progress, is no reason for alarm. */
+  times: number;
+  askAtMs: number;
+}
+
+/** The comparisons of one leadership. */
+export class Agreement {
+  readonly #host: LeadingHost;
+  readonly #prover: Prover;
+  readonly #known = new Map<string, Known>();
+
+  constructor(host: LeadingHost, prover: Prover) {
+    this.#host = host;
+    this.#prover = prover;
+  }
+
+  /** How other servers differ from this one, or "". */
+  get problem(): string {
+    const flaws = otherServers(this.#host).map(({ id }) => this.#known.get(id));
+    return flaws.flatMap((known) => (known !== undefined && known.times >= 2 ? [known.flaw] : [])).join("; ");
+  }
+
+  /** Asks the servers that are due. A server that does not answer keeps its last result. */
+  check(run: RunRecord): void {
+    const { platform, log } = this.#host;
+    for (const peer of otherServers(this.#host)) {
+      const known = this.#known.get(peer.id) ?? { flaw: "", times: 0, askAtMs: 0 };
+      this.#known.set(peer.id, known);
+      if (platform.now() < known.askAtMs) continue;
+      known.askAtMs = Infinity;
+      const note = ({ flaw, pauseMs }: { flaw: string; pauseMs: number }): void => {
+        known.flaw = `the server at ${peer.address} ${flaw}`;
+        known.times = flaw === "" ? 0 : known.times + 1;
+        known.askAtMs = known.times === 1 ? 0 : platform.now() + pauseMs;
+        if (known.times === 2) log("error", "the servers' backup settings differ", { error: known.flaw });
+      };
+      this.#ask(peer, run).then(note, () => (known.askAtMs = 0));
+    }
+  }
+
+  async #ask(peer: Peer, { number, id }: RunRecord): Promise<{ flaw: string; pauseMs: number }> {
+    const { archive, client } = this.#host;
+    const question: Question = { number, id, keyId: archive.keyId };
+    const reply = await client.call(peer, PATH, encode(question), CALL_MS).catch(nullIfUnsupported);
+    if (reply === null) {
+      const failure = await this.#prover.ask(peer).catch(nullIfUnsupported);
+      if (failure === null)
+        return { flaw: "has no backup block, so backups stop if it becomes the leader", pauseMs: 0 };
+      // It may not have caught up yet, and this answer starts no process.
+      if (failure === NO_PROOFS) return { flaw: "", pauseMs: 0 };
+      const differs = /-key-file|there is no backup|has no timeline/.test(failure);
+      return { flaw: differs ? `cannot use the leader's backup: ${failure}` : "", pauseMs: OLD_SERVER_MS };
+    }
+    const { keyId, hasKey, flaw } = decode(reply) as Answer;
+    if (hasKey && archive.canOpen(keyId)) return { flaw, pauseMs: 0 };
+    const keys = `has ${keyName(keyId)}, and the leader has ${keyName(archive.keyId)}`;
+    return { flaw: `${keys}: give all servers the same backup.key_file`, pauseMs: 0 };
+  }
+}
+
+const keyName = (id: string): string => (id === "" ? "no backup key" : `backup key ${id}`);
+
+function nullIfUnsupported(error: unknown): null {
+  if (error instanceof OperationalError && error.code === "unsupported") return null;
+  throw error;
+}

@@ -1,0 +1,255 @@
+// Searches the journal, undoes changes to keys, and forgets their values (docs/history.md).
+import { type Need, toList, toRead, toWrite } from "../../../acl/rights.ts";
+import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
+import { copyProblem } from "../../../endpoint/kv.ts";
+import { redactEach, withFields } from "../../../endpoint/acl-filter.ts";
+import type { KeyRange } from "../../../state/command.ts";
+import { fold } from "../../../state/row-key.ts";
+import type { StateStore } from "../../../state/store.ts";
+import type { TxnOperation, TxnOutcome } from "../../../state/txn.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { HistorySubject, JournalKind, JournalRow } from "../../../types/journal.ts";
+import type { Uint64 } from "../../../types/records.ts";
+import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
+import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
+import { kindOf, mayBeVisible, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
+import { keyRange } from "./past.ts";
+import { onlySearches, type SearchEndpoint } from "./journal-query.ts";
+
+/** Larger values are withheld from a history. */
+export const HISTORY_VALUE_BYTES_MAX: number = 64 * 1024;
+const PAGE_BYTES = 4 * 1024 * 1024;
+
+/** What a history is about. */
+export interface HistorySelection {
+  readonly of: HistorySubject;
+  readonly name: string;
+  /** `name` is a prefix of keys. */
+  readonly recurse: boolean;
+  /** Empty for all kinds. */
+  readonly kinds: readonly JournalKind[];
+}
+
+/** The rows after the moment `since` and up to `until`. Both may be "". */
+export interface HistoryArgs extends HistorySelection {
+  readonly since: string;
+  readonly until: string;
+  readonly limit: number;
+}
+
+/** Rows, newest first. */
+export interface HistoryPage {
+  readonly rows: readonly JournalRow[];
+  readonly start: JournalPoint;
+  /** The `until` of the next page, or null if this is the last. */
+  readonly next: number | null;
+}
+
+const historyForm = record<HistoryArgs>({
+  of: text,
+  name: text,
+  recurse: flag,
+  kinds: list(text),
+  since: text,
+  until: text,
+  limit: integer,
+});
+
+function checkForm(flaw: string | null): void {
+  if (flaw !== null)
+    throw new OperationalError("invalid-request", `malformed request: field ${flaw} is missing or of the wrong type`);
+}
+
+/** Picks the rows of one subject. It must be given the rows newest first. */
+export class HistoryFilter {
+  readonly #selection: HistorySelection;
+  readonly #name: string;
+  /** For a service: the IDs of its instances on each node, at the index that the search has reached. */
+  readonly #instances = new Map<string, Set<string>>();
+
+  /** @param state the store after the newest row. */
+  constructor(selection: HistorySelection, state: StateStore) {
+    this.#selection = selection;
+    this.#name = fold(selection.name);
+    if (selection.of === "health/service")
+      for (const { Service } of state.serviceNodes(selection.name).value)
+        this.#instancesOn(Service.Node).add(fold(Service.ID));
+  }
+
+  /** False if the row certainly does not matter. */
+  wants({ table, key }: JournalHead): boolean {
+    const { of, name, recurse, kinds } = this.#selection;
+    const kind = kindOf(table);
+    if (of === "health/service") return kind === "service" || kind === "check";
+    if (kind === undefined || (kinds.length > 0 && !kinds.includes(kind))) return false;
+    if (of === "kv") return kind === "kv" && inRange({ key: name, recurse }, key);
+    if (of === "catalog/node") return kind === "node" || kind === "service" || kind === "check";
+    return of === "" || of === kind;
+  }
+
+  /** Whether a wanted row belongs to the subject. */
+  matches(row: JournalRow): boolean {
+    const { of, kinds } = this.#selection;
+    const name = this.#name;
+    if (of === "health/service") return this.#concernsService(row) && (kinds.length === 0 || kinds.includes(row.Kind));
+    if (of === "catalog/node") return field(row.After ?? row.Before, "Node") === name;
+    if (of === "session" || of === "config") return name === "" || `${fold(row.Key)}/`.startsWith(`${name}/`);
+    return true;
+  }
+
+  #concernsService({ Kind, Before, After }: JournalRow): boolean {
+    const either = After ?? Before;
+    const instances = this.#instancesOn(field(either, "Node"));
+    const has = (name: string): boolean => field(Before, name) === this.#name || field(After, name) === this.#name;
+    // A node's own checks decide the health of all its instances.
+    if (Kind === "check") return has("ServiceName") || (field(either, "ServiceID") === "" && instances.size > 0);
+    if (field(Before, "Service") === this.#name) instances.add(field(either, "ID"));
+    else instances.delete(field(either, "ID"));
+    return has("Service");
+  }
+
+  #instancesOn(node: string): Set<string> {
+    let ids = this.#instances.get(fold(node));
+    if (ids === undefined) this.#instances.set(fold(node), (ids = new Set()));
+    return ids;
+  }
+}
+
+const field = (side: JournalRow["After"], name: string): string => fold((side?.[name] as string | undefined) ?? "");
+
+/** A request for a single key does not need the `list` permission. */
+const namesKey = ({ of, recurse }: HistorySelection): boolean => of === "kv" && !recurse;
+
+/** One page of a subject's history. */
+export const historyRead: SearchEndpoint<HistoryArgs, HistoryPage> = {
+  kind: "query",
+  name: "history.read",
+  needs(args) {
+    checkForm(historyForm(args));
+    const { of, name, recurse } = args;
+    if (of === "kv") return [recurse ? toList(name) : toRead("key", name)];
+    if (of === "health/service") return [toRead("service", name)];
+    return of === "catalog/node" ? [toRead("node", name)] : [];
+  },
+  visible: (page, rights, args, state) =>
+    withFields(page, { rows: redactEach(page.rows, (row) => visibleRow(row, rights, state, namesKey(args))) }),
+  isFiltered: (shown, whole) => shown.rows.length < whole.rows.length,
+  ...onlySearches,
+  search: {
+    withoutOldValues,
+    async run(journal, args, state, rights) {
+      checkForm(historyForm(args));
+      const { start } = journal;
+      const filter = new HistoryFilter(args, state);
+      const until = args.until === "" ? journal.index : await journal.indexOf(args.until);
+      if (until < start.index) throw beforeJournal(start);
+      const page = new RowCollector();
+      // Hidden rows do not count towards the limit. One is kept, so that the gate reports the result as filtered.
+      const hidden: JournalRow[] = [];
+      const isWorthDecoding = mayBeVisible(rights);
+      let next: number | null = null;
+      await journal.scan({
+        after: args.since === "" ? 0 : await journal.indexOf(args.since),
+        // The filter follows a service's instances back from the present.
+        until: args.of === "health/service" ? journal.index : until,
+        wants: (head) =>
+          filter.wants(head) &&
+          (hidden.length === 0 || isWorthDecoding(head)) &&
+          (head.table === "services" || (head.index <= until && !page.isCutShort(head.index))),
+        take(entry, size) {
+          const row = rowOf(entry, HISTORY_VALUE_BYTES_MAX);
+          if (row === null || !filter.matches(row) || row.Index > until) return true;
+          if (visibleRow(row, rights, state, namesKey(args)) === null) hidden[0] = row;
+          else if (page.startsWrite(row.Index) && (page.rows.length >= args.limit || page.bytes >= PAGE_BYTES))
+            next = row.Index;
+          else page.add(row, size);
+          return next === null;
+        },
+      });
+      return { rows: [...page.rows, ...hidden].sort((a, b) => b.Index - a.Index), start, next };
+    },
+  },
+};
+
+/** Hides the old values of keys on all servers. */
+export const historyForget: CommandEndpoint<KeyRange, null> = {
+  kind: "command",
+  name: "history.forget",
+  // Forgetting makes an undo impossible, so write access alone is not enough.
+  needs: (range) => [toWriteRange(range), toWrite("operator")],
+  prepare: (_context, range) => ({
+    // An empty transaction changes nothing in any version, so this needs no higher level.
+    command: { type: "txn", operations: [], forget: keyRange(range?.key, range?.recurse) },
+    reply(result) {
+      if (!result.ok) throw new OperationalError(result.error.code, result.error.message);
+      return null;
+    },
+  }),
+};
+
+function toWriteRange(range: KeyRange): Need {
+  const { key, recurse } = keyRange(range?.key, range?.recurse);
+  return recurse ? { ...toWrite("key", key), scope: "prefix" } : toWrite("key", key);
+}
+
+/** The value and flags to give a key. A null value deletes it. */
+export interface KeyWrite {
+  readonly key: string;
+  readonly value: Uint8Array | null;
+  readonly flags: Uint64;
+}
+
+/** An undo skips such a key. Deleting it would break the lock, and its old value would describe another holder. */
+export const hasNewHolder = (sessionNow: string | undefined, sessionThen: string | undefined): boolean =>
+  sessionNow !== undefined && sessionNow !== sessionThen;
+
+interface UndoArgs extends KeyRange {
+  /** The index that a read of the range must still have. */
+  readonly cas: number;
+  readonly writes: readonly KeyWrite[];
+}
+
+const undoForm = record<UndoArgs>({
+  key: text,
+  recurse: flag,
+  cas: integer,
+  writes: list(record<KeyWrite>({ key: text, value: nullable(bytes), flags: uint64 })),
+});
+
+/** Writes keys of a range in one transaction. Returns false, and writes nothing, if the range has changed. */
+export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
+  kind: "command",
+  name: "history.undo",
+  needs: (range) => [toWriteRange(range)],
+  prepare({ state }, args) {
+    checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));
+    const { index } = args.recurse ? state.kvPrefixSnapshot(args.key) : state.kvGet(args.key);
+    // A read of an empty folder has a later index than the folder's last change.
+    let isEmpty = args.recurse;
+    if (isEmpty) state.visitKeys(args.key, args.key, () => (isEmpty = false));
+    if (args.cas < index || args.cas > (isEmpty ? state.lastIndex : index)) return { answer: false };
+    if (args.writes.length === 0) return { answer: true };
+    // Each operation compares again, because other entries may be on their way through the log.
+    const operations = args.writes.map(({ key, value, flags }): TxnOperation => {
+      const problem = copyProblem(state, key, false);
+      if (problem !== null) throw new OperationalError("permission-denied", problem);
+      const index = state.kvGet(key).value?.ModifyIndex ?? 0;
+      return {
+        kind: "kv",
+        verb: value === null ? "delete-cas" : "cas",
+        key,
+        value: value ?? new Uint8Array(0),
+        flags,
+        index,
+        session: "",
+      };
+    });
+    return {
+      command: { type: "txn", operations },
+      reply(result) {
+        if (!result.ok) throw new OperationalError(result.error.code, result.error.message);
+        return (result.value as TxnOutcome).Errors === null;
+      },
+    };
+  },
+};

@@ -1,0 +1,221 @@
+// Makes room in a full journal by dropping the older changes of hot records, so that they do not push out the history
+// of all others. See "Hot records" in DESIGN.md.
+import { KEPT_TABLES } from "../../../state/noteworthy-changes.ts";
+import type { TableName } from "../../../state/schema.ts";
+import { text, utf8 } from "../../../util/bytes.ts";
+import { type Block, copyRows, type PlacedHead, readHeads } from "./block.ts";
+import { bytesOf, type JournalFiles } from "./segment-files.ts";
+import { type JournalHost, pause, SEGMENT_SHARE, segmentBytes } from "./host.ts";
+import type { Thinned } from "./rows.ts";
+import { expand, type Segment, SEGMENT_PREFIX, type SegmentContent } from "./segment.ts";
+
+/** Holds the index up to which the files were examined, so that a restart does not read them all again. */
+const EXAMINED = `${SEGMENT_PREFIX}examined`;
+/** Hot records are found in a window of rows that would fill this many segments. */
+const WINDOW_SEGMENTS = 4;
+const WINDOW_FILES_MAX = 256;
+/** The size of a head without its key. */
+const HEAD_BYTES = 20;
+const WARN_AGAIN_MS = 3_600_000;
+const WARNED_MAX = 16;
+/** A restart begins at one of the two newest snapshots, or at one that was received meanwhile. */
+const STARTS_KEPT = 3;
+
+/** A segment with the heads of each of its blocks, oldest first. */
+interface Opened {
+  readonly segment: Segment;
+  readonly content: SegmentContent;
+  readonly blocks: readonly { block: Block; heads: PlacedHead[] }[];
+  /** By `idOf`. */
+  readonly records: ReadonlyMap<string, Share>;
+  readonly bytes: number;
+}
+
+interface Share {
+  readonly table: string;
+  readonly key: string;
+  rows: number;
+  bytes: number;
+}
+
+const idOf = ({ table, key }: Pick<Share, "table" | "key">): string => `${table} ${key}`;
+const sum = <T>(items: Iterable<T>, of: (item: T) => number): number =>
+  [...items].reduce((total, item) => total + of(item), 0);
+
+/** Thins the files of one journal. */
+export class Thinner {
+  /** The indexes at which a restart may begin, oldest first. A file must still end at each of them. */
+  #starts: number[] = [];
+  /** Where this run began. The log has rebuilt the files after it, with all their rows. */
+  #firstStart: number | undefined;
+  readonly #host: JournalHost;
+  readonly #files: JournalFiles;
+  #examined: number | null = null;
+  #warned = { at: -Infinity, ids: new Set<string>() };
+
+  constructor(host: JournalHost, files: JournalFiles) {
+    this.#host = host;
+    this.#files = files;
+  }
+
+  /** Notes that the store has a snapshot at this index, or soon will. */
+  mayStartAt(index: number): void {
+    this.#firstStart ??= index;
+    if (this.#starts.at(-1) !== index) this.#starts.push(index);
+  }
+
+  /** The newest snapshot is durable. */
+  forgetOldStarts(): void {
+    this.#starts = this.#starts.slice(-STARTS_KEPT);
+  }
+
+  /** Thins the oldest files until the chain fits, but spares the newest half of `bytesMax`. Call it from `inTurn`. */
+  async run(chain: () => readonly Segment[], bytesMax: number): Promise<void> {
+    const { blobs } = this.#host.platform;
+    if (sum(chain(), bytesOf) <= bytesMax) return;
+    const before = (this.#examined ??= Math.min(
+      Number(text((await blobs.read(EXAMINED)) ?? utf8("0"))),
+      this.#firstStart ?? Infinity,
+    ));
+    // The mark may be left from another history.
+    if (!(before <= (chain()[0]?.to.index ?? 0))) this.#examined = 0;
+    while (sum(chain(), bytesOf) > bytesMax && !this.#files.isStopped) {
+      let spared = bytesMax / 2;
+      const window = await this.#nextWindow(chain().filter((segment) => (spared -= bytesOf(segment)) < 0));
+      if (window.length === 0) break;
+      const hot = hotRecords(window, segmentBytes(this.#host));
+      for (const group of hot.size === 0 ? [] : this.#groups(window, hot)) await this.#rewrite(group, hot);
+      this.#examined = window.at(-1)!.segment.to.index;
+      this.#warn(hot);
+    }
+    if (this.#examined !== before) await blobs.write(EXAMINED, utf8(String(this.#examined))).catch(() => {});
+  }
+
+  /** The next files to examine, oldest first. The last examined one comes too, so that small remains are joined. */
+  async #nextWindow(newestFirst: readonly Segment[]): Promise<Opened[]> {
+    const segments = newestFirst.toReversed();
+    const next = segments.findIndex(({ to }) => to.index > this.#examined!);
+    if (next < 0) return [];
+    const window = next === 0 ? [] : [await this.#open(segments[next - 1]!)];
+    let room = WINDOW_SEGMENTS * segmentBytes(this.#host);
+    for (const segment of segments.slice(next, next + WINDOW_FILES_MAX)) {
+      window.push(await this.#open(segment));
+      if ((room -= window.at(-1)!.bytes) <= 0) break;
+    }
+    return window;
+  }
+
+  async #open(segment: Segment): Promise<Opened> {
+    const host = this.#host;
+    const content = await this.#files.read(segment);
+    const blocks: Opened["blocks"][number][] = [];
+    const records = new Map<string, Share>();
+    for (const block of content.blocks.toReversed()) {
+      const all = await readHeads(await expand(content, block[0], host.platform.compression), () => pause(host));
+      const heads = all.filter(({ index }) => index <= segment.to.index);
+      blocks.push({ block, heads });
+      for (const head of heads) count(records, head, 1, HEAD_BYTES + head.key.length + head.bytes);
+    }
+    return { segment, content, blocks, records, bytes: sum(records.values(), ({ bytes }) => bytes) };
+  }
+
+  /** Splits a window into the runs that become one file each. */
+  #groups(window: readonly Opened[], hot: ReadonlyMap<string, Share>): Opened[][] {
+    const groups: Opened[][] = [];
+    let bytes = 0;
+    for (const each of window) {
+      const { from, to } = each.segment;
+      const left = each.bytes - sum(hot.keys(), (id) => each.records.get(id)?.bytes ?? 0);
+      const group = groups.at(-1);
+      const joins =
+        group !== undefined &&
+        !this.#starts.includes(from.index) &&
+        bytes + left <= segmentBytes(this.#host) &&
+        Math.abs(to.atMs - group[0]!.segment.from.atMs) <= this.#host.journal.keepMs * SEGMENT_SHARE;
+      if (joins) group.push(each);
+      else groups.push([each]);
+      bytes = (joins ? bytes : 0) + left;
+    }
+    return groups;
+  }
+
+  /** Replaces the files of a group by one that has only the first and the last row of each hot record. */
+  async #rewrite(group: readonly Opened[], hot: ReadonlyMap<string, Share>): Promise<void> {
+    const { compression } = this.#host.platform;
+    const spans = new Map<string, Thinned>();
+    const widen = ({ table, key, first, last }: Thinned): void => {
+      const id = idOf({ table, key });
+      const known = spans.get(id) ?? { first, last };
+      spans.set(id, { table, key, first: Math.min(first, known.first), last: Math.max(last, known.last) });
+    };
+    for (const { segment, content } of group)
+      for (const span of content.thinned ?? [])
+        if (span.first < segment.to.index) widen({ ...span, last: Math.min(span.last, segment.to.index) });
+    const thinned = new Set([...hot.keys()].filter((id) => sum(group, (each) => each.records.get(id)?.rows ?? 0) > 2));
+    if (thinned.size === 0 && group.length === 1) return;
+    for (const { heads } of group.flatMap(({ blocks }) => blocks))
+      for (const head of heads) if (thinned.has(idOf(head))) widen({ ...head, first: head.index, last: head.index });
+    const stays = (head: PlacedHead): boolean => {
+      const span = thinned.has(idOf(head)) ? spans.get(idOf(head))! : null;
+      return span === null || head.index === span.first || head.index === span.last;
+    };
+    const blocks: Block[] = [];
+    for (const { content, blocks: parts } of group)
+      for (const { block, heads } of parts) {
+        blocks.push(copyRows(heads.filter(stays), await expand(content, block[1], compression)));
+        await pause(this.#host);
+      }
+    const skipped = group.flatMap(({ content }) => content.skipped).sort((a, b) => a[1] - b[1]);
+    await this.#files.replace(
+      group.map(({ segment }) => segment),
+      {
+        blocks: blocks.reverse(),
+        isCompressed: false,
+        skipped: [...new Map(skipped)],
+        forgets: group.flatMap(({ content }) => content.forgets),
+        thinned: [...spans.values()],
+      },
+    );
+  }
+
+  #warn(hot: ReadonlyMap<string, Share>): void {
+    const { platform, log } = this.#host;
+    if (platform.now() - this.#warned.at >= WARN_AGAIN_MS) this.#warned = { at: platform.now(), ids: new Set() };
+    const { ids } = this.#warned;
+    for (const [id, { table, key }] of hot) {
+      if (ids.has(id) || ids.size >= WARNED_MAX) continue;
+      ids.add(id);
+      if (table === "kv")
+        log("warn", "a key changes so often that the journal drops its older changes: see journal.exclude", { key });
+      else
+        log("warn", "a record changes so often that the journal drops its older changes", {
+          table,
+          key: key.replaceAll("\0", "/"),
+        });
+    }
+  }
+}
+
+function count(records: Map<string, Share>, of: Pick<Share, "table" | "key">, rows: number, bytes: number): void {
+  let share = records.get(idOf(of));
+  if (share === undefined) records.set(idOf(of), (share = { table: of.table, key: of.key, rows: 0, bytes: 0 }));
+  share.rows += rows;
+  share.bytes += bytes;
+}
+
+/** The records that crowd a window, largest first. It is empty if dropping their rows would free little. */
+function hotRecords(window: readonly Opened[], bytesMin: number): Map<string, Share> {
+  const records = new Map<string, Share>();
+  for (const each of window) for (const share of each.records.values()) count(records, share, share.rows, share.bytes);
+  const total = Math.max(
+    bytesMin,
+    sum(window, ({ bytes }) => bytes),
+  );
+  const crowding = [...records.values()]
+    .filter(({ rows, bytes }) => (rows >= 16 && bytes >= total / 1024) || (rows > 2 && bytes >= total / 4))
+    .filter(({ table }) => KEPT_TABLES.includes(table as TableName))
+    .sort((a, b) => b.bytes - a.bytes);
+  // A record that is merely busy keeps its history while a far hotter one is to blame.
+  const hot = crowding.filter(({ bytes }) => bytes >= crowding[0]!.bytes / 8);
+  return new Map(sum(hot, ({ bytes }) => bytes) < total / 4 ? [] : hot.map((share) => [idOf(share), share]));
+}

@@ -1,0 +1,108 @@
+// An agent's side of the front: it sends a request to the store or to Consul, until one of them serves it.
+import type { Agent } from "../../../agent/agent.ts";
+import { newRequest, type Origin } from "../../../rpc/request.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { migrationRead, migrationWrite } from "../actions.ts";
+import {
+  type ConsulCall,
+  type ConsulReply,
+  type FrontRequest,
+  HOLD_MAX_MS,
+  isMigrating,
+  migrationOf,
+} from "../agent-migration.ts";
+import { indexOf } from "./consul-api.ts";
+import { forSession } from "./session-body.ts";
+import { Target } from "./request-url.ts";
+
+/** The pause while the servers that were asked disagree about the phase. */
+const RETRY_MS = 20;
+
+/** Serves a client's HTTP request. */
+export function serveClient<T>(agent: Agent, request: FrontRequest<T>): Promise<T> {
+  const { call } = request;
+  const isSession = new Target(call.target).path === "/v1/session/create";
+  return serveEither(agent, isSession ? { ...request, call: forSession(agent, call) } : request);
+}
+
+/** Serves a request from the source of truth. It is repeated only after an attempt that had no effect. */
+export async function serveEither<T>(agent: Agent, request: FrontRequest<T>): Promise<T> {
+  const passage = new Passage(agent, request);
+  const forget = request.onGone?.(() => (passage.isGone = true));
+  try {
+    return await passage.run();
+  } finally {
+    forget?.();
+  }
+}
+
+class Passage<T> {
+  isGone = false;
+  readonly #agent: Agent;
+  readonly #request: FrontRequest<T>;
+  readonly #asked: Target;
+  /** When a blocking query must end. Null for other requests. */
+  readonly #untilMs: number | null;
+
+  constructor(agent: Agent, request: FrontRequest<T>) {
+    const { defaultQueryTimeMs, maxQueryTimeMs } = agent.config;
+    this.#agent = agent;
+    this.#request = request;
+    const { index, waitMs } = (this.#asked = new Target(request.call.target));
+    const blocks = request.call.method === "GET" && index > 0 && waitMs !== null;
+    this.#untilMs = blocks ? request.startedMs + Math.min(waitMs || defaultQueryTimeMs, maxQueryTimeMs) : null;
+  }
+
+  async run(): Promise<T> {
+    const { timers } = this.#agent;
+    const migration = migrationOf(this.#agent);
+    const request = this.#request;
+    const isLocal = request.datacenter === "" || request.datacenter === this.#agent.datacenter;
+    const limitMs = (this.#untilMs ?? request.startedMs) + HOLD_MAX_MS;
+    // Another datacenter may be Proconsul's, so Consul is asked only if that fails.
+    let via: string | null = isLocal ? "" : null;
+    for (;;) {
+      if (via !== null) {
+        const reply = await this.#relay({ asker: request.asker, datacenter: via });
+        if (via === "") migration.isInFront = reply !== null;
+        if (reply !== null) return request.convert(reply);
+      }
+      try {
+        return await request.here(this.#target.query);
+      } catch (error) {
+        const isUnknown = error instanceof OperationalError && error.code === "no-path-to-datacenter";
+        if (this.isGone || timers.now > limitMs || !(isMigrating(error) || (isUnknown && via === null))) throw error;
+        if (via !== null) await timers.sleep(RETRY_MS);
+        via = isLocal || isUnknown ? "" : request.datacenter;
+      }
+    }
+  }
+
+  /** The target, with the rest of its wait. */
+  get #target(): Target {
+    return this.#untilMs === null ? this.#asked : this.#asked.withWait(this.#untilMs - this.#agent.timers.now);
+  }
+
+  /** A server blocks only for a short time, so a blocking query may take several calls. */
+  async #relay(origin: Origin): Promise<ConsulReply | null> {
+    const { route, timers, config } = this.#agent;
+    const { call } = this.#request;
+    const action = call.method === "GET" && call.node === undefined ? migrationRead : migrationWrite;
+    for (;;) {
+      const startedMs = timers.now;
+      let target = this.#target.without("token");
+      if (target.get("near") === "_agent") target = target.with("near", config.nodeName);
+      const sent: ConsulCall = { ...call, target: target.text };
+      const reply = await route.act(newRequest(action, sent, origin));
+      const isWaiting = this.#untilMs !== null && timers.now < this.#untilMs && !this.isGone;
+      if (reply === null || !isWaiting || !isSame(reply, target.index)) return reply;
+      // Some of Consul's routes report an index but never block.
+      if (timers.now - startedMs < BLOCKED_MIN_MS) return reply;
+    }
+  }
+}
+
+const BLOCKED_MIN_MS = 1000;
+
+const isSame = (reply: ConsulReply, index: number): boolean =>
+  (reply.status === 200 || reply.status === 404) && indexOf(reply) === index;

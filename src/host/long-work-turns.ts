@@ -1,0 +1,192 @@
+// Runs long work in short turns of the event loop. Raft, gossip and other requests run between two turns. Askers get
+// turns in rotation, so one with many long requests delays another no more than one with a single request.
+import type { Work } from "../util/interruptible-work.ts";
+import { WorkPlaces } from "./long-work-limit.ts";
+import type { Timers } from "./timers.ts";
+
+/** A turn ends after this time. The count of rows also ends it, because in a Worker the clock stands still. */
+const TURN_MS = 4;
+const TURN_ROWS = 8192;
+/** Reading the clock costs as much as handling a few rows. */
+const ROWS_A_CLOCK_READING = 32;
+/** An answer of up to this fraction of a turn's rows is not worth slicing. */
+const AT_ONCE_SHARE = 1 / 16;
+/** A request that holds the thread for longer than this is reported. */
+const SLOW_MS = 100;
+
+/** Whose work it is, and how to learn that nobody waits for it any more. */
+export interface Owner {
+  readonly asker: string;
+  /** The route or the endpoint, for the log. */
+  readonly name?: string;
+  /** Registers a function to call when the client is gone. Returns a function that removes it. */
+  onGone?: ((gone: () => void) => () => void) | undefined;
+}
+
+type TurnTimers = Pick<Timers, "after" | "now">;
+
+const schedulers = new WeakMap<Timers, TurnScheduler>();
+
+/** The scheduler of the agent that has these timers. */
+export function turnsOf(timers: Timers): TurnScheduler {
+  let turns = schedulers.get(timers);
+  if (turns === undefined) schedulers.set(timers, (turns = new TurnScheduler(timers, timers.turnRows)));
+  return turns;
+}
+
+interface Job {
+  readonly work: Work<unknown>;
+  readonly name: string;
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+  ended?: (() => void) | undefined;
+}
+
+/** The long work of one agent. */
+export class TurnScheduler {
+  /** How many rows one turn handles at most. */
+  readonly rowsMax: number;
+  /** How many rows a request may handle without taking turns. */
+  readonly rowsAtOnce: number;
+  /** Reads of more than `rowsMax` rows. One that waits holds only its snapshot. */
+  readonly reads: WorkPlaces = new WorkPlaces({
+    running: [8, 4],
+    held: [1024, 512],
+    refusal: "Too many large reads are waiting at this server: try again",
+  });
+  /** Bodies that are built whole. Their rows are in memory already, so a refusal would save nothing. */
+  readonly bodies: WorkPlaces = new WorkPlaces({ running: [8, 4], held: [Infinity, Infinity], refusal: "" });
+  /** Request bodies with many values. One that waits holds only its text. */
+  readonly requests: WorkPlaces = new WorkPlaces({
+    running: [4, 2],
+    held: [512, 256],
+    refusal: "Too many large request bodies are waiting at this agent: try again",
+  });
+  /** Streamed lists. They last as long as their readers like, so nothing waits for them. */
+  readonly streams: WorkPlaces = new WorkPlaces({
+    running: [Infinity, Infinity],
+    held: [256, 128],
+    refusal: "Too many long lists are being sent by this agent: try again",
+  });
+  /** Called when one request has held the thread for too long. */
+  onSlow: ((name: string, tookMs: number) => void) | null = null;
+  readonly #timers: TurnTimers;
+  /** The first asker's first job runs next. */
+  readonly #jobs = new Map<string, Set<Job>>();
+  #isDue = false;
+  #isTiming = false;
+
+  constructor(timers: TurnTimers, rowsMax: number = TURN_ROWS) {
+    this.#timers = timers;
+    this.rowsMax = rowsMax;
+    this.rowsAtOnce = Math.ceil(rowsMax * AT_ONCE_SHARE);
+  }
+
+  /** Does the work, starting in the next turn. If the client goes away, the work stops and nothing is settled. */
+  run<T>(work: Work<T>, { asker, name = "", onGone }: Owner): Promise<T> {
+    return new Promise((resolve, reject) => {
+      const job: Job = { work, name, resolve, reject };
+      this.#add(asker, job);
+      job.ended = onGone?.(() => this.#remove(asker, job));
+      this.#schedule();
+    });
+  }
+
+  /**
+   * Like `run`, but waits for a place first.
+   * @param shared is the same for all who share the work.
+   * @throws OperationalError `rate-limited`
+   */
+  runIn<T>(places: WorkPlaces, shared: object, work: Work<T>, owner: Owner): Promise<T> {
+    const { asker, name = "", onGone } = owner;
+    return new Promise((resolve, reject) => {
+      const job: Job = { work, name, resolve, reject };
+      const start = (): void => {
+        this.#add(asker, job);
+        this.#schedule();
+      };
+      const leave = places.take(shared, { asker, start });
+      const forget = onGone?.(() => {
+        this.#remove(asker, job);
+        leave();
+      });
+      job.ended = () => {
+        forget?.();
+        leave();
+      };
+    });
+  }
+
+  /** Runs a request's work now, and reports it if it is slow. If calls are nested, the outer name counts. */
+  timed<T>(name: string, run: () => T): T {
+    if (this.#isTiming) return run();
+    this.#isTiming = true;
+    const startedMs = this.#timers.now;
+    try {
+      return run();
+    } finally {
+      this.#isTiming = false;
+      const tookMs = this.#timers.now - startedMs;
+      if (tookMs > SLOW_MS) this.onSlow?.(name, tookMs);
+    }
+  }
+
+  #add(asker: string, job: Job): void {
+    const jobs = this.#jobs.get(asker) ?? new Set();
+    this.#jobs.delete(asker);
+    this.#jobs.set(asker, jobs.add(job));
+  }
+
+  #remove(asker: string, job: Job): void {
+    const jobs = this.#jobs.get(asker);
+    if (jobs?.delete(job) === true && jobs.size === 0) this.#jobs.delete(asker);
+  }
+
+  #schedule(): void {
+    if (this.#isDue || this.#jobs.size === 0) return;
+    this.#isDue = true;
+    this.#timers.after(0, () => {
+      this.#isDue = false;
+      this.#turn();
+      this.#schedule();
+    });
+  }
+
+  #turn(): void {
+    const budget = { rows: this.rowsMax, endMs: this.#timers.now + TURN_MS };
+    while (budget.rows > 0 && this.#jobs.size > 0) {
+      const [asker, jobs] = this.#jobs.entries().next().value!;
+      const job = jobs.values().next().value!;
+      const isOver = this.timed(job.name, () => this.#advance(job, budget));
+      // Both the job and its asker go to the back.
+      this.#jobs.delete(asker);
+      jobs.delete(job);
+      if (!isOver) jobs.add(job);
+      if (jobs.size > 0) this.#jobs.set(asker, jobs);
+      // This comes last, because it may start another job of the asker.
+      if (isOver) job.ended?.();
+    }
+  }
+
+  /** Returns true if the job has ended. */
+  #advance({ work, resolve, reject }: Job, budget: { rows: number; readonly endMs: number }): boolean {
+    try {
+      for (let sinceClock = 0; budget.rows > 0;) {
+        const step = work.next();
+        const rows = step.done === true ? ROWS_A_CLOCK_READING : step.value;
+        budget.rows -= rows;
+        if ((sinceClock += rows) >= ROWS_A_CLOCK_READING) {
+          sinceClock = 0;
+          if (this.#timers.now >= budget.endMs) budget.rows = 0;
+        }
+        if (step.done !== true) continue;
+        resolve(step.value);
+        return true;
+      }
+      return false;
+    } catch (error) {
+      reject(error);
+      return true;
+    }
+  }
+}

@@ -1,0 +1,290 @@
+// The one place where requests are authorized. The agent that runs an endpoint first checks the declared permissions
+// against the asker's rights, and afterwards filters the result. An agent that forwards a request does not add its own
+// rights to it.
+import { ALL_RIGHTS, type Asker, type Need, type Rights } from "../acl/rights.ts";
+import { type Guarded, noToken, type QueryEndpoint } from "../endpoint/endpoint.ts";
+import type { Shown } from "../endpoint/wide-reads.ts";
+import type { Read } from "../state/read-results.ts";
+import type { StateStore } from "../state/store.ts";
+import { type SharedRead, unshared } from "./answer.ts";
+import { malformedCall } from "./legacy-calls.ts";
+import type { AnyRequest, QueryRequest, RpcRequest } from "./request.ts";
+
+/**
+ * The purpose of loading rights.
+ * - `linearizable`: a read that waits for the store to be current anyway.
+ * - `cached`: something that must not cost a call each time, even with a time to live of 0.
+ */
+export type RightsUse = "decision" | "linearizable" | "cached";
+
+/** Turns tokens into rights. */
+export interface RightsResolver {
+  /** This server's store while its group's level is too low for ACLs. Otherwise null. */
+  readonly storeWithoutAcls: StateStore | null;
+  /** Fetches the asker's rights from another agent if necessary. Null if `rightsOf` can answer now. */
+  load(asker: Asker, use: RightsUse): Promise<void> | null;
+  /** Returns the same object while it is current. @throws OperationalError `permission-denied` for an invalid token. */
+  rightsOf(asker: Asker): Rights;
+  /** False for rights that stand for a token which cannot be checked yet. Every decision with them throws. */
+  isKnown?(rights: Rights): boolean;
+  /** True for a token that this server's store has as a local one. */
+  isLocal?(asker: Asker): boolean;
+  /** The asker's rights if they are cached and current, or else null. */
+  peek(asker: Asker): Rights | null;
+  /** Calls `changed` once when these rights stop being current. Returns a function that cancels this. */
+  watch(rights: Rights, changed: () => void): () => void;
+  /** Invalidates all rights that came from the server's previous store. */
+  storeReplaced(): void;
+}
+
+/** How many filtered copies of one answer are cached. An answer with nothing hidden needs no copy. */
+const FILTERED_COPIES_MAX = 16;
+
+/** The authorization of one agent. */
+export class Gate {
+  readonly #resolver: RightsResolver | null;
+  readonly #views = new WeakMap<SharedRead<unknown>, Views>();
+
+  /** @param resolver null while ACLs are off: every asker may then do everything. */
+  constructor(resolver: RightsResolver | null) {
+    this.#resolver = resolver;
+  }
+
+  /** True if askers can have different rights. */
+  get isOn(): boolean {
+    return this.#resolver !== null;
+  }
+
+  /** The asker's rights, for finding its cached replies. Null if its token is invalid or not loaded. */
+  peek(asker: Asker): Rights | null {
+    return this.#resolver === null ? ALL_RIGHTS : this.#resolver.peek(asker);
+  }
+
+  /** True for a token that must not leave this datacenter. */
+  isLocal(asker: Asker): boolean {
+    return asker !== "" && this.#resolver?.isLocal?.(asker) === true;
+  }
+
+  /** Like `peek`, but loads the token. Null if it is not valid in this datacenter. Never rejects. */
+  identify(asker: Asker): Rights | null | Promise<Rights | null> {
+    const resolver = this.#resolver;
+    if (resolver === null) return ALL_RIGHTS;
+    const loaded = (): Rights | null => {
+      const rights = resolver.rightsOf(asker);
+      return resolver.isKnown?.(rights) === false ? null : rights;
+    };
+    try {
+      return (
+        resolver
+          .load(asker, "cached")
+          ?.then(loaded)
+          .catch(() => null) ?? loaded()
+      );
+    } catch {
+      return null;
+    }
+  }
+
+  /** Must settle before `read` or `run` is called for the request. Null if there is nothing to wait for. */
+  load({ endpoint, asker, read }: AnyRequest): Promise<void> | null {
+    if (this.#resolver === null || endpoint.needs === noToken) return null;
+    const isLinearizable = endpoint.kind !== "action" && read.consistency !== "stale";
+    return this.#resolver.load(asker, isLinearizable ? "linearizable" : "decision");
+  }
+
+  /** Must be called before anything reads from a server's new store. */
+  storeReplaced(): void {
+    this.#resolver?.storeReplaced();
+  }
+
+  /**
+   * Returns the request with the token that applies: the endpoint's stored token if it has one, or else the asker's.
+   */
+  effective<A, R>(request: QueryRequest<A, R>, state: StateStore): QueryRequest<A, R> {
+    const asker = this.#resolver === null ? "" : (request.endpoint.storedToken?.(request.args, state) ?? "");
+    return asker === "" ? request : { ...request, asker };
+  }
+
+  /**
+   * Authorizes a query and answers it from the cache, which holds unfiltered answers.
+   * @throws OperationalError `permission-denied`, or the endpoint's own.
+   */
+  read<A, R>(request: QueryRequest<A, R>, state: StateStore, cache: QueryRunner): SharedRead<R> {
+    const { endpoint, args } = request;
+    const rights = this.#rightsOf(this.effective(request, state));
+    const denial = rights === ALL_RIGHTS ? null : decide(request, rights, state);
+    if (denial !== null)
+      return { ...unshared({ value: denial.result, index: 1, topics: [] }), rights, fingerprint: rights.fingerprint };
+    const wide = endpoint.wide === undefined ? null : (cache.wide?.(state, request, rights) ?? null);
+    if (rights === ALL_RIGHTS) return wide ?? cache.run(state, endpoint, args);
+    if (wide !== null) return new AskerView(wide, rights, null);
+    const shared = cache.run(state, endpoint.sourceFor?.(rights) ?? endpoint, args);
+    let views = this.#views.get(shared);
+    if (views === undefined) this.#views.set(shared, (views = { byRights: new WeakMap(), copies: 0 }));
+    let view = views.byRights.get(rights) as AskerView<R> | undefined;
+    if (view === undefined) {
+      const whole = shared.read.value;
+      const shown = endpoint.visible(whole, rights, args, state);
+      const copy = shown === whole ? null : { value: shown, isFiltered: endpoint.isFiltered?.(shown, whole) ?? true };
+      view = new AskerView(shared, rights, copy);
+      if (shown === whole || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
+    }
+    return view;
+  }
+
+  /**
+   * Authorizes a command or an action, runs it and filters its result.
+   * @param mayWait the request is a read that can block, so the asker's rights may change before it ends.
+   * @throws OperationalError `permission-denied`, or the endpoint's own.
+   */
+  run<A, R, S>(
+    request: GuardedRequest<A, R, S>,
+    subject: S,
+    execute: (rights: Rights) => R | Promise<R>,
+    mayWait = false,
+  ): R | Promise<R> {
+    const rights = this.#rightsOf(request);
+    if (rights === ALL_RIGHTS) return execute(rights);
+    const denial = decide(request, rights, subject);
+    if (denial !== null) return denial.result;
+    const { endpoint, args, asker } = request;
+    const filter = (value: R): R =>
+      endpoint.visible === undefined ? value : endpoint.visible(value, rights, args, subject);
+    const result = execute(rights);
+    if (!(result instanceof Promise)) return filter(result);
+    if (!mayWait) return result.then(filter);
+    const waited = new Promise<R>((resolve, reject) => {
+      const forget = request.read.waitMs > 0 ? this.follow(request, subject, reject) : undefined;
+      result.then(resolve, reject).finally(forget);
+    });
+    // Authorize again even if the rights are the same, because the required permissions may have changed.
+    return waited.then(async (value) => {
+      await this.#resolver?.load(asker, "decision");
+      return this.run(request, subject, () => value);
+    });
+  }
+
+  /**
+   * Forwards a server's command or action to its leader, which normally authorizes it. If the group's level is too low
+   * for ACLs, the leader may allow everything, so this server authorizes the request first.
+   */
+  toLeader<T>(request: AnyRequest, agent: unknown, forward: () => Promise<T>): T | Promise<T> {
+    const resolver = this.#resolver;
+    if (resolver === null || resolver.storeWithoutAcls === null) return forward();
+    const run = (): T | Promise<T> => {
+      const state = resolver.storeWithoutAcls;
+      if (state === null) return forward();
+      const subject = request.endpoint.kind === "action" ? agent : state;
+      return this.run(request as GuardedRequest<unknown, T, unknown>, subject, forward);
+    };
+    return this.load(request)?.then(run) ?? run();
+  }
+
+  /**
+   * Keeps authorizing a long-lived request, such as a stream. Returns a function that cancels this.
+   * @param refused called once if the asker loses a permission that the request needs.
+   */
+  follow<A, R, S>(request: GuardedRequest<A, R, S>, subject: S, refused: (error: unknown) => void): () => void {
+    const resolver = this.#resolver;
+    if (resolver === null) return () => {};
+    let isOver = false;
+    let forget: (() => void) | undefined;
+    const check = async (): Promise<void> => {
+      try {
+        await resolver.load(request.asker, "cached");
+        if (isOver) return;
+        const rights = resolver.rightsOf(request.asker);
+        const missing = missingNeed(request, rights, subject);
+        if (missing !== undefined) throw rights.refusal(missing);
+        forget = resolver.watch(rights, () => void check());
+      } catch (error) {
+        if (!isOver) refused(error);
+      }
+    };
+    void check();
+    return () => {
+      isOver = true;
+      forget?.();
+    };
+  }
+
+  /** Calls `changed` when the rights that an answer was made for change. Returns a function that cancels this. */
+  watch({ rights }: SharedRead<unknown>, changed: () => void): (() => void) | undefined {
+    return rights === undefined ? undefined : this.#resolver?.watch(rights, changed);
+  }
+
+  #rightsOf({ endpoint, asker }: GuardedRequest<unknown, unknown, unknown>): Rights {
+    return this.#resolver === null || endpoint.needs === noToken ? ALL_RIGHTS : this.#resolver.rightsOf(asker);
+  }
+}
+
+type GuardedRequest<A, R, S> = RpcRequest<Guarded<A, R, S>, A>;
+
+/** Runs queries without regard to the asker. */
+export interface QueryRunner {
+  run<A, R>(state: StateStore, endpoint: QueryEndpoint<A, R>, args: A): SharedRead<R>;
+  /** Runs a query that has a `wide` for these rights. Null if the query is small enough for `run`. */
+  wide?<A, R>(state: StateStore, request: QueryRequest<A, R>, rights: Rights): SharedRead<R> | null;
+}
+
+function missingNeed<A, R, S>(
+  { endpoint, args }: GuardedRequest<A, R, S>,
+  rights: Rights,
+  subject: S,
+): Need | undefined {
+  const needs = endpoint.needs(args, subject);
+  // Names must be strings. A forwarded `["key"]` would bypass the rules for `key` but still find its cached answer.
+  if (needs.some(({ name }) => typeof name !== "string")) throw malformedCall();
+  return needs.find((need) => !rights.meets(need));
+}
+
+/**
+ * Returns null if the request is allowed, or else the endpoint's own result for a denied request.
+ * @throws OperationalError `permission-denied` if the endpoint has no such result.
+ */
+function decide<A, R, S>(request: GuardedRequest<A, R, S>, rights: Rights, subject: S): { result: R } | null {
+  const { endpoint, args } = request;
+  const missing = missingNeed(request, rights, subject);
+  if (missing === undefined) return null;
+  if (endpoint.denied === undefined) throw rights.refusal(missing);
+  return { result: endpoint.denied(rights, args, subject) };
+}
+
+interface Views {
+  readonly byRights: WeakMap<Rights, AskerView<unknown>>;
+  copies: number;
+}
+
+/** A cached answer as one asker sees it. Views that hide nothing share the same value and encodings. */
+class AskerView<R> implements SharedRead<R> {
+  readonly read: Read<R>;
+  readonly encodings: Map<string, unknown>;
+  readonly rights: Rights;
+  readonly weight: number;
+  readonly work: SharedRead<R>["work"];
+  readonly #whole: SharedRead<R>;
+  readonly #copy: Shown<R> | null;
+
+  /** @param copy null if the asker sees `whole` as it is. */
+  constructor(whole: SharedRead<R>, rights: Rights, copy: Shown<R> | null) {
+    this.#whole = whole;
+    this.#copy = copy;
+    this.rights = rights;
+    this.weight = whole.weight ?? 1;
+    this.work = whole.work;
+    this.read = copy === null ? whole.read : { ...whole.read, value: copy.value };
+    this.encodings = copy === null ? whole.encodings : new Map();
+  }
+
+  get isFiltered(): boolean {
+    return (this.#copy ?? this.#whole).isFiltered ?? false;
+  }
+
+  get fingerprint(): string | undefined {
+    return this.rights.fingerprint;
+  }
+
+  get fresh(): boolean {
+    return this.#whole.fresh && this.rights.isCurrent;
+  }
+}

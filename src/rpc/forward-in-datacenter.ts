@@ -1,0 +1,123 @@
+// Delivers a request within the datacenter: from a server to its leader, or from a client agent to a server.
+import type { Timer, Timers } from "../host/timers.ts";
+import { type ErrorCode, OperationalError } from "../types/error.ts";
+import { backoffMs } from "../util/backoff.ts";
+import type { Authority, Upstream } from "./route-dependencies.ts";
+import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
+import type { Peer } from "./peer-door.ts";
+import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry.ts";
+
+/** The first and the longest pause between attempts. */
+const BACKOFF_MIN_MS = 10;
+const BACKOFF_MAX_MS = 250;
+/** How long to wait for the result of a write after its leader has stepped down. */
+const STEPPED_DOWN_MS = 200;
+/** How long to wait after contact with the same leader was lost and regained. The connection may be dead. */
+const REGAINED_MS = 1000;
+/** If a server has not replied after this long, check that it is alive. */
+const DOUBT_MS = 1000;
+
+/**
+ * After these errors a request certainly was not carried out. A client agent leaves it to its server to wait for a
+ * leader.
+ */
+const UNDONE_BY_LEADER: ReadonlySet<ErrorCode> = new Set(["not-leader", "no-leader", "unreachable"]);
+const UNDONE_BY_SERVER: ReadonlySet<ErrorCode> = new Set(["unreachable"]);
+/** These errors mean that there was no reply. A read can be retried. */
+const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout", "outcome-unknown", "shutting-down"]);
+
+/** The agent that delivers. */
+export interface UpstreamHost {
+  /** Null on a client agent. */
+  readonly server: Authority | null;
+  readonly upstream: Upstream;
+  readonly timers: Timers;
+}
+
+/** The attempts of one request. */
+export class UpstreamLink<T> implements RetryLink<T> {
+  readonly waitsForLeader = false;
+  readonly #host: UpstreamHost;
+  readonly #delivery: Delivery<T>;
+  readonly #here: (leader: Authority) => T | Promise<T>;
+  #peer: Peer | null = null;
+  #retries = 0;
+  /** A server has replied that it has not caught up. That says more than the silence of the others. */
+  #isStarting = false;
+
+  /** @param here runs the request if this server is the leader. */
+  constructor(host: UpstreamHost, delivery: Delivery<T>, here: (leader: Authority) => T | Promise<T>) {
+    this.#host = host;
+    this.#delivery = delivery;
+    this.#here = here;
+  }
+
+  attempt(): T | Promise<T> | typeof NO_SERVER {
+    const { server, upstream } = this.#host;
+    this.#peer = upstream.peer;
+    if (server?.leading === true) return this.#here(server);
+    return this.#peer === null ? NO_SERVER : this.#delivery.send(this.#peer);
+  }
+
+  failed(error: OperationalError): void {
+    const { server, upstream } = this.#host;
+    const { code, isAnswer } = error;
+    const isSilent = SILENT.has(code);
+    this.#isStarting ||= isNotCaughtUp(error);
+    // A server that reports an unknown outcome from another datacenter is not at fault.
+    if (this.#peer !== null && isSilent && !(isAnswer && code === "outcome-unknown")) upstream.failed(this.#peer);
+    const isUndone = (server === null ? UNDONE_BY_SERVER : UNDONE_BY_LEADER).has(code);
+    if (!isUndone && (this.#delivery.isWrite || !isSilent)) throw error;
+  }
+
+  async pause(leftMs: number, hasFailed: boolean): Promise<void> {
+    const { upstream } = this.#host;
+    await upstream.untilChange(
+      hasFailed ? backoffMs(this.#retries, BACKOFF_MIN_MS, Math.min(leftMs, BACKOFF_MAX_MS)) : leftMs,
+    );
+    // A new leader will be ready shortly, so reset the backoff.
+    const isNew = upstream.peer?.id !== this.#peer?.id;
+    this.#retries = isNew ? 0 : this.#retries + 1;
+  }
+
+  exhausted(failure: OperationalError | null): OperationalError {
+    if (this.#isStarting) return noLeader();
+    if (failure !== null && failure.code !== "not-leader" && failure.code !== "no-leader") return failure;
+    const { server } = this.#host;
+    return server === null ? noServers() : noLeader(server.group?.recovery.advice);
+  }
+}
+
+/**
+ * Waits for a call to the upstream, unless that server fails or the leader changes.
+ * @throws OperationalError `outcome-unknown` for a write and `unreachable` for a read in that case.
+ */
+export function whileUpstream<T>(
+  { timers, upstream }: UpstreamHost,
+  peer: Peer,
+  isWrite: boolean,
+  call: Promise<T>,
+): Promise<T> {
+  return unlessLost(call, (giveUp) => {
+    let timer: Timer | null = null;
+    let wasLeaderless = false;
+    const forget = upstream.onChange(() => {
+      if (upstream.peer === null) wasLeaderless = true;
+      const isRegained = wasLeaderless && upstream.peer?.id === peer.id;
+      if (timer !== null || !(isRegained || upstream.isLost(peer))) return;
+      const error = new OperationalError(
+        isWrite ? "outcome-unknown" : "unreachable",
+        "leadership lost while waiting for an answer",
+      );
+      // A former leader still reports the results of its writes, so wait for them. A read is simply retried.
+      if (isWrite) timer = timers.after(isRegained ? REGAINED_MS : STEPPED_DOWN_MS, () => giveUp(error));
+      else giveUp(error);
+    });
+    const doubt = timers.after(DOUBT_MS, () => upstream.doubt(peer));
+    return () => {
+      forget();
+      timers.cancel(timer);
+      timers.cancel(doubt);
+    };
+  });
+}

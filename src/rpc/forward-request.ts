@@ -1,0 +1,254 @@
+// Sends a request to another agent and reads the reply. `serve-forwarded.ts` is the other end. Both are encoded by
+// `codec/value.ts`. An agent ignores fields that it does not know, so new fields must be optional.
+import { decode, encode } from "../codec/value.ts";
+import { travelsAsIs, valueForm } from "../endpoint/endpoint-list.ts";
+import type { WriteName } from "../state/command.ts";
+import { OperationalError } from "../types/error.ts";
+import { assert } from "../util/assert.ts";
+import { listIn, withList } from "../util/list-in-answer.ts";
+import { LEVELS } from "../version.ts";
+import type { Callee } from "./action.ts";
+import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
+import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
+import { decodeReply, readable } from "./envelope.ts";
+import { legacyCallOf } from "./legacy-calls.ts";
+import type { RequestId } from "./deduplicate-commands.ts";
+import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
+
+/** The path of all forwarded requests. */
+export const FORWARD_PATH = "/rpc/1/forward";
+/** A server replies to this path at once, with an empty body. */
+export const PING_PATH = "/rpc/1/ping";
+
+/** How long a query may take, in addition to its wait and to the time that a server may hold it. */
+const QUERY_TIMEOUT_MS = 10_000;
+/** A query about the past may have to read all that the server has kept. */
+const SEARCH_TIMEOUT_MS = 60_000;
+/** Added to the name of a query with `at`. An older server then refuses it, instead of answering for the present. */
+export const PAST_SUFFIX = "@past";
+/** A leader that cannot commit returns an error well before this timeout. */
+const COMMAND_TIMEOUT_MS = 15_000;
+/** A blocking query waits up to a sixteenth longer than requested. */
+const JITTER_SHARE = 1 / 16;
+
+/** A list of up to about this many pages is read whole, even by a caller that takes a rest. */
+const WHOLE_PAGES_MAX = 8;
+
+/** Where a call goes. */
+export interface CallTarget extends Callee {
+  /** The peer must refuse the call unless it leads. This keeps servers from forwarding in a circle. */
+  readonly leaderOnly: boolean;
+  /** How long the peer may hold the request while there is no leader. */
+  readonly holdMs: number;
+  /** `limits.rpc_client_timeout`. If positive, it replaces the usual timeout and `holdMs`. */
+  readonly timeoutMs?: number;
+}
+
+/** A request on the wire. */
+export interface WireRequest {
+  name: string;
+  args: unknown;
+  /** The asker. Absent for the anonymous token. */
+  token?: string;
+  datacenter?: string;
+  hops?: number;
+  leaderOnly?: boolean;
+  /** The highest level that the caller supports. The default is 1. */
+  level?: number;
+  /** Set on a command or an action that only reads. Any server may answer it. */
+  local?: boolean;
+  /** Identifies this call, so that a duplicate gets the same reply. */
+  id?: RequestId;
+  write?: WriteName;
+  /** The source of a write. `agent` also names the reader of a page that one server gets from another. */
+  address?: unknown;
+  agent?: unknown;
+  /** The read options of a query. */
+  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at">;
+  /** The caller of a query can read a long list in pages. */
+  pages?: Paging;
+}
+
+/** A reply on the wire. Only queries have more than a value. */
+export interface WireReply {
+  value: unknown;
+  index?: number;
+  knownLeader?: boolean;
+  lastContactMs?: number;
+  replaced?: boolean;
+  filtered?: boolean;
+  fingerprint?: string;
+  /** Set if the value is only the first page of a list. */
+  more?: More;
+}
+
+/** Has another server answer a query. @throws as `PeerClient.call`. */
+export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<A, R>): Promise<Answer<R>> {
+  const { consistency, index, waitMs, fingerprint, at } = request.read;
+  const call = onWire(target, request);
+  call.options =
+    fingerprint === undefined ? { consistency, index, waitMs } : { consistency, index, waitMs, fingerprint };
+  const blockedMs = index === 0 ? 0 : waitMs * (1 + JITTER_SHARE);
+  if (at !== undefined) {
+    call.name += PAST_SUFFIX;
+    call.options = { ...call.options, at };
+  }
+  const { name, search, list } = request.endpoint;
+  const isSearch = at !== undefined || (search !== undefined && search.after === undefined);
+  const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
+  call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
+  const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
+  let reply = replyOf(await send(target, call, timeoutMs + blockedMs));
+  let rest: PageReader | undefined;
+  const { value, more } = reply;
+  if (more !== undefined) {
+    const first = listIn(value, list);
+    const isLong = call.pages === "paced" && more?.[1] > WHOLE_PAGES_MAX * (first?.length ?? 0);
+    // A gateway's address may lead to several servers, and a list that is partly sent cannot start over.
+    if (isLong && (!target.peer.address.includes("://") || (await sharesPages(ask))))
+      rest = new PageReader(first, more, ask);
+    else
+      reply = await readPages(first, more, ask).then(
+        (rows) => ({ ...reply, value: withList(value, list, rows) }),
+        (error: unknown) => repeated(error, reply, () => send(target, withoutPages(call), timeoutMs)),
+      );
+  }
+  return readable(() => {
+    const read = {
+      value: valueForm(name).unpack(reply.value) as R,
+      index: reply.index as number,
+      topics: [],
+      ...(rest && { rest }),
+    };
+    let shared = unshared(read, reply.filtered === true);
+    if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };
+    return {
+      shared: reply.replaced === true ? asReplaced(shared) : shared,
+      index: read.index,
+      knownLeader: reply.knownLeader === true,
+      lastContactMs: reply.lastContactMs ?? 0,
+    };
+  });
+}
+
+const sharesPages = (ask: (args: []) => Promise<Uint8Array>): Promise<boolean> =>
+  ask([])
+    .then((bytes) => (decode(bytes) as WireReply).value === true)
+    .catch(() => false);
+
+const replyOf = (bytes: Uint8Array): WireReply =>
+  readable(() => {
+    const reply = decode(bytes) as WireReply;
+    assert(Number.isSafeInteger(reply.index), "the answer to a query has an index");
+    return reply;
+  });
+
+/** The query has already done its waiting. */
+const withoutPages = (call: WireRequest): WireRequest => ({
+  ...call,
+  pages: false,
+  options: { ...call.options!, index: 0 },
+});
+
+/** Repeats a query whose page was refused: its answer has expired, or a gateway's address leads to several servers. */
+async function repeated(error: unknown, first: WireReply, again: () => Promise<Uint8Array>): Promise<WireReply> {
+  if (!(error instanceof OperationalError && error.isAnswer)) throw error;
+  const whole = replyOf(await again());
+  return first.replaced === true ? { ...whole, replaced: true } : whole;
+}
+
+/** Has another server run a command. A command without a write name only reads. @throws as `PeerClient.call`. */
+export async function callCommand<A, R>(target: CallTarget, request: CommandRequest<A, R>): Promise<R> {
+  const call = onWire(target, request);
+  if (request.write === null) call.local = true;
+  else {
+    call.id = target.client.requestIds.next();
+    call.write = request.write;
+    if (request.source !== undefined) {
+      call.address = request.source.remoteAddress;
+      call.agent = request.source.agentName ?? "";
+    }
+  }
+  const bytes = await send(target, call, timeoutOf(target, COMMAND_TIMEOUT_MS));
+  return readable(() => valueForm(call.name).unpack((decode(bytes) as WireReply).value) as R);
+}
+
+/** The name of a call whose arguments are a list of encoded writes. */
+export const BATCH = "batch";
+
+/** The result of one write in a batch, or its encoded error. Null if it has not run and must be sent alone. */
+export type BatchOutcome = { readonly value: unknown } | Uint8Array | null;
+
+/** Encodes a write for a batch. */
+export const batchItem = ({ endpoint, args, asker, write, source }: AnyRequest): Uint8Array =>
+  encode([endpoint.name, args, asker, write, source?.remoteAddress ?? null, source?.agentName ?? null]);
+
+/** Has the leader run several writes. Returns null if it does not support batches. @throws as `PeerClient.call`. */
+export async function callBatch(target: CallTarget, items: readonly Uint8Array[]): Promise<BatchOutcome[] | null> {
+  const call: WireRequest = { name: BATCH, args: items, id: target.client.requestIds.next() };
+  try {
+    const bytes = await send(target, call, timeoutOf(target, COMMAND_TIMEOUT_MS));
+    return readable(() => {
+      const outcomes = decode(bytes);
+      assert(Array.isArray(outcomes) && outcomes.length === items.length, "each write of a batch has an outcome");
+      return outcomes as BatchOutcome[];
+    });
+  } catch (error) {
+    if (isUnknownEndpoint(error, BATCH)) return null;
+    throw error;
+  }
+}
+
+/** The result of one write in a batch. @throws OperationalError if that write failed. */
+export const batchResult = (outcome: NonNullable<BatchOutcome>): unknown =>
+  outcome instanceof Uint8Array ? decodeReply(outcome) : outcome.value;
+
+/** Has another server run an action. @throws as `PeerClient.call`. */
+export async function callAction<A, R>(target: CallTarget, request: ActionRequest<A, R>): Promise<R> {
+  const { name, isWrite, wire, timeoutMs = COMMAND_TIMEOUT_MS } = request.endpoint;
+  const call = onWire(target, request);
+  if (isWrite) call.id = target.client.requestIds.next();
+  else call.local = true;
+  let value: unknown;
+  try {
+    const bytes = await send(target, call, timeoutMs + target.holdMs);
+    value = readable(() => (decode(bytes) as WireReply).value);
+  } catch (error) {
+    const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;
+    if (legacy === undefined) throw error;
+    const bytes = await target.client.call(target.peer, legacy.path, legacy.write(request), timeoutMs);
+    value = bytes.length === 0 ? null : readable(() => decode(bytes));
+  }
+  return wire === undefined ? (value as R) : readable(() => wire.unpack(value, target));
+}
+
+/**
+ * The reply to a call whose endpoint this agent lacks. Callers match on the text, which is the same in version 0.1.0.
+ */
+export const unknownEndpoint = (name: string): OperationalError =>
+  new OperationalError("unsupported", `servers of this version know no ${name}`);
+
+const isUnknownEndpoint = (error: unknown, name: string): boolean =>
+  error instanceof OperationalError && error.message === unknownEndpoint(name).message;
+
+function onWire({ leaderOnly }: CallTarget, { endpoint, args, asker, datacenter, hops }: AnyRequest): WireRequest {
+  const call: WireRequest = { name: endpoint.name, args };
+  if (asker !== "") call.token = asker;
+  if (leaderOnly) call.leaderOnly = true;
+  else if (datacenter !== "") {
+    call.datacenter = datacenter;
+    call.hops = hops;
+  }
+  if (LEVELS.max > 1) call.level = LEVELS.max;
+  return call;
+}
+
+const timeoutOf = ({ timeoutMs = 0, holdMs }: CallTarget, usualMs: number): number =>
+  timeoutMs > 0 ? timeoutMs : usualMs + holdMs;
+
+function send({ client, peer }: CallTarget, call: WireRequest, timeoutMs: number): Promise<Uint8Array> {
+  return client.call(peer, FORWARD_PATH, encode(call), timeoutMs);
+}
+
+/** The path on which agents pull the next part of a snapshot. */
+export const SNAPSHOT_PART_PATH = "/rpc/1/backup-part";

@@ -1,0 +1,264 @@
+// Answers the requests that other agents forward to this server. Each call becomes a request with the caller's asker,
+// and is then routed like one of this agent's own.
+import { sha256 } from "@noble/hashes/sha2.js";
+import { decode, encode } from "../codec/value.ts";
+import { mayBatch, noToken } from "../endpoint/endpoint.ts";
+import { valueForm } from "../endpoint/endpoint-list.ts";
+import { OperationalError } from "../types/error.ts";
+import { encodeBase64 } from "../util/base64.ts";
+import { fromNewerVersion, LEVELS } from "../version.ts";
+import type { ActionEndpoint } from "./action.ts";
+import type { Answer } from "./answer.ts";
+import type { Authority } from "./route-dependencies.ts";
+import type { CallDrain } from "./drain-forwarded.ts";
+import { type OpenAnswers, PAGE, PageReader } from "./forward-in-pages.ts";
+import {
+  BATCH,
+  type BatchOutcome,
+  FORWARD_PATH,
+  PAST_SUFFIX,
+  PING_PATH,
+  unknownEndpoint,
+  type WireReply,
+  type WireRequest,
+} from "./forward-request.ts";
+import { notLeader } from "./errors.ts";
+import type { Gate } from "./acl-gate.ts";
+import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
+import type { Peer, PeerClient, PeerDoor } from "./peer-door.ts";
+import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
+import {
+  type ActionRequest,
+  type AnyEndpoint,
+  type AnyRequest,
+  askedBy,
+  type CommandRequest,
+  newRequest,
+  type QueryRequest,
+  READ_NOW,
+  READ_STALE,
+} from "./request.ts";
+import type { Route } from "./route.ts";
+
+const PAGE_TIMEOUT_MS = 10_000;
+const PROBE_TIMEOUT_MS = 1000;
+
+/** Runs requests. */
+export interface Answerer {
+  query<A, R>(request: QueryRequest<A, R>): Answer<R> | Promise<Answer<R>>;
+  command<A, R>(request: CommandRequest<A, R>): R | Promise<R>;
+}
+
+/** The dependencies of `serveCalls`. */
+export interface CallServer {
+  readonly route: Route;
+  readonly server: Authority;
+  readonly gate: Gate;
+  /** The agent that actions run on. */
+  readonly agent: unknown;
+  /** The endpoints that other agents may call, by name. */
+  readonly endpoints: ReadonlyMap<string, AnyEndpoint>;
+  /** Adds the endpoints that are loaded on demand. Returns undefined if there are no more. */
+  loadRest(): Promise<void> | undefined;
+  readonly outcomes: RequestOutcomes;
+  readonly drain: CallDrain;
+  readonly answers: OpenAnswers;
+  /** Set at a gateway, whose address may lead to any server. Not on a Worker, which forgets answers in its sleep. */
+  readonly others?: { readonly client: PeerClient; servers(): readonly Peer[] } | undefined;
+  /** Restricts the requests further. */
+  admits?(request: AnyRequest): boolean;
+}
+
+/** Serves forwarded requests and pings. */
+export function serveCalls(door: PeerDoor, host: CallServer): void {
+  door.serve(PING_PATH, () => new Uint8Array(0));
+  door.serve(FORWARD_PATH, (from, body) => {
+    const call = readCall(body);
+    if (call.name === PAGE) return answerPage(host, call, from.id);
+    return call.name === BATCH ? answerBatch(door, host, call) : answerCall(host, call, encode, from.id);
+  });
+  door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
+  for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
+    door.serve(path, (_from, body) => answerCall(host, { name, leaderOnly, ...read(body) }, legacyReply));
+}
+
+/** Reads a page here, or at the server that has its answer. */
+function answerPage(
+  { answers, others, admits }: CallServer,
+  { args, token = "", agent }: WireRequest,
+  from: string,
+): Uint8Array | Promise<Uint8Array> {
+  if (others !== undefined && Array.isArray(args)) {
+    const ask = (peer: Peer, page: unknown, timeoutMs: number): Promise<Uint8Array> =>
+      others.client.call(peer, FORWARD_PATH, encode({ name: PAGE, args: page, token, agent: from }), timeoutMs);
+    // A server that knows pages refuses this id. A released one says that the call is unsupported.
+    const knowsPages = (peer: Peer): Promise<boolean> =>
+      ask(peer, [""], PROBE_TIMEOUT_MS).then(
+        () => false,
+        (error: OperationalError) => error.isAnswer && error.code === "refused",
+      );
+    if (args.length === 0)
+      return Promise.all(others.servers().map(knowsPages)).then((all) => encode({ value: all.every(Boolean) }));
+    const holder = others.servers().find(({ id }) => typeof args[0] === "string" && args[0].startsWith(`${id}/`));
+    if (holder !== undefined) return ask(holder, args, PAGE_TIMEOUT_MS);
+  }
+  return answers.page(args, {
+    agentId: admits === undefined && typeof agent === "string" ? agent : from,
+    asker: token,
+  });
+}
+
+/** Serves one action that writes and has no result. It needs no server. */
+export function serveAction(
+  door: PeerDoor,
+  action: ActionEndpoint<unknown, void>,
+  { route, outcomes }: Pick<CallServer, "route" | "outcomes">,
+): void {
+  door.serve(FORWARD_PATH, async (_from, body) => {
+    const { name, id, args, token = "" } = readCall(body);
+    if (name !== action.name) throw unknownEndpoint(name);
+    if (!isRequestId(id)) throw malformedCall();
+    await outcomes.once(id, () => route.act(newRequest(action, args, askedBy(token))));
+    return encode({ value: null });
+  });
+}
+
+/** Runs the writes of `write-batcher.ts` in order, on the leader. One that fails does not affect the others. */
+function answerBatch(door: PeerDoor, host: CallServer, { id, args: items }: WireRequest): Promise<Uint8Array> {
+  const { server, gate, outcomes, drain } = host;
+  if (!isRequestId(id) || !Array.isArray(items)) throw malformedCall();
+  if (!server.leading) throw notLeader();
+  const run = async (fields: unknown[]): Promise<BatchOutcome> => {
+    try {
+      const [name, args, token, write, address, agent] = fields;
+      if (typeof name !== "string" || typeof token !== "string" || !isWriteName(write)) throw malformedCall();
+      // The sender repeats it as a call of its own, which waits for the code.
+      if (!host.endpoints.has(name) && host.loadRest()?.catch(() => {}) !== undefined) return null;
+      const request = requestOf(host, { name, args, token, write, address, agent });
+      if (request.endpoint.kind !== "command" || !mayBatch(request.endpoint, request.args)) return null;
+      // Fetching a token from another datacenter would delay the whole batch.
+      const loading = gate.load(request);
+      loading?.catch(() => {});
+      if (loading !== null) return null;
+      host.route.limits.admit(request);
+      return { value: await server.requests.command(request as CommandRequest<unknown, unknown>) };
+    } catch (error) {
+      return door.errorReply(error);
+    }
+  };
+  const writes = items.map(fieldsOf);
+  const caller = gate.isOn ? digest([BATCH, ...new Set(writes.map(([, , token = null]) => token))]) : "";
+  return outcomes.once(id, async () => encode(await drain.run(() => Promise.all(writes.map(run)))), caller);
+}
+
+/** Identifies what authorizes a call. An endpoint that needs no token has its credential in the arguments. */
+function callerOf({ gate }: CallServer, { endpoint, args, asker }: AnyRequest): string {
+  if (endpoint.needs === noToken) return digest([endpoint.name, asker, args ?? null]);
+  return gate.isOn ? digest([endpoint.name, asker]) : "";
+}
+
+const digest = (value: unknown): string => encodeBase64(sha256(encode(value)).subarray(0, 12));
+
+/** The fields of a write in a batch. There are none if it is malformed. */
+function fieldsOf(item: unknown): unknown[] {
+  try {
+    const fields = item instanceof Uint8Array ? decode(item) : null;
+    return Array.isArray(fields) ? fields : [];
+  } catch {
+    return [];
+  }
+}
+
+const legacyReply = ({ value }: WireReply): Uint8Array => (value === null ? new Uint8Array(0) : encode(value));
+
+async function answerCall(
+  host: CallServer,
+  call: WireRequest,
+  write: (reply: WireReply) => Uint8Array,
+  agentId: string = "",
+): Promise<Uint8Array> {
+  const { route, server, outcomes, drain } = host;
+  const { name, id } = call;
+  const loading = host.endpoints.has(name) ? undefined : host.loadRest();
+  if (loading !== undefined) await loading;
+  if (call.leaderOnly === true && !server.leading) throw notLeader();
+  const answerer: Answerer = call.leaderOnly === true ? server.requests : route;
+  const request = requestOf(host, call);
+  const { endpoint } = request;
+  const admitted = (): AnyRequest => {
+    route.limits.admit(request);
+    return request;
+  };
+  if (endpoint.kind === "action") {
+    const act = (): unknown => route.act(admitted() as ActionRequest<unknown, unknown>);
+    if (!isRequestId(id)) drain.admit();
+    const value = await (isRequestId(id) ? outcomes.once(id, () => drain.run(act), callerOf(host, request)) : act());
+    return write({ value: endpoint.wire === undefined ? (value ?? null) : endpoint.wire.pack(value, host.agent) });
+  }
+  const { pack } = valueForm(endpoint.name);
+  const reader = { agentId, asker: call.token ?? "" };
+  if (endpoint.kind === "command") {
+    const run = (): unknown => drain.run(() => answerer.command(admitted() as CommandRequest<unknown, unknown>));
+    if (call.local === true) return write({ value: pack(await run()) });
+    if (!isRequestId(id)) throw new OperationalError("invalid-request", `${name} was called without an id`);
+    const value = pack(await outcomes.once(id, run, callerOf(host, request)));
+    // A write cannot be repeated if a page is lost, so its result travels in one reply.
+    return endpoint.list === undefined ? write({ value }) : host.answers.reply({ value }, endpoint.list, reader, false);
+  }
+  drain.admit();
+  route.limits.admit(request);
+  const { shared, index, knownLeader, lastContactMs } = await answerer.query(request as QueryRequest<unknown, unknown>);
+  const reply: WireReply = { value: pack(shared.read.value), index, knownLeader, lastContactMs };
+  if (shared.replaced === true) reply.replaced = true;
+  if (shared.isFiltered === true) reply.filtered = true;
+  if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
+  const { rest } = shared.read;
+  if (rest instanceof PageReader) return host.answers.relay(reply, endpoint.list, reader, rest);
+  return host.answers.reply(reply, endpoint.list, reader, call.pages ?? false);
+}
+
+/** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */
+function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyRequest {
+  const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level = 1 } = call;
+  const at = typeof options?.at === "string" && name.endsWith(PAST_SUFFIX) ? options.at : undefined;
+  const endpoint = endpoints.get(at === undefined ? name : name.slice(0, -PAST_SUFFIX.length));
+  if (endpoint === undefined)
+    throw level > LEVELS.max ? fromNewerVersion(`the request ${name}`) : unknownEndpoint(name);
+  if (write !== null && !isWriteName(write))
+    throw new OperationalError("invalid-request", `${name} was called with a malformed write name`);
+  let read = call.local === true ? READ_STALE : READ_NOW;
+  if (endpoint.kind === "query") {
+    if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);
+    read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
+    if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
+    if (at !== undefined) read = { ...read, at };
+    if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
+  }
+  const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
+  const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };
+  if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
+  return request;
+}
+
+const SOURCE_CHARS_MAX = 128;
+const shortText = (value: unknown): string =>
+  typeof value === "string" && value.length <= SOURCE_CHARS_MAX ? value : "";
+
+/** Checks everything but the arguments, which the endpoint checks. @throws OperationalError `invalid-request`. */
+function readCall(body: Uint8Array): WireRequest {
+  const value = decode(body);
+  const call = (typeof value === "object" && value !== null ? value : {}) as Partial<WireRequest>;
+  const { name, options, token = "", datacenter = "", hops = 0 } = call;
+  const hasOrigin =
+    typeof token === "string" && typeof datacenter === "string" && Number.isSafeInteger(hops) && hops >= 0;
+  if (typeof name === "string" && hasOrigin && (options === undefined || isOptions(options)))
+    return call as WireRequest;
+  throw malformedCall();
+}
+
+function isOptions(options: unknown): boolean {
+  if (typeof options !== "object" || options === null) return false;
+  const { consistency, index, waitMs } = options as Record<string, unknown>;
+  if (consistency !== "default" && consistency !== "stale" && consistency !== "consistent") return false;
+  return Number.isSafeInteger(index) && (index as number) >= 0 && Number.isFinite(waitMs) && (waitMs as number) >= 0;
+}

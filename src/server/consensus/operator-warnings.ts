@@ -1,0 +1,34 @@
+// Log lines for problems that need an operator: what happened, how the server behaves meanwhile, and how to fix it.
+import type { OperationalError } from "../../types/error.ts";
+import type { ConsensusHost } from "./consensus-host.ts";
+import type { RaftMembers } from "../group/operator-raft.ts";
+import type { ServerOptions } from "../server-options.ts";
+
+/** The delay before reporting lost data. A server that missed the bootstrap is also empty for a short time. */
+const LOST_FOR_SURE_MS = 5000;
+
+/** @param addressOf returns a server's address, or null if it is unknown. */
+export function operatorLog(
+  { log, timers }: Pick<ServerOptions, "log" | "timers">,
+  group: Pick<RaftMembers, "nameOf" | "isLost">,
+  addressOf: (id: string) => string | null,
+): Pick<ConsensusHost, "spaceChanged" | "peerLostData"> & { snapshotDamaged(name: string, error: unknown): void } {
+  return {
+    spaceChanged(error: OperationalError | null): void {
+      if (error === null) log("info", "the log has space again");
+      else
+        log("error", "the disk is full: this server takes no writes and does not lead until it has space", { error });
+    },
+    peerLostData: (id) =>
+      void timers.after(LOST_FOR_SURE_MS, () => {
+        if (!group.isLost(id)) return;
+        log(
+          "error",
+          `a server has lost its data and receives no entries: remove it with "proconsul operator raft remove-peer -id=${id}", ` +
+            "or delete the file node-id in its data directory and start it again",
+          { id, name: group.nameOf(id), address: addressOf(id) ?? "" },
+        );
+      }),
+    snapshotDamaged: (name, error) => log("error", "snapshot is damaged and was skipped", { name, error }),
+  };
+}

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { TurnScheduler } from "../../src/host/long-work-turns.ts";
+import { finish, SharedWork, sorted } from "../../src/util/interruptible-work.ts";
+
+function setUp(rowsMax = 100) {
+  const timers = { now: 0, due: [], after: (_ms, fire) => timers.due.push(fire) };
+  const done = {};
+  function* work(name, rows, msARow = 0) {
+    for (let row = 0; row < rows; row++) {
+      done[name] = (done[name] ?? 0) + 1;
+      timers.now += msARow;
+      yield 1;
+    }
+    return name;
+  }
+  const turn = (count = 1) => {
+    for (let each = 0; each < count; each++) timers.due.shift()?.();
+  };
+  return { turns: new TurnScheduler(timers, rowsMax), timers, done, work, turn };
+}
+
+test("long work yields to the event loop at its row limit, even if the clock stands still", async () => {
+  const { turns, timers, done, work, turn } = setUp();
+  const result = turns.run(work("a", 250), { asker: "" });
+  assert.deepEqual(done, {});
+  turn();
+  assert.deepEqual(done, { a: 100 });
+  turn(2);
+  assert.equal(await result, "a");
+  assert.equal(timers.due.length, 0);
+});
+
+test("long work yields to the event loop early if its rows are slow", () => {
+  const { turns, done, work, turn } = setUp(10_000);
+  void turns.run(work("a", 10_000, 0.125), { asker: "" });
+  turn();
+  assert.deepEqual(done, { a: 32 });
+});
+
+test("a caller with many requests gets no more event loop turns than one with a single request", () => {
+  const { turns, done, work, turn } = setUp();
+  for (let each = 0; each < 8; each++) void turns.run(work("greedy", 10_000), { asker: "greedy" });
+  void turns.run(work("modest", 10_000), { asker: "modest" });
+  turn(10);
+  assert.deepEqual(done, { greedy: 500, modest: 500 });
+});
+
+test("work stops when its client is gone, and shared work goes on for the others", async () => {
+  const { turns, timers, done, work, turn } = setUp();
+  const shared = new SharedWork(work("a", 250));
+  let leave;
+  void turns.run(shared.join(), { asker: "", onGone: (gone) => ((leave = gone), () => {}) });
+  turn();
+  leave();
+  turn(5);
+  assert.deepEqual([done, timers.due.length], [{ a: 100 }, 0]);
+  const result = turns.run(shared.join(), { asker: "" });
+  turn(2);
+  assert.deepEqual([await result, done], ["a", { a: 250 }]);
+});
+
+test("an error reaches everybody who shares the work, and no other job", async () => {
+  const { turns, work, turn } = setUp();
+  const shared = new SharedWork(
+    (function* failing() {
+      yield 1;
+      throw new Error("bad row");
+    })(),
+  );
+  const all = [shared.join(), shared.join(), work("a", 1)].map((each) => turns.run(each, { asker: "" }));
+  turn();
+  const outcomes = await Promise.allSettled(all);
+  assert.deepEqual(
+    outcomes.map(({ reason, value }) => reason?.message ?? value),
+    ["bad row", "bad row", "a"],
+  );
+});
+
+test("sorting in steps is stable", () => {
+  const rows = Array.from({ length: 1000 }, (_, at) => ({ at, rank: (at * 7919) % 13 }));
+  const byRank = (a, b) => a.rank - b.rank;
+  assert.deepEqual(finish(sorted(rows, byRank)), rows.toSorted(byRank));
+});

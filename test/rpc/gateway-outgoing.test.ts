@@ -1,0 +1,114 @@
+// The result of a gateway call for each possible outcome of its HTTP request.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Timers } from "../../src/host/timers.ts";
+import { GatewayPeers } from "../../src/rpc/gateway-outgoing.ts";
+import type { ErrorCode } from "../../src/types/error.ts";
+
+const EDGE = "https://edge.example";
+
+function make(fetch: (request: Request) => Promise<Response>) {
+  const clock = { now: 0 };
+  const timers = new Timers({ now: () => clock.now, wakeAt: () => {} });
+  const others: string[] = [];
+  const peers = new GatewayPeers({
+    others: {
+      call: (address) => {
+        others.push(address);
+        return Promise.resolve(Uint8Array.of(9));
+      },
+    },
+    fetch,
+    timers,
+    token: (address) => (address === EDGE ? "secret" : null),
+  });
+  return { peers, clock, timers, others };
+}
+
+const call = (peers: GatewayPeers): Promise<Uint8Array> => peers.call(EDGE, "/rpc/1/ping", Uint8Array.of(1, 2), 1000);
+
+test("gateway transport: a call is a POST with the token, and other addresses bypass the gateway", async () => {
+  const seen: Request[] = [];
+  const { peers, others, timers } = make(async (request) => {
+    seen.push(request.clone());
+    return new Response(Uint8Array.of(3, ...new Uint8Array(await request.arrayBuffer())));
+  });
+  assert.deepEqual(await call(peers), Uint8Array.of(3, 1, 2));
+  const [request] = seen;
+  assert.equal(request?.url, `${EDGE}/rpc/1/ping`);
+  assert.equal(request?.method, "POST");
+  assert.equal(request?.headers.get("authorization"), "Bearer secret");
+  assert.deepEqual(await peers.call("10.0.0.1:8300", "/p", Uint8Array.of(), 1000), Uint8Array.of(9));
+  // An address that is not configured gets neither a token nor an HTTP request.
+  await peers.call("https://other.example", "/p", Uint8Array.of(), 1000);
+  assert.deepEqual(others, ["10.0.0.1:8300", "https://other.example"]);
+  assert.equal(timers.pending, 0);
+});
+
+test("gateway transport: an error says whether the request may have arrived", async () => {
+  const failing = (cause: Record<string, unknown>, message = ""): Error =>
+    new TypeError("fetch failed", { cause: Object.assign(new Error(message), cause) });
+  const cases: readonly [answer: Error | number, code: ErrorCode, says: RegExp][] = [
+    [failing({ code: "ECONNREFUSED" }), "unreachable", /ECONNREFUSED/],
+    [failing({ code: "UND_ERR_CONNECT_TIMEOUT" }), "unreachable", /CONNECT_TIMEOUT/],
+    [failing({ code: "ENOTFOUND" }, "getaddrinfo ENOTFOUND edge.example"), "unreachable", /getaddrinfo/],
+    [
+      failing({ code: "DEPTH_ZERO_SELF_SIGNED_CERT" }, "self-signed certificate"),
+      "unreachable",
+      /self-signed.*: its certificate authority is not trusted/,
+    ],
+    [failing({ code: "ECONNRESET" }), "outcome-unknown", /ECONNRESET/],
+    [failing({ code: "UND_ERR_SOCKET" }, "other side closed"), "outcome-unknown", /other side closed/],
+    [401, "unreachable", /401: its gateway_token must match the token in this agent's remote_datacenters/],
+    [403, "unreachable", /must match the token/],
+    [404, "unreachable", /404: this address is not a datacenter's gateway/],
+    [302, "unreachable", /this address is not a datacenter's gateway/],
+    [
+      failing(
+        { code: "ERR_SSL_WRONG_VERSION_NUMBER" },
+        "40CD:error:0A00010B:SSL routines:tls_validate_record_header:wrong version number:../deps/openssl/tlsany_meth.c:77:\n",
+      ),
+      "unreachable",
+      /^https:..edge.example: fetch failed: wrong version number: ERR_SSL_WRONG_VERSION_NUMBER: this address does not use TLS$/,
+    ],
+    [502, "outcome-unknown", /502: the gateway behind the proxy does not answer/],
+    [503, "outcome-unknown", /503/],
+  ];
+  for (const [answer, code, says] of cases) {
+    const { peers } = make(() =>
+      answer instanceof Error ? Promise.reject(answer) : Promise.resolve(new Response(null, { status: answer })),
+    );
+    await assert.rejects(call(peers), (error: Error & { code?: string }) => {
+      assert.equal(error.code, code, error.message);
+      assert.match(error.message, says);
+      assert.ok(!error.message.includes("secret"));
+      return true;
+    });
+  }
+});
+
+test("gateway transport: a call that times out fails, and its request is aborted", async () => {
+  let aborted = false;
+  const { peers, clock, timers } = make(
+    (request) =>
+      new Promise((_, reject) => {
+        request.signal.addEventListener("abort", () => {
+          aborted = true;
+          reject(new TypeError("aborted"));
+        });
+      }),
+  );
+  const answer = call(peers);
+  clock.now = 1001;
+  timers.wake();
+  await assert.rejects(answer, { code: "timeout", message: /no answer in time/ });
+  assert.ok(aborted);
+});
+
+test("gateway transport: a call times out even if its request ignores the abort", async () => {
+  const { peers, clock, timers } = make(() => new Promise(() => {}));
+  const answer = call(peers);
+  clock.now = 1001;
+  timers.wake();
+  await assert.rejects(answer, { code: "timeout", message: /no answer in time/ });
+});
