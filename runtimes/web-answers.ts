@@ -43,23 +43,24 @@ export class WebAnswers<C> {
 
   /** Answers a request, synchronously if possible. @param target the request target, exactly as sent */
   answer(request: Request, target: string, context: C): Response | Promise<Response> {
-    const address = (): string => this.#facts.address(request, context);
-    if (this.#max > 0 && this.#held >= this.#max && (this.#heldBy.get(address()) ?? 0) >= this.#max)
+    const asked = new WebRequest(request, () => this.#facts.address(request, context), target);
+    if (this.#max > 0 && this.#held >= this.#max && (this.#heldBy.get(asked.remoteAddress) ?? 0) >= this.#max)
       return toResponse(textReply(429, BUSY_TEXT, RETRY_AFTER));
     if (this.#held >= this.#heldMax) {
       this.#room?.refused();
       return toResponse(textReply(503, FULL_TEXT, ["Connection", "close"]));
     }
-    const reply = this.#handle(new WebRequest(request, address, target));
-    if (reply instanceof Promise) return this.#answerLater(reply, request, context);
-    return reply.body instanceof ReadableStream ? released(reply, this.#hold(request, context)) : toResponse(reply);
+    const reply = this.#handle(asked);
+    if (reply instanceof Promise) return this.#answerLater(reply, request, context, asked.remoteAddress);
+    if (!(reply.body instanceof ReadableStream)) return toResponse(reply);
+    return released(reply, this.#hold(request, context, asked.remoteAddress));
   }
 
   /** The agent never answers an abandoned blocking query, but Deno keeps the connection until it gets a response. */
-  #answerLater(reply: Promise<Reply>, request: Request, context: C): Promise<Response> {
+  #answerLater(reply: Promise<Reply>, request: Request, context: C, address: string): Promise<Response> {
     return new Promise((resolve) => {
       let isGone = false;
-      const release = this.#hold(request, context, () => {
+      const release = this.#hold(request, context, address, () => {
         isGone = true;
         resolve(new Response(null));
       });
@@ -75,9 +76,8 @@ export class WebAnswers<C> {
    * Counts a request as in flight, and returns a function that releases it.
    * @param gone called when the client of a GET disconnects
    */
-  #hold(request: Request, context: C, gone: () => void = () => {}): () => void {
+  #hold(request: Request, context: C, address: string, gone: () => void = () => {}): () => void {
     const facts = this.#facts;
-    const address = facts.address(request, context);
     facts.held?.(request, context, true);
     this.#held += 1;
     this.#heldBy.set(address, (this.#heldBy.get(address) ?? 0) + 1);

@@ -9,9 +9,10 @@ export class WebRequest implements HttpRequest {
   readonly target: string;
   readonly #request: Request;
   readonly #address: () => string;
+  #remoteAddress: string | undefined;
 
   /**
-   * @param address returns the client's address. It is called only when needed.
+   * @param address returns the client's address. It costs system calls, so it is called only when needed, and once.
    * @param target the raw target, if the runtime provides it.
    */
   constructor(request: Request, address: () => string = () => "", target: string = targetOf(request.url)) {
@@ -22,7 +23,7 @@ export class WebRequest implements HttpRequest {
   }
 
   get remoteAddress(): string {
-    return this.#address();
+    return (this.#remoteAddress ??= this.#address());
   }
 
   header(name: string): string | null {
@@ -30,8 +31,8 @@ export class WebRequest implements HttpRequest {
   }
 
   async body(limitBytes: number): Promise<Uint8Array> {
-    if (this.#request.body === null) return new Uint8Array(0);
-    // The runtime enforces the declared length, and reading a whole body is much faster than streaming it.
+    // The runtime enforces the declared length, and reading a whole body is much faster than streaming it. On Bun,
+    // even a look at `request.body` builds the stream.
     if (!(this.#declaredBytes(limitBytes) >= 0)) return gathered(this.chunks(limitBytes));
     try {
       return new Uint8Array(await this.#request.arrayBuffer());
