@@ -1,11 +1,10 @@
 // Atomic transactions: https://developer.hashicorp.com/consul/api-docs/txn.
-import type { TxnError, TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
+import type { TxnError, TxnOperation, TxnOutcome } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
-import { nodeServiceShape } from "./api-format.ts";
 import { filteredFor, txnReadGuard, txnWriteGuard, withoutRefusedGets } from "./txn-permissions-and-limits.ts";
 import { hasTrees, HELD_LIMITS, READ_LIMITS, shownOutcome } from "./txn-results.ts";
 import type { Shown } from "./wide-reads.ts";
@@ -150,14 +149,3 @@ function onlyReads(operations: TxnOperation[]): TxnOperation[] {
 function* asFiltered<R>(work: Work<Shown<R>>): Work<Shown<R>> {
   return { value: (yield* work).value, isFiltered: true };
 }
-
-/** A result in the API's format, where empty tags and values are null. */
-export function txnResultShape(result: TxnResult): Record<string, unknown> {
-  if ("Service" in result)
-    return { Service: { ...nodeServiceShape(result.Service), Tags: listed(result.Service.Tags) } };
-  if ("Check" in result) return { Check: { ...result.Check, ServiceTags: listed(result.Check.ServiceTags) } };
-  if ("KV" in result && result.KV.Value?.length === 0) return { KV: { ...result.KV, Value: null } };
-  return result;
-}
-
-const listed = (list: readonly string[]): readonly string[] | null => (list.length === 0 ? null : list);

@@ -1,12 +1,14 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
 import { storedServiceFault } from "../config/definitions/service-definition.ts";
 import { kvKeyProblem } from "../endpoint/kv.ts";
+import { nodeServiceShape } from "../endpoint/api-format.ts";
 import { checkOverlap, checkTxnLength } from "../endpoint/txn-permissions-and-limits.ts";
-import { txnApply, txnFaults, txnIsRead, txnRead, txnResultShape } from "../endpoint/txn.ts";
-import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome } from "../state/txn.ts";
+import { txnApply, txnFaults, txnIsRead, txnRead } from "../endpoint/txn.ts";
+import type { TxnCatalogVerb, TxnError, TxnKVVerb, TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
+import { encodeBase64 } from "../util/base64.ts";
 import { bytes, type Decoded, list, nullable, string, uint64 } from "../util/decode-json.ts";
-import { stringifyJson } from "../util/json.ts";
+import { stringifyWithoutBytes } from "../util/json.ts";
 import { record, tenancy } from "./body-decoders.ts";
 import { checkBody, checkOf, nodeBody, nodeOf, serviceBody, serviceFault, serviceOf } from "./catalog-body.ts";
 import type { Context } from "./handler-context.ts";
@@ -156,9 +158,21 @@ function outcomeReply(
   headers: readonly string[] = [],
 ): Reply | Promise<Reply> {
   const encode = ({ Results, Errors }: TxnOutcome): Reply => {
-    const text = stringifyJson({ Results: Results?.map(txnResultShape) ?? null, Errors, ...more }, c.pretty);
+    const text = stringifyWithoutBytes({ Results: Results?.map(resultShape) ?? null, Errors, ...more }, c.pretty);
     if (Errors === null) return jsonReply(text, headers);
     return reply(409, ["Content-Type", "application/json; charset=utf-8", ...headers], text);
   };
   return listReply(c, outcome, { form: "", list: "Results", encode }, more === undefined);
 }
+
+/** A result in the API's format, where empty tags and values are null. It holds no byte arrays. */
+function resultShape(result: TxnResult): object {
+  if ("Service" in result)
+    return { Service: { ...nodeServiceShape(result.Service), Tags: listed(result.Service.Tags) } };
+  if ("Check" in result) return { Check: { ...result.Check, ServiceTags: listed(result.Check.ServiceTags) } };
+  if (!("KV" in result) || result.KV.Value === null) return result;
+  const { Value } = result.KV;
+  return { KV: { ...result.KV, Value: Value.length === 0 ? null : encodeBase64(Value) } };
+}
+
+const listed = (list: readonly string[]): readonly string[] | null => (list.length === 0 ? null : list);
