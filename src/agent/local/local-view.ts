@@ -64,13 +64,21 @@ export function hashedAgentService(service: NodeService, datacenter: string): Ag
   return { ...shown, ContentHash: hash };
 }
 
-/** `/v1/agent/services`: keyed by id, sorted like Go's JSON maps. */
+/** The last list of each agent, and the services that it shows. A change replaces a service's object. */
+const lastLists = new WeakMap<LocalState, { services: readonly NodeService[]; shown: UserMap<AgentService> }>();
+
+/** `/v1/agent/services`: keyed by id, sorted like Go's JSON maps. It is the same object until a service changes. */
 export function agentServices(local: LocalState, datacenter: string): UserMap<AgentService> {
+  const services = Array.from(local.services.values(), ({ service }) => service);
+  const last = lastLists.get(local);
+  if (last?.services.length === services.length && last.services.every((service, at) => service === services[at]))
+    return last.shown;
   const shown = userMap<AgentService>();
   for (const id of [...local.services.keys()].sort()) {
     const record = local.services.get(id);
     if (record !== undefined) shown[id] = agentService(record.service, datacenter);
   }
+  lastLists.set(local, { services, shown });
   return shown;
 }
 

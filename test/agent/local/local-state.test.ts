@@ -28,6 +28,19 @@ const refusal =
     return true;
   };
 
+test("the list of services is reused until one is added, replaced or removed", () => {
+  const local = new LocalState({ nodeName: "n" });
+  const ports = () => Object.values(agentServices(local, "dc1")).map(({ Port }) => Port);
+  local.addService(service({ Name: "web", Port: 1 }));
+  assert.equal(agentServices(local, "dc1"), agentServices(local, "dc1"));
+  local.addService(service({ Name: "web", Port: 2 }));
+  assert.deepEqual(ports(), [2]);
+  local.addService(service({ Name: "api", Port: 3 }));
+  assert.deepEqual(ports(), [3, 2]);
+  local.removeService("web");
+  assert.deepEqual(ports(), [3]);
+});
+
 test("an agent's services are shown in Consul's format, sorted by ID", () => {
   const local = newState();
   local.addService(
