@@ -4,7 +4,9 @@ import type { Pki } from "./types.ts";
 
 export type * from "./types.ts";
 
-/** Loads the X.509 functions. Later calls are cheap. */
+let loaded: Pki | undefined;
+
+/** Loads the X.509 functions. Later calls do not wait for the module loader. */
 export async function loadPki(): Promise<Pki> {
-  return (await import("./functions.ts")).pki;
+  return (loaded ??= (await import("./functions.ts")).pki);
 }
