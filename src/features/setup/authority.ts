@@ -33,6 +33,10 @@ function termsOf(host: SigningHost, lifeMs: number): Terms {
   };
 }
 
+/** True if a peer with this clock accepts it. */
+export const isValid = ({ notBeforeMs, notAfterMs }: SignedCertificate, nowMs: number): boolean =>
+  nowMs >= notBeforeMs && nowMs < notAfterMs;
+
 /** True from half time, and also if the clock has gone back to before the certificate. */
 export const isDue = ({ notBeforeMs, notAfterMs }: SignedCertificate, nowMs: number): boolean =>
   nowMs < notBeforeMs || nowMs >= (notBeforeMs + notAfterMs) / 2;

@@ -6,6 +6,7 @@ import { utf8 } from "../../util/bytes.ts";
 import { list, number, record, text } from "../../util/shape-check.ts";
 import { askInTurn, configuredServers } from "../ca/enrolment-call.ts";
 import { loadPki } from "../ca/pki/index.ts";
+import { isValid, type SignedCertificate } from "./authority.ts";
 import { askToRenew, requestFor } from "./calls.ts";
 import { FILES, type KeptCertificate, readOwn } from "./files.ts";
 import { renewing } from "./renewing.ts";
@@ -32,11 +33,14 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
     const servers = [...new Set([...known(), ...kept.servers])].slice(0, SERVERS_KEPT_MAX);
     // With an expired certificate there is no gossip, so only `retry_join` finds servers that have moved.
     const candidates = [...new Set([...servers, ...(await configured())])];
-    kept = {
-      ...(await askInTurn(candidates, (address) => askToRenew(platform.peers, address, renewal))),
-      key,
-      servers,
+    const ask = async (address: string): Promise<SignedCertificate> => {
+      const signed = await askToRenew(platform.peers, address, renewal);
+      // It would replace one that still works, and another server may know the time.
+      if (!isValid(signed, platform.wall()))
+        throw new OperationalError("conflict", "it signed a certificate that is not valid now: compare the clocks");
+      return signed;
     };
+    kept = { ...(await askInTurn(candidates, ask)), key, servers };
     await platform.blobs
       .write(FILES.certificate, utf8(JSON.stringify(kept)))
       .catch((error: unknown) => log.error("failed to save the agent's certificate", { error }));

@@ -2,7 +2,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import type { Part } from "../../agent/part.ts";
 import { backoffMs } from "../../util/backoff.ts";
-import { isDue } from "./authority.ts";
+import { isDue, isValid } from "./authority.ts";
 import type { HeldCertificate } from "./files.ts";
 
 /** The wall clock can jump, so it is read again this often. */
@@ -17,14 +17,21 @@ export function renewing(agent: Agent, first: HeldCertificate, next: () => Promi
   const { platform, timers, log, random } = agent;
   const stopping = new AbortController();
   let held = first;
+  let isPresented = false;
   let failures = 0;
   const use = (certificate: HeldCertificate): void => {
     platform.tls?.setCertificate(certificate.chain, certificate.key);
     held = certificate;
+    isPresented = true;
   };
   const renew = async (): Promise<void> => {
     try {
-      if (!isDue(held, platform.wall())) return;
+      // The clock was wrong at the start, and has been set since.
+      if (!isPresented && isValid(held, platform.wall())) use(held);
+      if (!isDue(held, platform.wall())) {
+        failures = 0;
+        return;
+      }
       use(await next());
       failures = 0;
       log.info("renewed the agent's certificate", { expires: new Date(held.notAfterMs).toISOString() });
@@ -43,9 +50,8 @@ export function renewing(agent: Agent, first: HeldCertificate, next: () => Promi
   };
   return {
     async load() {
-      const nowMs = platform.wall();
       // Gossip needs a valid certificate. One that is merely due does not hold up the start.
-      if (nowMs >= held.notBeforeMs && nowMs < held.notAfterMs) use(held);
+      if (isValid(held, platform.wall())) use(held);
       else await renew();
     },
     start: () => void run(),
