@@ -84,6 +84,8 @@ export class Network {
   readonly rules: NetworkRule[] = [];
   /** Observes every call and reply as it is sent. */
   onSaid: ((from: SimAgent, toHost: string, path: string, bytes: Uint8Array, isReply: boolean) => void) | null = null;
+  /** Says why TLS refuses a call, or returns null. Null if the agents use no TLS. */
+  tlsRefusal: ((from: SimAgent, to: SimAgent, path: string) => string | null) | null = null;
   /** While set, newly added rules are limited to this scope. */
   scope: Scope | null = null;
   /** Messages sent so far. */
@@ -136,6 +138,12 @@ export class Network {
           return;
         if (target === undefined || !target.listens(address)) {
           refuse("unreachable", "connection refused");
+          return;
+        }
+        const why = this.tlsRefusal?.(from, target, path) ?? null;
+        if (why !== null) {
+          this.#options.fired("tls-refused");
+          refuse("unreachable", why);
           return;
         }
         trace.time(events.now);

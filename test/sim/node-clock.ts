@@ -2,7 +2,8 @@
 // drift, and the agent's one timer, which may go off late.
 import type { EventHandle, EventQueue } from "./event-queue.ts";
 
-const START_MS = Date.UTC(2030, 0, 1);
+/** The wall time at which a run begins. */
+export const START_MS: number = Date.UTC(2030, 0, 1);
 /** If rounding made a timer fire slightly early, it would be rescheduled endlessly. */
 const ROUNDING_MS = 0.001;
 
@@ -51,6 +52,10 @@ export class NodeClock {
 
   jumpWall(ms: number): void {
     this.#wallOffsetMs += ms;
+  }
+
+  setWall(ms: number): void {
+    this.jumpWall(ms - this.wall());
   }
 
   setWallDrift(perMs: number): void {

@@ -3,6 +3,7 @@
 import { Disasters } from "./backup/disasters.ts";
 import { createFederationSuite } from "./federation/suite.ts";
 import type { Scenario } from "./scenario.ts";
+import { createSetupSuite } from "./setup/suite.ts";
 import type { Parties } from "./simulate.ts";
 import { createSuite } from "./suite.ts";
 import type { World } from "./world.ts";
@@ -18,9 +19,11 @@ export function parties(
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
   if (worlds.length > 1) return createFederationSuite(worlds, options);
+  const [first] = worlds as [World];
+  if (first.setup !== null) return createSetupSuite(first, first.setup, options);
   const suite = createSuite(options);
   if (backup !== undefined) {
-    const { difference, rebuild } = new Disasters(worlds[0] as World, suite.reference);
+    const { difference, rebuild } = new Disasters(first, suite.reference);
     return { ...suite, difference, epilogue: rebuild };
   }
   if (workloads === undefined) {
@@ -30,7 +33,7 @@ export function parties(
   }
   if (turnRows !== undefined) suite.workloads.push(new WideReads(suite.reference));
   if (acl === undefined) return suite;
-  const access = new Access(worlds[0] as World, suite.reference, acl);
+  const access = new Access(first, suite.reference, acl);
   const tokens = new Tokens(access);
   return {
     workloads: [...suite.workloads, tokens],

@@ -55,6 +55,8 @@ export interface Scenario {
   upgradeTo?: number;
   /** Absent: ACLs are off. */
   acl?: AclSettings;
+  /** `init` and invitations set the machines up, and agents renew their certificates. */
+  setup?: true;
   /** Absent: no backups. */
   backup?: BackupConfig;
   /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
@@ -83,6 +85,8 @@ export interface ScenarioWishes {
   backup?: true;
   /** Turns are tiny, and clients read long lists. */
   wide?: true;
+  /** `init` and invitations set the machines up. */
+  setup?: true;
   servers?: number;
   clients?: number;
   chaosMs?: number;
@@ -106,6 +110,8 @@ export interface Rhythm {
   readonly isWitness?: boolean;
   /** It affects the backup storage. */
   readonly isBackup?: boolean;
+  /** It needs machines that `init` set up. */
+  readonly isSetup?: boolean;
 }
 
 /** In upgrade runs, this fault is always on and frequent. */
@@ -116,6 +122,8 @@ const CHAOS_MS = 300_000;
 const RATES = [10, 10, 10, 10, 20, 20, 50, 100];
 /** The same for several datacenters together. */
 const FAR_RATES = [20, 20, 20, 20, 20, 40, 40, 80];
+/** Runs with `--setup` spend their time on joins and renewals, so they are short and quiet, and gossip is slow. */
+const SETUP = { chaosMs: 120_000, rates: [10], gossipStretch: 10, electionTimeouts: [1000, 2000, 3000] };
 const SERVERS = [3, 3, 3, 5];
 /** The possible numbers of client agents. */
 const CLIENTS = [0, 0, 1, 2];
@@ -143,8 +151,12 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
   const streams = new Streams(seed);
   const random = streams.of("scenario");
   const servers = pick(random, SERVERS);
-  const chaosMs = wishes.chaosMs ?? CHAOS_MS;
+  const chaosMs = wishes.chaosMs ?? (wishes.setup === true ? SETUP.chaosMs : CHAOS_MS);
   const settings = makeSettings(streams.of("settings"));
+  if (wishes.setup === true) {
+    settings.gossipStretch = SETUP.gossipStretch;
+    settings.electionTimeoutMs = pick(streams.of("setup"), SETUP.electionTimeouts);
+  }
   const near = { share: between(random, ...ON_SHARE), pace: pick(random, PACES) };
   const { datacenters = 1 } = wishes;
   if (wishes.acl === true && (datacenters > 1 || wishes.upgrade === true))
@@ -153,7 +165,10 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     throw new Error("--backup cannot be combined with --datacenters, --upgrade or --acl");
   if (wishes.wide === true && (datacenters > 1 || wishes.upgrade === true || wishes.backup === true))
     throw new Error("--wide cannot be combined with --datacenters, --upgrade or --backup");
-  const clients = wishes.acl === true || wishes.wide === true ? SOME_CLIENTS : CLIENTS;
+  const { witness, upgrade, acl, backup, wide, setup } = wishes;
+  if (setup === true && (datacenters > 1 || (witness ?? upgrade ?? acl ?? backup ?? wide) === true))
+    throw new Error("--setup cannot be combined with --datacenters, --witness, --upgrade, --acl, --backup or --wide");
+  const clients = (acl ?? wide ?? setup) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
     const own = streams.of(`schedule ${rhythm.name}`);
@@ -161,8 +176,9 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     if (rhythm.isFar === true && federation === null) return [];
     if (rhythm.isWitness === true && wishes.witness !== true) return [];
     if (rhythm.isBackup === true && wishes.backup !== true) return [];
+    if (rhythm.isSetup === true && setup !== true) return [];
     const isUpgrade = wishes.upgrade === true && rhythm.name === UPGRADE.name;
-    const isOn = chance(own, rhythm.isBackup === true ? 0.5 : share) || isUpgrade;
+    const isOn = chance(own, rhythm.isBackup === true ? 0.5 : rhythm.isSetup === true ? 0.7 : share) || isUpgrade;
     if (wishes.kinds === undefined ? !isOn : !wishes.kinds.includes(rhythm.name)) return [];
     if (wishes.without?.includes(rhythm.name) === true) return [];
     const scheduled = schedule(isUpgrade ? { ...rhythm, ...UPGRADE } : rhythm, own, pace, chaosMs);
@@ -178,11 +194,14 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [1, 2]) } : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
+    ...(setup === true ? { setup } : {}),
     ...(wishes.wide === true ? { turnRows: pick(streams.of("turns"), TURN_ROWS) } : {}),
     servers: wishes.witness === true ? 2 : (wishes.servers ?? (federation === null ? servers : SERVERS[0]!)),
     clients: wishes.clients ?? pick(streams.of("clients"), federation === null ? clients : FAR_CLIENTS),
     chaosMs,
-    opsPerSecond: wishes.opsPerSecond ?? pick(streams.of("rate"), federation === null ? RATES : FAR_RATES),
+    opsPerSecond:
+      wishes.opsPerSecond ??
+      pick(streams.of("rate"), setup === true ? SETUP.rates : federation === null ? RATES : FAR_RATES),
     ...(wishes.workloads === undefined ? {} : { workloads: wishes.workloads }),
     settings: federation === null ? settings : { ...settings, ...federation.settings },
     faults,

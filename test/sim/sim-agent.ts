@@ -23,6 +23,11 @@ import { MANAGEMENT_TOKEN } from "./acl-settings.ts";
 // The module loader takes real time, which a virtual clock does not wait for.
 await loadAllLazy();
 
+/** What a start takes from the files of `init`. */
+export interface Opened extends Pick<Platform, "tls" | "cipher"> {
+  readonly config: AgentConfig;
+}
+
 /** A machine's dependencies and settings. */
 export interface SimAgentOptions {
   readonly name: string;
@@ -43,6 +48,8 @@ export interface SimAgentOptions {
   touched(agent: SimAgent): void;
   /** Returns the configuration for the next start. */
   config(): AgentConfig;
+  /** On a machine that `init` set up: reads its files, which decide the configuration and TLS. */
+  open?: ((config: AgentConfig, blobs: Platform["blobs"]) => Promise<Opened>) | undefined;
   archive(): ArchivePlace;
   /** Called when the agent stops by itself or fails to start. */
   stopped(agent: SimAgent, why: string): void;
@@ -133,7 +140,7 @@ export class SimAgent implements SeamNode {
   /** Starts the process. @param group a new group's first configuration, or null to resume or join. */
   start(group: Configuration | null): void {
     if (this.started) return;
-    const { disk, config, stopped } = this.#options;
+    const { disk, config, open, stopped } = this.#options;
     const life = ++this.life;
     this.started = true;
     const stores = disk.open((then) => this.run(life, then));
@@ -142,12 +149,14 @@ export class SimAgent implements SeamNode {
       this.#startWitness(life, platform);
       return;
     }
-    agentMaker(this.isReleased)({
-      config: config(),
-      platform,
-      bootstrap: group ?? { servers: [] },
-      stopped: (exitCode) => this.run(life, () => this.#ended(`it stopped by itself with exit code ${exitCode}`)),
-    }).then(
+    const make = ({ config: given, ...secure }: Opened): Promise<RunningAgent> =>
+      agentMaker(this.isReleased)({
+        config: given,
+        platform: Object.assign(platform, secure),
+        bootstrap: group ?? { servers: [] },
+        stopped: (exitCode) => this.run(life, () => this.#ended(`it stopped by itself with exit code ${exitCode}`)),
+      });
+    (open === undefined ? make({ config: config() }) : open(config(), stores.blobs).then(make)).then(
       (running) =>
         this.run(life, () => {
           this.running = running;

@@ -12,6 +12,7 @@ import { faultKinds } from "./faults/table.ts";
 import { guardGlobals } from "./guards.ts";
 import { ask } from "./operator.ts";
 import type { FaultInstance, Scenario } from "./scenario.ts";
+import { useModelPki } from "./setup/cryptography.ts";
 import type { SimAgent } from "./sim-agent.ts";
 import { siteOf } from "./network.ts";
 import { prepareReleased } from "./releases.ts";
@@ -37,12 +38,25 @@ export interface Outcome {
   readonly lines: readonly string[] | null;
 }
 
+/** Something that must come true in time. */
+export interface Demand {
+  readonly checker: string;
+  readonly withinMs: number;
+  begin?(): void;
+  /** Describes what is still wrong, or returns null. */
+  problem(): string | null;
+}
+
+/** When demands are made: as the faults end, once a write has succeeded, and once everything agrees. */
+type Stage = "healed" | "writable" | "converged";
+
 /** A run's workloads and checkers. Checkers run in order. */
 export interface Parties {
   readonly workloads: readonly Workload[];
   readonly checkers: readonly Checker[];
   /** Describes what still differs between datacenters, or returns null. */
   difference?(): string | null;
+  readonly demands?: Readonly<Record<Stage, readonly Demand[]>>;
   /** Runs after all other checks. */
   epilogue?(): Promise<void>;
   /** Requests answered so far. */
@@ -93,8 +107,9 @@ export async function simulate(scenario: Scenario, options: SimulateOptions): Pr
   const startedAt = performance.now();
   if (scenario.upgradeTo !== undefined) await prepareReleased();
   LEVELS.usual = scenario.upgradeTo ?? 1;
+  const restorePki = scenario.setup === true ? await useModelPki() : undefined;
   const run = new Run(scenario, options);
-  const violation = await run.toEnd();
+  const violation = await run.toEnd().finally(restorePki);
   const { world, recoveryMs } = run;
   return {
     hash: world.record.hash,
@@ -130,6 +145,7 @@ class Run {
   readonly #operations: () => number;
   readonly #difference: () => string | null;
   readonly #epilogue: Parties["epilogue"];
+  readonly #demands: Parties["demands"];
   readonly #active = new Set<() => void>();
   readonly #isTraced: boolean;
   #release: () => void = () => {};
@@ -141,7 +157,8 @@ class Run {
     RAFT_DEFAULTS.limits.maxEntriesPerCommit = scenario.seed % 2 === 0 ? 2 : 1024;
     this.world = new World(scenario, this.#isTraced);
     this.worlds = this.world.federate(scenario.datacenters ?? 1);
-    const { workloads, checkers, operations, difference, epilogue } = parties(scenario, this.worlds);
+    const { workloads, checkers, operations, difference, epilogue, demands } = parties(scenario, this.worlds);
+    this.#demands = demands;
     this.#difference = difference ?? ((): null => null);
     this.#epilogue = epilogue;
     this.#workloads = workloads;
@@ -186,7 +203,9 @@ class Run {
     for (const workload of this.#workloads) workload.start(world);
     await this.#pass(chaosMs, () => false);
     this.#heal();
+    await this.#stage("healed");
     await this.#progress();
+    await this.#stage("writable");
     await this.#pass(world.now + (this.worlds.length > 1 ? Math.min(CALM_FAR_MS, chaosMs) : CALM_MS), () => false);
     // The time limits of ACLs are strictest in calm times, so every run has some.
     if (acl !== undefined) await this.#pass(world.now + 2 * CALM_AFTER_MS + acl.ttlMs, () => false);
@@ -215,6 +234,7 @@ class Run {
     const all = this.worlds.flatMap(({ nodes }) => nodes);
     if (this.worlds.length > 1)
       await this.#members(this.world, all, federationProblem, "datacenters agree", FEDERATION_MS);
+    await this.#stage("converged");
     for (const each of this.worlds) each.touchAll();
     for (const checker of this.#checkers) {
       checker.step?.(world);
@@ -222,6 +242,16 @@ class Run {
     }
     for (const workload of this.#workloads) workload.finish(world);
     await this.#epilogue?.();
+  }
+
+  async #stage(stage: Stage): Promise<void> {
+    const { world } = this;
+    for (const demand of this.#demands?.[stage] ?? []) {
+      demand.begin?.();
+      await this.#pass(world.now + demand.withinMs, () => demand.problem() === null);
+      const problem = demand.problem();
+      if (problem !== null) world.fail(demand.checker, `not within ${demand.withinMs} ms: ${problem}`);
+    }
   }
 
   /** Checkers with the same interval share one event. */

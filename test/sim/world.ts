@@ -12,6 +12,7 @@ import { EventQueue } from "./event-queue.ts";
 import { Network } from "./network.ts";
 import { Operator } from "./operator.ts";
 import type { Scenario } from "./scenario.ts";
+import { SecureSite } from "./setup/site.ts";
 import { SimAgent, WAN_PORT } from "./sim-agent.ts";
 import { Streams } from "./streams.ts";
 import { Trace } from "./trace.ts";
@@ -59,6 +60,8 @@ export class World implements Sim {
   readonly weather: Weather;
   readonly operator: Operator;
   readonly bucket: SimBucket;
+  /** Null unless `init` sets the machines up. */
+  readonly setup: SecureSite | null;
   readonly nodes: SimAgent[] = [];
   /** The witness of a two-server group. It gets no client requests, and server faults do not affect it. */
   witness: SimAgent | null = null;
@@ -113,6 +116,7 @@ export class World implements Sim {
       });
     this.operator = new Operator(this);
     this.bucket = new SimBucket(this);
+    this.setup = scenario.setup === true ? new SecureSite(this) : null;
   }
 
   /** Adds datacenters until there are this many. */
@@ -270,17 +274,24 @@ export class World implements Sim {
 
   /** Makes a machine with an empty disk. */
   add(kind: "server" | "client"): SimAgent {
-    const agent = this.#make(kind);
+    return this.admit(this.make(kind));
+  }
+
+  admit(agent: SimAgent): SimAgent {
     if (this.scenario.upgradeTo !== undefined) agent.isReleased = this.mayGoBack(agent);
     this.nodes.push(agent);
     for (const each of this.datacenters) each.#doorList = null;
     return agent;
   }
 
-  #make(kind: SimAgent["kind"]): SimAgent {
+  /** Makes a machine that is not one of `nodes`. */
+  make(kind: SimAgent["kind"]): SimAgent {
     const number = ++this.#machines;
     const name = `${kind.slice(0, 1)}${number}`;
-    const { settings } = this.scenario;
+    const {
+      scenario: { settings },
+      setup,
+    } = this;
     const agent: SimAgent = new SimAgent({
       name,
       id: this.#newId(),
@@ -301,6 +312,7 @@ export class World implements Sim {
       touched: (which) => this.touched.add(which),
       archive: () => this.bucket.placeOf(agent),
       config: () => this.#config(agent),
+      open: setup === null ? undefined : (config, blobs) => setup.machineOf(agent).open(config, blobs),
       stopped: (which, why) => this.#stopped(which, why),
       bug: (which, text) => this.found("no bug reported", `${which.name}: ${text}`),
     });
@@ -327,7 +339,7 @@ export class World implements Sim {
       founder.isReleased = this.scenario.upgradeTo !== undefined;
       this.#founders.add(founder);
     }
-    if (this.scenario.witness === true) this.witness = this.#make("witness");
+    if (this.scenario.witness === true) this.witness = this.make("witness");
   }
 
   /** Starts the whole cluster of the scenario. */
@@ -335,9 +347,11 @@ export class World implements Sim {
     if (this.#founders.size === 0) this.populate();
     const { joining } = this.scenario.settings;
     const group = makeConfiguration(this.nodes.map(({ id, address }) => ({ id, address, voter: true })));
-    for (const node of this.nodes) node.start(joining ? null : group);
+    const start = (node: SimAgent, given: Configuration | null): void =>
+      this.setup === null ? node.start(given) : this.start(node);
+    for (const node of this.nodes) start(node, joining ? null : group);
     this.witness?.start(null);
-    for (let i = 0; i < this.scenario.clients; i += 1) this.add("client").start(null);
+    for (let i = 0; i < this.scenario.clients; i += 1) start(this.add("client"), null);
     this.operator.begin();
   }
 
@@ -358,6 +372,8 @@ export class World implements Sim {
 
   start(agent: SimAgent): void {
     if (agent.started || agent.retired || !this.nodes.includes(agent)) return;
+    const machine = this.setup?.machineOf(agent);
+    if (machine?.isSetUp === false) return void this.setup?.enrol(machine);
     this.trace(`${agent.name} starts${agent.isReleased ? " with version 0.1.0" : ""}`);
     agent.start(null);
   }

@@ -23,4 +23,6 @@ export interface Bug {
   readonly acl?: true;
   /** It shows only with backups on. */
   readonly backup?: true;
+  /** It shows only on machines that `init` set up. */
+  readonly setup?: true;
 }

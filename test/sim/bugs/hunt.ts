@@ -64,7 +64,8 @@ let simulatedMs = 0;
 let found: Hunt | null = null;
 let seed = Number(flags.from);
 for (let round = 1; found === null && hasTime(); round += 1) {
-  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && bug?.backup !== true) await runScripts(round);
+  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && (bug?.backup ?? bug?.setup) !== true)
+    await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
     const scenario = makeScenario(seed, faultKinds, {
       chaosMs: CHAOS_MS,
@@ -73,6 +74,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.upgrade === true ? { upgrade: true } : {}),
       ...(bug?.acl === true ? { acl: true } : {}),
       ...(bug?.backup === true ? { backup: true } : {}),
+      ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),
       ...(flags.kinds === undefined ? {} : { kinds: flags.kinds.split(",") }),
     });
     scenario.chaosMs /= PRESSED;

@@ -7,6 +7,7 @@ import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
 import { SERVER_BUGS } from "./server-bugs.ts";
+import { SETUP_BUGS } from "./setup-bugs.ts";
 import { START_BUGS } from "./start-bugs.ts";
 
 export const BUGS: readonly Bug[] = [
@@ -18,6 +19,7 @@ export const BUGS: readonly Bug[] = [
   ...ACL_BUGS,
   ...BACKUP_BUGS,
   ...JOURNAL_BUGS,
+  ...SETUP_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

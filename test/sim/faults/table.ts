@@ -1,5 +1,6 @@
 // All kinds of fault.
 import { storageFaults } from "../backup/bucket.ts";
+import { setupFaults } from "../setup/faults.ts";
 import { diskFaults } from "./disk-faults.ts";
 import type { FaultKind } from "./fault-kind.ts";
 import { groupFaults } from "./group-faults.ts";
@@ -16,6 +17,7 @@ export const faultKinds: readonly FaultKind[] = [
   ...linkFaults,
   ...witnessFaults,
   ...storageFaults,
+  ...setupFaults,
 ];
 
 /** The names under which they are counted. */

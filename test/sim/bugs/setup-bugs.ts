@@ -1,0 +1,80 @@
+// Bugs in invitations and in the renewal of agents' certificates.
+import type { Bug } from "./bug.ts";
+
+const STORE = "src/state/invitation.ts";
+const FEATURE = "src/features/setup";
+
+const bug = (name: string, what: string, file: string, find: string, replace: string): Bug => ({
+  name,
+  what,
+  setup: true,
+  edits: [{ file, find, replace }],
+});
+
+/** Bugs of src/features/setup and of its commands in the store. */
+export const SETUP_BUGS: readonly Bug[] = [
+  bug(
+    "uses-counted-before-the-log",
+    "only the leader counts an invitation's uses, before its entry is applied, so racing machines all get in",
+    STORE,
+    "admission(before, command, store);",
+    "admission(before && { ...before, Uses: Infinity }, command, store);",
+  ),
+  bug(
+    "repeat-spends-a-use",
+    "a machine that repeats its call spends another use",
+    STORE,
+    "if (decided !== null || before === null) return decided ?? [];",
+    "if (isRefusal(decided) || before === null) return decided ?? [];",
+  ),
+  bug(
+    "init-forgets-its-key",
+    "a repeated init makes a new key, so its own earlier use shuts it out",
+    `${FEATURE}/init/initialize.ts`,
+    "const key = isRepeat ?",
+    "const key = false ?",
+  ),
+  bug("invitation-never-expires", "an expired invitation admits machines", STORE, "nowMs >= ExpirationTime", "false"),
+  bug(
+    "deleted-invitation-stays",
+    "the deletion of an invitation is acknowledged, and changes nothing",
+    STORE,
+    'tx.write({ table: "invitations", key: fold(id), before, after: null });',
+    "",
+  ),
+  bug(
+    "renewed-only-when-expired",
+    "an agent waits until its certificate has expired",
+    `${FEATURE}/authority.ts`,
+    "nowMs >= (notBeforeMs + notAfterMs) / 2",
+    "nowMs >= notAfterMs",
+  ),
+  bug(
+    "renewal-needs-a-certificate",
+    "a client agent whose certificate has expired cannot ask for a new one",
+    `${FEATURE}/renewing.ts`,
+    "      use(await next());",
+    "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      use(await next());",
+  ),
+  bug(
+    "certificate-never-presented",
+    "a client agent that started with a wrong clock does not use its certificate once the clock is set",
+    `${FEATURE}/renewing.ts`,
+    "if (!isPresented && isValid(held, platform.wall())) use(held);",
+    "",
+  ),
+  bug(
+    "future-certificate-taken",
+    "a client agent gives up a valid certificate for one that is not valid by its own clock",
+    `${FEATURE}/client-certificate.ts`,
+    "if (!isValid(signed, platform.wall()))",
+    "if (false)",
+  ),
+  bug(
+    "renewal-without-token",
+    "a server renews a certificate without looking at the token",
+    `${FEATURE}/reception.ts`,
+    "    const { route, resolver } = this.#agent;",
+    "    if (token) return this.#sign(csr, from);\n    const { route, resolver } = this.#agent;",
+  ),
+];

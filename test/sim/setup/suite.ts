@@ -1,0 +1,33 @@
+// The clients and checkers of a run with `--setup`.
+import type { Parties } from "../simulate.ts";
+import { createSuite, type SuiteOptions } from "../suite.ts";
+import type { World } from "../world.ts";
+import { Certificates } from "./certificates.ts";
+import { Races } from "./races.ts";
+import type { SecureSite } from "./site.ts";
+
+/** `init` may try for a minute, and a person repeats it. */
+const RACES_END_MS = 300_000;
+
+export function createSetupSuite(world: World, site: SecureSite, options: SuiteOptions): Parties {
+  const suite = createSuite({ workloads: ["register"], ...options });
+  site.ledger.follow(suite.reference);
+  const races = new Races(world, site);
+  const certificates = new Certificates(world, site, suite.reference);
+  const racesEnd = {
+    checker: "progress",
+    withinMs: RACES_END_MS,
+    begin: () => races.stop(),
+    problem: () => (races.settled() ? null : "init is still running"),
+  };
+  return {
+    workloads: [...suite.workloads, races],
+    checkers: [...suite.checkers, site.ledger],
+    operations: () => suite.operations() + races.answered,
+    demands: {
+      healed: [certificates.ofServers],
+      writable: [racesEnd, certificates.ofAll],
+      converged: certificates.nextRenewal,
+    },
+  };
+}
