@@ -1,4 +1,5 @@
 // Prepares a machine for an agent, on Node, Bun and Deno: its files, and its first calls to the servers.
+import { existsSync } from "node:fs";
 import { chmod, mkdir, open, readdir, readFile, rename, rm, stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
 import type { TLSSocket } from "node:tls";
@@ -12,16 +13,13 @@ import { NodeTls } from "./tls/agent-tls.ts";
 import { sentChain } from "./tls/deno-chain.ts";
 
 const HANDSHAKE_MS = 5000;
+const PARENT_MODE = 0o755;
 
 /** The installer of this process. */
 export const nodeInstaller = (): Installer => ({
   ...machineInfo(),
   absolute: (path) => resolve(path),
-  makeDir: (path, mode) =>
-    naming(path, async () => {
-      // Under a strict umask, the agent's user could not enter a folder that root has made.
-      if ((await mkdir(path, { recursive: true, mode })) !== undefined) await chmod(path, mode);
-    }),
+  makeDir: (path, mode) => naming(path, () => makeDir(path, mode)),
   list: (path) =>
     naming(path, () =>
       readdir(path).catch((error: NodeJS.ErrnoException) => (error.code === "ENOENT" ? [] : Promise.reject(error))),
@@ -49,6 +47,13 @@ async function naming<T>(path: string, act: () => Promise<T>): Promise<T> {
     const advice = isDenied ? ": run it as root, or set -config-dir and -data-dir" : "";
     throw new OperationalError("storage-failed", readableError(path, error).message + advice, { cause: error });
   }
+}
+
+/** Ignores the umask. Under a strict one, the agent's user could not enter a folder that root has made. */
+async function makeDir(path: string, mode: number): Promise<void> {
+  const parent = dirname(path);
+  if (parent !== path && !existsSync(parent)) await makeDir(parent, PARENT_MODE);
+  if ((await mkdir(path, { recursive: true, mode })) !== undefined) await chmod(path, mode);
 }
 
 async function write(path: string, text: string, mode: number): Promise<void> {
