@@ -9,6 +9,7 @@ import { backoffMs } from "../util/backoff.ts";
 import { TokenBucket } from "../util/token-bucket.ts";
 import { answerWeight } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
+import { follow } from "./follow.ts";
 
 /** A cacheable query of one asker. */
 export interface Question<R> {
@@ -182,23 +183,28 @@ export class KeptAnswer<R> {
   }
 
   /** Keeps the answer up to date. */
-  async #follow(): Promise<void> {
+  #follow(): Promise<void> {
     const { timers, now } = this.#host;
     this.#isFollowed = true;
-    let retries = 0;
-    while (!this.#isDropped && now() - this.#usedMs < FOLLOWED_MS) {
-      try {
-        const index = this.#hasFailed ? 0 : (this.#answer?.index ?? 0);
+    return follow({
+      index: this.#hasFailed ? 0 : (this.#answer?.index ?? 0),
+      isOver: () => this.#isDropped || now() - this.#usedMs >= FOLLOWED_MS,
+      read: async (index) => {
         const fingerprint = this.#answer?.shared.fingerprint;
-        this.#take(await this.#askServers({ consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 }));
-        retries = 0;
-      } catch (error) {
+        const options = { consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 } as const;
+        const answer = await this.#askServers(options);
+        this.#take(answer);
+        return answer.index;
+      },
+      failed: (error, failures) => {
         this.#failed(error);
-        await timers.sleep(backoffMs(retries++, RETRY_MIN_MS, RETRY_MAX_MS));
-      }
-    }
-    this.#trueAtMs = now() - this.#ageMs;
-    this.#isFollowed = false;
+        return timers.sleep(backoffMs(failures - 1, RETRY_MIN_MS, RETRY_MAX_MS));
+      },
+      ended: () => {
+        this.#trueAtMs = now() - this.#ageMs;
+        this.#isFollowed = false;
+      },
+    });
   }
 
   /** Asks as soon as `cache.entry_fetch_rate` allows. */

@@ -9,6 +9,7 @@ import { MachineHost } from "../../host/machine-host.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
+import { follow } from "../../rpc/follow.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
@@ -277,26 +278,23 @@ export class CheckRunner {
       this.#host.dispatch({ type: "alias-failed", id, why: "this agent has no catalog to ask" });
       return;
     }
-    let index = 0;
-    for (let failures = 0; !signal.aborted;) {
-      try {
-        const answer = await aliases.nodeChecks(target.node, index, signal, id);
-        const hasChecks = answer.checks.some(({ ServiceID }) => ServiceID === target.serviceId);
+    await follow({
+      isOver: () => signal.aborted,
+      read: async (since) => {
+        const { index, checks } = await aliases.nodeChecks(target.node, since, signal, id);
+        const hasChecks = checks.some(({ ServiceID }) => ServiceID === target.serviceId);
         // If the lookup fails, assume that the service exists.
         const serviceExists =
           hasChecks || (await aliases.hasService(target.node, target.serviceId, id).catch(() => true));
+        if (!signal.aborted) this.#host.dispatch({ type: "alias-target", id, checks, serviceExists });
+        return index;
+      },
+      failed: async (error, failures) => {
         if (signal.aborted) return;
-        this.#host.dispatch({ type: "alias-target", id, checks: answer.checks, serviceExists });
-        // A lower index means the catalog was restored, so start over. Otherwise use at least 1, so the query blocks.
-        index = answer.index < index ? 0 : Math.max(1, answer.index);
-        failures = 0;
-      } catch (error) {
-        if (signal.aborted) return;
-        failures += 1;
         // A single failure may just be a leader change.
         if (failures > 1) this.#host.dispatch({ type: "alias-failed", id, why: reasonOf(error) });
         await this.#options.timers.sleep(backoffMs(failures - 1, aliasRetryMs, aliasRetryMaxMs), signal);
-      }
-    }
+      },
+    });
   }
 }

@@ -3,8 +3,8 @@
 import type { Agent } from "../../agent/agent.ts";
 import { serversOf } from "../../agent/pool/known-servers.ts";
 import { decode, encode } from "../../codec/value.ts";
-import type { Timer } from "../../host/timers.ts";
 import type { AgentTls } from "../../platform.ts";
+import { follow } from "../../rpc/follow.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
 import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
@@ -47,9 +47,8 @@ export class ClientCertificate {
   readonly #stopping = new AbortController();
   #held: HeldCertificate | null = null;
   #renewAtMs = 0;
-  #rootsIndex = 0;
-  #failures = 0;
-  #timer: Timer | null = null;
+  #hasLoadFailed = false;
+  #isStarted = false;
 
   constructor(options: ClientCertificateOptions) {
     this.#options = options;
@@ -68,71 +67,72 @@ export class ClientCertificate {
       this.#use(saved.held);
       if (saved.isOutdated) this.#renewAtMs = 0;
     } catch (error) {
-      this.#failed(error);
+      this.#hasLoadFailed = true;
+      this.#warn(error);
     }
   }
 
   start(): void {
-    const { timers, random } = this.#agent;
-    if (this.#stopping.signal.aborted) return;
-    const pauseMs = this.#failures === 0 ? 0 : enrolmentPauseMs(this.#failures, random.float());
-    this.#timer = timers.after(pauseMs, () => void this.#step());
+    this.#isStarted = true;
+    void this.#follow(this.#hasLoadFailed ? 1 : 0);
   }
 
   stop(): void {
     this.#stopping.abort();
-    this.#agent.timers.cancel(this.#timer);
   }
 
-  async #step(): Promise<void> {
+  async #follow(failuresBefore: number): Promise<void> {
+    const { timers, random } = this.#agent;
+    const { signal } = this.#stopping;
+    const pause = (failures: number): Promise<void> =>
+      timers.sleep(failures === 0 ? 0 : enrolmentPauseMs(failures, random.float()), signal);
+    await pause(failuresBefore);
+    await follow({
+      failures: failuresBefore,
+      isOver: () => signal.aborted,
+      read: (index, failures) => this.#step(index, failures),
+      failed: (error, failures) => {
+        this.#warn(error);
+        return pause(failures);
+      },
+    });
+  }
+
+  /** Returns the index of the roots. An enrolment does not prove that ordinary calls work, so a read follows it. */
+  async #step(since: number, failures: number): Promise<number> {
     const { platform, route, tokens } = this.#agent;
-    const held = this.#held;
     // After repeated failures, alternate between renewing and enrolling. Enrolling alone is not enough, because the
     // intro token may have expired long ago.
-    const mayBeRejected = this.#failures > 0 && this.#failures % FAILURES_BEFORE_ENROLLING === 0;
-    try {
-      if (held === null || mayBeRejected) await this.#obtain((request) => this.#enrol(request));
-      else {
-        await this.#watchRoots(held);
-        if (platform.wall() >= this.#renewAtMs)
-          await this.#obtain(async (request) => route.act(newRequest(caSign, request, askedBy(tokens.agent))));
-        this.#failures = 0;
-      }
-      // A successful enrolment does not prove that ordinary calls work, so keep backing off until one succeeds.
-      if (mayBeRejected) this.#failures++;
-    } catch (error) {
-      this.#failed(error);
-    }
-    this.start();
+    const mayBeRejected = failures > 0 && failures % FAILURES_BEFORE_ENROLLING === 0;
+    if (this.#held === null || mayBeRejected) await this.#obtain((request) => this.#enrol(request));
+    if (this.#held === null || this.#stopping.signal.aborted) return since;
+    const index = await this.#watchRoots(this.#held, since, failures > 0);
+    if (platform.wall() >= this.#renewAtMs)
+      await this.#obtain(async (request) => route.act(newRequest(caSign, request, askedBy(tokens.agent))));
+    return index;
   }
 
-  /** Waits until the roots change or the renewal is due. */
-  async #watchRoots({ rootId }: HeldCertificate): Promise<void> {
+  /** Waits until the roots change or the renewal is due, and returns their index. */
+  async #watchRoots({ rootId }: HeldCertificate, since: number, isFailing: boolean): Promise<number> {
     const { platform, random, lan } = this.#agent;
     const waitMs = Math.max(1, Math.min(WATCH_MS, this.#renewAtMs - platform.wall()));
-    const read = {
-      ...READ_NOW,
-      index: this.#failures > 0 ? 0 : this.#rootsIndex,
-      waitMs,
-      onGone: onAbort(this.#stopping.signal),
-    };
+    const read = { ...READ_NOW, index: since, waitMs, onGone: onAbort(this.#stopping.signal) };
     const { index, shared } = await readRoots(this.#agent, askedBy(""), read);
     const { Roots, ActiveRootID } = shared.read.value;
-    this.#rootsIndex = index;
     // Each TLS change makes the agent reconnect, so a cross-signed root is installed only with the next renewal.
     const isCrossSigned = Roots.some(({ Active, IntermediateCerts }) => Active && IntermediateCerts !== null);
-    if (ActiveRootID === rootId || !isCrossSigned || this.#failures > 0)
+    if (ActiveRootID === rootId || !isCrossSigned || isFailing)
       this.#options.tls.setRoots(Roots.map(({ RootCert }) => withoutIssuers(RootCert)));
-    if (ActiveRootID === rootId) return;
+    if (ActiveRootID === rootId) return index;
     const delayMs = RENEWAL_GAP_MS + random.float() * (SPREAD_MS + lan.pool.members.length * SPREAD_MS_PER_MEMBER);
     this.#renewAtMs = Math.min(this.#renewAtMs, platform.wall() + delayMs);
+    return index;
   }
 
   async #enrol({ name: node, csr }: SigningRequest): Promise<Issued> {
     const { config, platform, tokens, lan } = this.#agent;
     // The pool has not started at the first attempt.
-    const known =
-      this.#timer === null ? [] : serversOf(lan.pool.members, config.datacenter).map(({ address }) => address);
+    const known = this.#isStarted ? serversOf(lan.pool.members, config.datacenter).map(({ address }) => address) : [];
     return askInTurn([...known, ...(await this.#configuredServers())], async (address) => {
       if (config.enrolment.mode === "auto_config") {
         const introduction = { jwt: this.#options.introToken(), node, csr, wantsSettings: false };
@@ -165,9 +165,8 @@ export class ClientCertificate {
     this.#renewAtMs = Math.max(leafRenewalTime(held, random), platform.wall() + RENEWAL_GAP_MS);
   }
 
-  #failed(error: unknown): void {
+  #warn(error: unknown): void {
     const { log, config } = this.#agent;
-    this.#failures++;
     if (!this.#stopping.signal.aborted)
       log.warn(`${config.enrolment.mode}: failed to update the agent's certificate, will retry`, { error });
   }

@@ -254,6 +254,19 @@ test("an alias check reports its second failed query, and doubles its backoff up
   assert.equal(world.shows("a")[0], "passing");
 });
 
+test("an alias check does not block after a failed query, so it recovers without a change", async () => {
+  const aliases = new Questions();
+  const world = new World({ aliases });
+  world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web" }), "", "remote");
+  await settle();
+  aliases.reply?.({ index: 5, checks: [remote("passing")] });
+  await settle();
+  aliases.reply?.(new OperationalError("no-leader", "No cluster leader"));
+  await settle();
+  await world.time.advance(1000);
+  assert.deepEqual(aliases.asked, ["n2@0", "n2@5", "n2@0"]);
+});
+
 test("an alias check says in its output when there is no catalog to query", () => {
   const world = new World();
   world.local.addCheck(check({ Name: "a", AliasNode: "n2" }), "", "remote");
