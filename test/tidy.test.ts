@@ -181,8 +181,7 @@ test("the core names no feature, beyond the store, the settings and what users t
   const core = product.filter((path) => path.startsWith("src/") && !others.has(layerOf(path)!));
   assert.deepEqual(
     core.filter((path) => named.test(read(path))),
-    // The name of a command, a released message, and a stored key.
-    ["src/agent/acl/rights-before-catch-up.ts", "src/rpc/errors.ts", "src/server/stored-state.ts"],
+    [],
   );
 });
 

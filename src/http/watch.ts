@@ -1,6 +1,5 @@
 // Watches as change streams: /v1/watch/<path> follows the read at /v1/<path>. See docs/watching.md. Consul has no
 // equivalent: its clients repeat a blocking query, receive everything on each change, and must infer deletions.
-import { noPast } from "../rpc/errors.ts";
 import { OperationalError } from "../types/error.ts";
 import { changeFeed, type Feed, type Followed, parsePlace } from "./watch-feed.ts";
 import type { Context } from "./handler-context.ts";
@@ -118,7 +117,6 @@ function namedWatch(c: Context, name: string, watches: readonly Watch[]): NamedW
   );
   if (watch === undefined) throw invalid(`of: ${JSON.stringify(encoded)} is not a path below ${WATCH_PATH}`);
   checkParams(own);
-  if (own.has("at")) throw noPast();
   for (const shared of ["token", "since"])
     if (own.has(shared)) throw invalid(`of: give ${shared} once, for the whole stream`);
   const query = new QueryString(`${own.text}&${c.query.text}${path.endsWith("/") ? "&recurse" : ""}`);

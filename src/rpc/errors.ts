@@ -27,12 +27,5 @@ export const noServers = (): OperationalError =>
 /** The requested datacenter is unknown. */
 export const noPath = (): OperationalError => new OperationalError("no-path-to-datacenter", "No path to datacenter");
 
-/** The error for a request that cannot be answered for an earlier moment. */
-export const noPast = (): OperationalError =>
-  new OperationalError(
-    "invalid-request",
-    "This request cannot take ?at=: it is not a read of data that the journal keeps",
-  );
-
 /** Why a read-only server refuses a write. */
 export const READ_ONLY = "This agent shows a backup and is read-only";

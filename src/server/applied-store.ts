@@ -91,13 +91,13 @@ export class AppliedStore {
     damaged: Parameters<typeof startingState>[2],
   ): Promise<{ loaded: LoadedLog; snapshot: SnapshotPoint | null }> {
     const { log, blobs } = this.#host.platform;
-    const { point, store, recorderMark } = await startingState(this.#stored, blobs, damaged);
+    const { point, store, otherMarks } = await startingState(this.#stored, blobs, damaged);
     const stored = await log.load();
     const { base, entries, reset } = reconcileLog(stored, point);
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
     else this.#replace(store, point.index);
-    this.recorder?.start(recorderMark);
+    this.recorder?.start(otherMarks?.[this.recorder.markName]);
     this.#lateUntil = base.index + entries.length;
     return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
   }
@@ -130,7 +130,7 @@ export class AppliedStore {
       this.#stored.apply(change, () => ({
         store: this.#state,
         point: point ?? this.#host.consensus().pointAt(this.#applied),
-        recorderMark: this.recorder?.isOn === true ? this.recorder.mark : undefined,
+        otherMarks: this.recorder?.isOn === true ? { [this.recorder.markName]: this.recorder.mark } : {},
       }));
   }
 

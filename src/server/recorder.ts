@@ -12,6 +12,8 @@ export interface Recorder {
   readonly isOn: boolean;
   /** Plain data that says how far the record goes. */
   readonly mark: unknown;
+  /** The name under which the mark is stored. It must never change after a release. */
+  readonly markName: string;
   /** Starts at the loaded store. @param saved the mark that was saved with it, if any. */
   start(saved: unknown): void;
   /** Never throws. */

@@ -19,12 +19,11 @@ const MARK = "mark";
 interface Mark {
   point: SnapshotPoint;
   state: StateMark;
-  /** The recorder's mark. Absent if the last entry was applied without a recorder, which then has a gap. */
-  journal?: unknown;
 }
 
 interface StartingState {
-  recorderMark?: unknown;
+  /** The recorder's mark, under its name. Absent if the last entry was applied without it, so that it has a gap. */
+  otherMarks?: Readonly<Record<string, unknown>>;
   point: SnapshotPoint | null;
   store: StateStore;
 }
@@ -60,8 +59,8 @@ export class StoredState {
   load(): StartingState | null {
     const bytes = this.#marks.get(MARK);
     if (bytes === undefined) return null;
-    const { point, state, journal } = decode(bytes) as Mark;
-    return { point, recorderMark: journal, store: new StateStore(this.#storage, state) };
+    const { point, state, ...otherMarks } = decode(bytes) as Mark;
+    return { point, otherMarks, store: new StateStore(this.#storage, state) };
   }
 
   /** An empty store. */
@@ -73,8 +72,8 @@ export class StoredState {
   apply(change: () => void, after: () => StartingState & { point: SnapshotPoint }): void {
     this.#tables.transaction(() => {
       change();
-      const { store, point, recorderMark: journal } = after();
-      this.#marks.set(MARK, encode({ point, state: store.mark(), journal } satisfies Mark), 0);
+      const { store, point, otherMarks } = after();
+      this.#marks.set(MARK, encode({ point, state: store.mark(), ...otherMarks } satisfies Mark), 0);
     });
   }
 

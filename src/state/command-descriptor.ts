@@ -14,6 +14,8 @@ export interface CommandDescriptor<C extends { type: string }, Value> {
   readonly level: number;
   /** Set if the command concerns the servers themselves, so that a frozen store still applies it. */
   readonly ignoresFreeze?: true;
+  /** Set if the command is part of an import that can replace the rows of any table, including tokens. */
+  readonly importsRows?: true;
   /** The metric `fsm.<name>` measures the apply, under the label `op` if there is one. */
   readonly metric: readonly [name: string, op?: string];
   /** The form of each field. A field added in a later version must be `optional`: older agents do not send it. */

@@ -70,6 +70,7 @@ export const migrationSetCommand: CommandDescriptor<MigrationSet, boolean> = {
   type: "migration.set",
   level: 2,
   ignoresFreeze: true,
+  importsRows: true,
   metric: ["migration", "set"],
   fields: { epoch: integer, record: migrationTable.form, minIndex: integer, raisesIndexes: flag },
   apply(tx, command, topics) {
@@ -100,6 +101,7 @@ export const migrationCopyCommand: CommandDescriptor<MigrationCopy, boolean> = {
   type: "migration.copy",
   level: 2,
   ignoresFreeze: true,
+  importsRows: true,
   metric: ["migration", "copy"],
   fields: { epoch: integer, rows: list(copiedRowForm), minIndex: integer },
   apply(tx, { epoch, rows }) {

@@ -5,6 +5,7 @@ import { decode } from "../../codec/value.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { Server } from "../../server/server.ts";
 import type { LoggedCommand } from "../../server/snapshots/restore-through-log.ts";
+import { COMMANDS } from "../../state/command.ts";
 import { type RightsClock, TokenRights } from "./token-rights.ts";
 
 const ADVICE =
@@ -21,7 +22,9 @@ export function mayRevoke({ raft, appliedIndex }: Server): boolean {
     if (kind !== "command") return false;
     const command = decode(data) as LoggedCommand;
     if (HARMLESS.has(command.type) || ("isNew" in command && command.isNew)) return false;
-    return /^(?:acl|migration|server)\./.test(command.type);
+    // A part of a restore has no descriptor.
+    const descriptor = COMMANDS.get(command.type);
+    return command.type.startsWith("acl.") || descriptor === undefined || descriptor.importsRows === true;
   });
 }
 

@@ -3,13 +3,13 @@ import { kvGet, kvKeys, type KvKeysArgs, kvList } from "../../../endpoint/kv.ts"
 import { operatorUsage } from "../../../endpoint/operator.ts";
 import { checkTxnLength } from "../../../endpoint/txn-permissions-and-limits.ts";
 import { txnRead } from "../../../endpoint/txn.ts";
-import { noPast } from "../../../rpc/errors.ts";
 import type { KeyRange } from "../../../state/command.ts";
 import type { TxnOperation } from "../../../state/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uiKeyCounts, uiLocks } from "../../page/endpoints/keys.ts";
 import type { PastScope } from "../journal/past-store.ts";
 import { inRange } from "../journal/rows.ts";
+import { noPast } from "../no-past.ts";
 import { journalSince } from "./journal-stream.ts";
 import { keptKeys } from "./keys-for-undo.ts";
 

@@ -35,6 +35,7 @@ export interface GapFiller {
 
 /** The journal of one server. */
 export class Journal {
+  readonly markName: string = "journal";
   readonly isOn: boolean;
   readonly files: JournalFiles;
   readonly scrubber: Scrubber;

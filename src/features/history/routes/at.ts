@@ -8,13 +8,13 @@ import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { Reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import type { Answer } from "../../../rpc/answer.ts";
-import { noPast } from "../../../rpc/errors.ts";
 import type { QueryRequest } from "../../../rpc/request.ts";
 import type { Route } from "../../../rpc/route.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { parseMoment } from "../../../util/moment.ts";
 import { pastReadOf } from "../endpoints/past.ts";
 import { notKept } from "../journal/rows.ts";
+import { noPast } from "../no-past.ts";
 import { blockedHistories } from "./row-selection.ts";
 
 /** Says which index answered. Clients check it, because Consul and version 0.1.0 ignore `?at=`. */
