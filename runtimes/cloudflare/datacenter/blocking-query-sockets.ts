@@ -4,12 +4,10 @@
 import type { Reply, RunningAgent } from "../../../src/index.ts";
 import { type Lease, POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
+import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
 import { leaseOf, rightsOf, whileRightsLast } from "./askers.ts";
-
-/** Maximum size of a frame. */
-export const FRAME_BYTES: number = 512 * 1024;
 
 /** The state of a query, stored in its socket's attachment. */
 interface KeptPoll extends SocketClient {
@@ -90,16 +88,6 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
   }
 }
 
-/** True for a prefix without keys, whose index rises with writes elsewhere (`src/endpoint/empty-prefix.ts`). */
-export const isEmptyList = (target: string, { status }: Reply): boolean =>
-  status === 404 && /^\/v1\/kv\/.*[?&](?:recurse|keys)\b/.test(target);
-
-/** Returns the index to block on, or 0 if the reply is an error or has no index. */
-export function indexOf({ status, headers }: Reply): number {
-  if (status !== 200 && status !== 404) return 0;
-  return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
-}
-
 /** Returns the non-blocking form of a query. */
 function withoutIndex(target: string): string {
   const url = new URL(target, "http://object");
@@ -113,18 +101,5 @@ async function send(socket: ObjectSocket, { status, headers, body }: Reply, leas
   // A socket cannot be paced. Without an answer from here, the Worker fetches the current one as a stream.
   if (body instanceof ReadableStream) return await body.cancel();
   const bytes = new Uint8Array(await new Response(body).arrayBuffer());
-  const head: PollHead = {
-    ...lease,
-    IsHeld: lease !== null,
-    Status: status,
-    Headers: headers,
-    Frames: Math.ceil(bytes.length / FRAME_BYTES),
-  };
-  socket.send(JSON.stringify(head));
-  for (const frame of framesOf(bytes)) socket.send(frame);
-}
-
-/** Splits a body into socket frames. */
-export function* framesOf(bytes: Uint8Array<ArrayBuffer>): Generator<Uint8Array<ArrayBuffer>> {
-  for (let at = 0; at < bytes.length; at += FRAME_BYTES) yield bytes.slice(at, at + FRAME_BYTES);
+  sendAnswer<PollHead>(socket, { ...lease, IsHeld: lease !== null, Status: status, Headers: headers }, bytes);
 }

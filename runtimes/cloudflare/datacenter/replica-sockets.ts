@@ -14,7 +14,7 @@ import {
 } from "../replica/replica-protocol.ts";
 import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
-import { FRAME_BYTES, framesOf, indexOf, isEmptyList } from "./blocking-query-sockets.ts";
+import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
@@ -24,7 +24,7 @@ import { lacksRequiredToken, leaseOf, rightsOf, whileRightsLast } from "./askers
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
 const OPEN = 1;
-const NOTHING = { Version: "", Index: 0, Headers: [], Frames: 0 };
+const NOTHING = { Version: "", Index: 0, Headers: [] };
 
 /** The pending queries of each replica. */
 const asked = new WeakMap<ObjectSocket, Map<number, AbortController>>();
@@ -112,11 +112,9 @@ async function tell(
     if (now !== version) {
       const told = { ...lease, ID: id, Status: reply.status, Version: now, Index: index, Headers: reply.headers };
       const last = lastBodies.get(socket);
-      if (last !== undefined && equal(last, bytes)) return say(socket, { ...told, Frames: 0, IsRepeat: true });
+      if (last !== undefined && equal(last, bytes)) return say(socket, { ...told, IsRepeat: true });
       if (hasAcls && bytes.length > 0) lastBodies.set(socket, bytes);
-      say(socket, { ...told, Frames: Math.ceil(bytes.length / FRAME_BYTES) });
-      for (const frame of framesOf(bytes)) socket.send(frame);
-      return;
+      return say(socket, told, bytes);
     }
     if (seen === 0) say(socket, { ...NOTHING, ...lease, ID: id, Status: AS_IT_WAS });
     seen = index;
@@ -129,4 +127,4 @@ const bytesOf = async ({ body }: Reply): Promise<Uint8Array<ArrayBuffer> | null>
     ? ((await limitedBody(new Response(body), ANSWER_BYTES_MAX)) as Uint8Array<ArrayBuffer> | null)
     : new Uint8Array(await new Response(body).arrayBuffer());
 
-const say = (socket: ObjectSocket, told: ReplicaTold): void => socket.send(JSON.stringify(told));
+const say = sendAnswer<ReplicaTold>;

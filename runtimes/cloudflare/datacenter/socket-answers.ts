@@ -1,0 +1,26 @@
+// What the sockets of blocking queries and of replicas share: how to read a reply's index, and how to send a body.
+import type { Reply } from "../../../src/index.ts";
+import type { ObjectSocket } from "../object-state.ts";
+
+/** Maximum size of a frame. */
+const FRAME_BYTES = 512 * 1024;
+
+/** True for a prefix without keys, whose index rises with writes elsewhere (`src/endpoint/empty-prefix.ts`). */
+export const isEmptyList = (target: string, { status }: Reply): boolean =>
+  status === 404 && /^\/v1\/kv\/.*[?&](?:recurse|keys)\b/.test(target);
+
+/** Returns the index to block on, or 0 if the reply is an error or has no index. */
+export function indexOf({ status, headers }: Reply): number {
+  if (status !== 200 && status !== 404) return 0;
+  return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
+}
+
+/** Sends the head as JSON, with the number of frames that follow it, and then the body in those frames. */
+export function sendAnswer<Head extends { Frames: number }>(
+  socket: ObjectSocket,
+  head: Omit<Head, "Frames">,
+  body: Uint8Array = new Uint8Array(0),
+): void {
+  socket.send(JSON.stringify({ ...head, Frames: Math.ceil(body.length / FRAME_BYTES) }));
+  for (let at = 0; at < body.length; at += FRAME_BYTES) socket.send(body.slice(at, at + FRAME_BYTES));
+}
