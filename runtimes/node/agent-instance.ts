@@ -187,6 +187,8 @@ export class AgentInstance {
       backupStore,
     });
     this.#running = running;
+    // Before any listener opens, or an early request would be told that there are no files to reload.
+    running.agent.onReload = () => this.#reload(running);
     made(running);
     // Run any timer that fired while the agent was starting.
     running.wake();
@@ -200,7 +202,6 @@ export class AgentInstance {
       this.#pidFile = config.pidFile;
     }
     this.#stopWatching = this.#watch?.start(() => this.tryReload());
-    running.agent.onReload = () => this.#reload(running);
     return running;
   }
 
