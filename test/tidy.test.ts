@@ -175,7 +175,7 @@ test("a feature imports only the features before it in the list", () => {
   );
 });
 
-test("the core names no feature, beyond the store, the settings and what users type and read", () => {
+test("the core mentions no feature, except in the store, the settings, the client and the CLI", () => {
   const named = /\b(?:journal|migration\b|continuous ?backup|discovery ?chain|authenticator|ca(?:Roots|Sign))/i;
   const others = new Set(["features", "state", "config", "types", "client", "cli"]);
   const core = product.filter((path) => path.startsWith("src/") && !others.has(layerOf(path)!));
@@ -206,7 +206,7 @@ test("every import stays within the product, names an existing file and has its 
   );
 });
 
-test("src uses no module of a runtime, and packages only where they belong", () => {
+test("src imports no runtime module, and imports each package only in the folders that may use it", () => {
   const wrong = imports.filter(({ from, to }) => {
     if (!from.startsWith("src/") || to.startsWith("src/") || to.startsWith("runtimes/")) return false;
     const name = /^(?:@[^/]+\/)?[^/]+/.exec(to)?.[0] ?? "";
@@ -218,7 +218,7 @@ test("src uses no module of a runtime, and packages only where they belong", () 
   );
 });
 
-test("raft and gossip know no Consul record, and not each other", () => {
+test("raft and gossip import neither Consul's record types nor each other", () => {
   const wrong = imports.filter(({ from, to }) => {
     if (layerOf(from) !== "raft" && layerOf(from) !== "gossip") return false;
     return (
@@ -389,7 +389,7 @@ test("comments avoid phrases that are not plain English", () => {
   );
 });
 
-test("no class name stands for two things", () => {
+test("no two classes have the same name", () => {
   const names = product.flatMap((path) => read(path).match(/(?<=^(?:export )?(?:abstract )?class )\w+/gm) ?? []);
   assert.deepEqual(
     names.filter((name, at) => names.indexOf(name) !== at),
@@ -438,7 +438,7 @@ test("links between documents lead somewhere", () => {
   assert.deepEqual(dead, []);
 });
 
-test("each runtime's folder has the same files, and none that Node's lacks", () => {
+test("the folders of Node, Bun and Deno have the required files, and no file that Node's lacks", () => {
   const nodes = new Set(readdirSync(join(root, "runtimes/node")));
   for (const runtime of RUNTIMES) {
     const there = readdirSync(join(root, "runtimes", runtime));

@@ -52,7 +52,7 @@ const NEEDS: [rules: string, line: string, body?: TestBody][] = [
   ["node:hush:write node:HUSH:write", "PUT catalog/deregister", { Node: "HUSH" }],
 ];
 
-filledTest("each request needs all of its listed rules, and no others", async (dc) => {
+filledTest("each API request needs exactly the ACL rules that are listed for it", async (dc) => {
   await dc.must("PUT config", { Kind: "proxy-defaults", Config: { protocol: "http" } });
   for (const [all, line, body] of NEEDS) {
     const ask = async (rules: string): Promise<TestReply> =>
@@ -104,7 +104,7 @@ filledTest("CVE-2021-38698: a transaction cannot register a service, or a proxy 
   }
 });
 
-filledTest("a reply does not reveal whether a hidden object exists", async (dc) => {
+filledTest("a reply does not reveal whether an object that ACLs hide exists", async (dc) => {
   for (const [rules, paths] of [
     [
       "service_prefix::read",
@@ -166,7 +166,7 @@ filledTest("two tokens never get each other's cached replies", async (dc) => {
     }
 });
 
-filledTest("a query's own token is used until it is deleted, and is never shown", async (dc) => {
+filledTest("a prepared query uses its stored token until that token is deleted, and never reveals it", async (dc) => {
   const Token = await dc.token('acl = "write"\nnode:n1:read service:hush:read');
   const query = { Name: "q", Token, Service: { Service: "hush" } };
   assert.match((await dc.ask(ROOT, "POST query", { ...query, Token: "<hidden>" })).text, /Bad Token/);
@@ -185,22 +185,28 @@ filledTest("a query's own token is used until it is deleted, and is never shown"
   );
 });
 
-filledTest("a call between agents must give names as strings, and only a read can be stale", async (dc) => {
-  await dc.must("GET kv/hush");
-  await assert.rejects(
-    dc.call({ name: "kv.get", args: ["hush"], token: await dc.token("key_prefix::read key:hush:deny") }),
-    /malformed/,
-  );
-  await assert.rejects(dc.call({ name: "session.renew", args: dc.ids["session"], token: ROOT, local: true }), {
-    code: "not-leader",
-  });
-});
+filledTest(
+  "a call between agents is refused if a name is not a string, or if it renews a session off the leader",
+  async (dc) => {
+    await dc.must("GET kv/hush");
+    await assert.rejects(
+      dc.call({ name: "kv.get", args: ["hush"], token: await dc.token("key_prefix::read key:hush:deny") }),
+      /malformed/,
+    );
+    await assert.rejects(dc.call({ name: "session.renew", args: dc.ids["session"], token: ROOT, local: true }), {
+      code: "not-leader",
+    });
+  },
+);
 
-filledTest("the list of services changes when a known service is registered on a readable node", async (dc) => {
-  const token = await dc.token("node:new:read service:hush:read");
-  const before = await dc.ask(token, "GET catalog/services");
-  const after = dc.ask(token, `GET catalog/services?wait=1s&index=${before.header("x-consul-index")}`);
-  await dc.must("PUT catalog/register", { ...NODE, Node: "new", Service: { Service: "hush" } });
-  await dc.agent.advance(2000);
-  assert.deepEqual([compact(before), compact(await after)], ["{}", '{"hush":[]}']);
-});
+filledTest(
+  "the service list wakes its watcher when a hidden service gets an instance on a node that the token may read",
+  async (dc) => {
+    const token = await dc.token("node:new:read service:hush:read");
+    const before = await dc.ask(token, "GET catalog/services");
+    const after = dc.ask(token, `GET catalog/services?wait=1s&index=${before.header("x-consul-index")}`);
+    await dc.must("PUT catalog/register", { ...NODE, Node: "new", Service: { Service: "hush" } });
+    await dc.agent.advance(2000);
+    assert.deepEqual([compact(before), compact(await after)], ["{}", '{"hush":[]}']);
+  },
+);

@@ -61,7 +61,7 @@ test("forged RPC: a malformed config entry is not stored", () =>
     await assert.rejects(dc.call({ name: "config-entry.set", args: { entry, cas: null }, token }), /ExternalSNI/);
   }));
 
-test("forged RPC: a bootstrap's token cannot be fetched by replaying its call ID or write name", () =>
+test("forged RPC: replaying the IDs of an ACL bootstrap call does not return its token", () =>
   withServer(
     async (agent) => {
       const dc = new FilledDatacenter(agent);
@@ -89,7 +89,7 @@ test("forged RPC: long names count against the capacity of the read cache", () =
   assert.equal(first?.fresh, false);
 });
 
-test("forged RPC: the call ids that client agents see do not reveal the names of a server's writes", () =>
+test("forged RPC: the call IDs that client agents see do not reveal the IDs of a server's writes", () =>
   withServer(async ({ agent: { config, platform, timers, log } }) => {
     const { client, memberClient } = new PeerNetwork({
       config,

@@ -227,7 +227,7 @@ async function callFaults(dc: FilledDatacenter, token: string, known: Map<string
   return [...new Set(faults)];
 }
 
-test("for a token without rights, every route, stream and endpoint refuses or filters, and nothing changes", () =>
+test("a token without rights gets a refusal or a filtered answer from every route, and changes nothing", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });

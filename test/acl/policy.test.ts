@@ -60,7 +60,7 @@ test("the ACL policy parser refuses invalid rules and says why", () => {
   for (const [source, message] of cases) assert.throws(() => parsePolicy(source), { code: "refused", message }, source);
 });
 
-test("a duplicate HCL argument is refused in a new policy; in a stored one the last wins", () => {
+test("a duplicate HCL argument is refused in a new policy, but the last one wins in a stored policy", () => {
   const cases: [string, string][] = [
     ['operator = "write"\noperator = "read"', "operator* read"],
     ['key "a" { policy = "deny" Policy = "write" policy = "read" }', "key=a read"],

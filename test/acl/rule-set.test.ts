@@ -46,7 +46,7 @@ test("the built-in rule sets for agent recovery, allow-all and deny-all grant th
   assert.ok(!needs.some((need) => DENY_ALL.meets(need)));
 });
 
-test("equal ACL rules share one cached rule set, whose fingerprint is the same after an eviction", () => {
+test("equal ACL rules share one cached rule set, which keeps its fingerprint after an eviction", () => {
   const cache = new RuleCache(8);
   const first = cache.compile([READ_A, DENY_A], DENY);
   assert.equal(cache.compile([DENY_A, READ_A], DENY), first);
@@ -79,7 +79,7 @@ test("a token's rules come only from linked policies and identities that apply t
   assert.deepEqual(names("dc2"), ["reads", "builtin/dns", "n1"]);
 });
 
-test("an ACL explanation names the deciding rule and its origin, or else the deciding setting", () => {
+test("an ACL explanation names the rule that decided and its source, or the setting that decided", () => {
   const cases: [Need, boolean, string][] = [
     [toRead("key", "a"), false, `${DENY_A} in policy "denies" of role "ops"`],
     [

@@ -20,7 +20,7 @@ function level(texts: string[], resource: Resource, defaultPolicy: "allow" | "de
   return first!;
 }
 
-test("an unnamed rule with a capitalized access level grants nothing, but still restricts", () => {
+test('an ACL rule such as operator = "Write", with a capital letter, grants nothing but still restricts', () => {
   for (const resource of RESOURCES.filter((each) => !hasNames(each))) {
     for (const rule of [(word: string) => `${resource} = "${word}"`, (word: string) => `{"${resource}": "${word}"}`]) {
       for (const word of ["Read", "READ", "Write", "wRITE"]) assert.equal(level([rule(word)], resource), "none");
@@ -36,7 +36,7 @@ test("an unnamed rule with a capitalized access level grants nothing, but still 
   assert.equal(level(['mesh = "Read" operator = "Read"'], "mesh"), "none");
 });
 
-test("a named rule with a capitalized access level applies alone, but never widens another rule", () => {
+test('a named ACL rule with a capitalized level such as "Write" works alone, but never widens another rule', () => {
   for (const resource of RESOURCES.filter((each) => hasNames(each) && each !== "intention")) {
     for (const kind of [resource, `${resource}_prefix`]) {
       const hcl = (word: string) => `${kind} "a" { policy = "${word}" }`;
@@ -54,7 +54,7 @@ test("a named rule with a capitalized access level applies alone, but never wide
   assert.equal(level([service("deny", "Write"), service("read")], "intention"), "none");
 });
 
-test("policy text that Consul parses differently loses no restriction", () => {
+test("an ACL policy with unusual Unicode or nested lists keeps its restrictions, or is refused", () => {
   assert.equal(level(['\u017fervice "a" { policy = "deny" }'], "service", "allow"), "none");
   assert.equal(level(['service "a" { policy = "read" intention\u017f = "deny" }'], "intention"), "none");
   assert.throws(() => parsePolicy('{"x": [[1]], "acl": "write"}'), /inside another list/);
@@ -96,7 +96,7 @@ test("a policy from a restored snapshot keeps its text, and grants no more than 
   assert.equal((await get("/v1/operator/raft/configuration")).status, 403);
 });
 
-test("lists of datacenters are read back as they were written", async (t) => {
+test("the datacenter lists of ACL records are read back as they were written", async (t) => {
   const root = "aaaaaaaa-0000-4000-8000-000000000001";
   const agent = await startTestAgent({ settings: { acl: { enabled: true, tokens: { initial_management: root } } } });
   t.after(() => agent.stop());

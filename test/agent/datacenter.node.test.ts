@@ -125,7 +125,7 @@ test("a client agent's blocking query wakes, and survives the death of its serve
   });
 });
 
-test("a dead agent is failed in gossip and critical in the catalog until it returns", async () => {
+test("a dead agent shows as failed in gossip and as critical in the catalog until it returns", async () => {
   await withDatacenter(2, 34, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await client.crash();
@@ -213,7 +213,7 @@ test("client agents find the servers within seconds after a long partition heals
   });
 });
 
-test("a leaf agent is a full member, survives its anchor's death, and is detected if it dies", async () => {
+test("a leaf agent is a full member, survives the death of its anchor, and is marked as failed if it dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const leaf = await cluster.join("leaf");

@@ -87,7 +87,7 @@ test("entry_fetch_rate delays the refresh of a cached answer once the burst is u
   assert.equal(await count(), 3);
 });
 
-test("leave_drain_time keeps a server answering after it has left, and is off by default", async (t) => {
+test("leave_drain_time delays a server's stop after a leave, and is off by default", async (t) => {
   for (const [performance, early] of [
     [{}, 0],
     [{ leave_drain_time: "8s" }, null],

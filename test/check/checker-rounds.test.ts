@@ -66,7 +66,7 @@ class World {
   }
 }
 
-test("a check first runs at once, then together with checks of the same interval or a multiple of it", () => {
+test("a checker runs a new check at once, and then in rounds with checks whose intervals line up with it", () => {
   const world = new World();
   world.set("a", spec(10_000));
   world.ring();
@@ -84,7 +84,7 @@ test("a check first runs at once, then together with checks of the same interval
   assert.deepEqual(times, ["10 ab", "20 abc", "30 ab", "40 ab"]);
 });
 
-test("at most five checks run at a time, and a slow check is not started twice", () => {
+test("checker: at most five checks run at a time, and a slow check is not started twice", () => {
   const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   for (let at = 0; at < 12; at++) rounds.step(1000, task(`c${at}`, spec(1000)));
   const started: string[] = [];
@@ -141,7 +141,7 @@ test("a checker remembers consecutive results across sleeps, and writes nothing 
   assert.deepEqual(world.told, ["a passing", "a critical", "a passing"]);
 });
 
-test("a late alarm runs each due check once, and a repeated alarm runs nothing", () => {
+test("checker: a late alarm runs each due check once, and a repeated alarm runs nothing", () => {
   const world = new World();
   world.set("a", spec(10_000));
   world.ring();
@@ -167,7 +167,7 @@ test("the age of a check's last result is still known after its checker has slep
   assert.ok(old !== undefined && old.agoMs !== null && old.agoMs >= 3_600_000);
 });
 
-test("a probe's result is dropped if its check was changed or removed meanwhile", () => {
+test("checker: a probe's result is dropped if its check was changed or removed meanwhile", () => {
   const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
   rounds.step(1000, task("a", spec(10_000), 5));
   const [run] = rounds.step(1000, { type: "timeout" });

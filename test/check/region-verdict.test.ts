@@ -70,7 +70,7 @@ test("one region's output is shown as it is, and several outputs are labelled by
   assert.equal(verdict(reports("C"))?.output, "r0: critical (no recent report, not counted): C");
 });
 
-test("a region that turns worse never makes a check better", () => {
+test("a check's combined status never improves when one region's result gets worse", () => {
   const letters = ["p", "w", "c"];
   const rank = (text: string): number =>
     ["passing", "warning", "critical"].indexOf(verdict(reports(text))?.status ?? "");

@@ -206,7 +206,7 @@ test("the result of a check's run is dropped if a newer run has replaced it", ()
   assert.deepEqual(clock.taken(), ['20000 status c passing "new" now']);
 });
 
-test("a check that is added again keeps its schedule and its run if unchanged, and restarts if changed", () => {
+test("adding an unchanged check again keeps its schedule, and adding a changed one restarts it", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   const due = clock.machine.deadline as number;
@@ -322,7 +322,7 @@ test("a critical service is deregistered at the first 30-second sweep after its 
   ]);
 });
 
-test("a brief recovery restarts the deregistration timeout, and a node's check deregisters nothing", () => {
+test("a brief recovery restarts a service's deregistration timeout, and a node's check deregisters nothing", () => {
   const clock = new Clock();
   clock.add("c", ttl(10_000_000, { deregisterCriticalServiceAfterMs: 60_000 }), {
     serviceId: "web",
@@ -399,7 +399,7 @@ test("the check scheduler produces the same effects for the same inputs", () => 
   assert.deepEqual(run(), first);
 });
 
-test("the check scheduler reports changed deadlines, and resumes a check from its saved ones", () => {
+test("the check scheduler reports its deadlines for saving, and resumes a check from saved deadlines", () => {
   const machine = new CheckScheduler({ random: new Random(1), updateIntervalMs: 0, tellsTimes: true });
   const times = (effects: CheckEffect[]): unknown[] => effects.flatMap((e) => (e.type === "times" ? [e.times] : []));
   const add = (id: string, given: CheckSpec, more: object = {}): CheckEffect[] =>

@@ -118,7 +118,7 @@ const definitions: [Record<string, unknown>, Partial<Record<string, unknown>>][]
   ],
 ];
 for (const [body, wanted] of definitions) {
-  test(`the check definition ${JSON.stringify(body)} gives the expected settings`, () => {
+  test(`the check definition ${JSON.stringify(body)} is converted to the scheduler's settings`, () => {
     const spec = checkSpec(decodeCheckDefinition({ Name: "c", ...body }, { source: "http" })) as unknown as Record<
       string,
       unknown

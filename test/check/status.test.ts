@@ -28,7 +28,7 @@ const counters: [number, number, number, string, string][] = [
 ];
 
 for (const [success, warning, critical, results, shown] of counters) {
-  test(`check thresholds ${success}/${warning}/${critical} show ${shown} for ${results}`, () => {
+  test(`with thresholds ${success}/${warning}/${critical}, the results ${results} give the statuses ${shown}`, () => {
     const counter = new ResultCounter({
       ...noTiming,
       successBeforePassing: success,

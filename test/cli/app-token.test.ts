@@ -35,7 +35,7 @@ test("an app token made with -no-locks has no rights to sessions", () =>
     assert.equal(await asking(agent, secret)("PUT", "session/create", {}), 403);
   }));
 
-test("a second app token shares the first one's policy, and different rules never change that policy", () =>
+test("a second token for an app reuses its policy, and is refused if it asks for different rules", () =>
   withServer(async (agent) => {
     const [first, second] = [await createApp(agent, "shop"), await createApp(agent, "shop")];
     assert.deepEqual([first.code, second.code], [0, 0]);

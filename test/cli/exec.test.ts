@@ -93,7 +93,7 @@ Fired remote execution event: e1
   );
 });
 
-test("`exec` gives a node that has started twice the wait, and fails if the node does not finish", async () => {
+test("`exec` waits twice as long for a node that has acknowledged the job, then fails", async () => {
   const run = start(["-wait=1s", "true"]);
   const { io, store, done } = run;
   await until(() => store.entries.has(`${dir}job`));

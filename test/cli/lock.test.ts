@@ -55,7 +55,7 @@ test("`lock` obeys -shell=false, -pass-stdin and -name", async () => {
   assert.equal(await done, 0);
 });
 
-test("`lock` reflects a failing command in its exit code only with -child-exit-code", async () => {
+test("`lock` exits with an error for a failed command only with -child-exit-code", async () => {
   const exit = { code: 7, signal: null };
   assert.equal(await start(["a", "false"], { exit }).done, 0);
   assert.equal(await start(["-child-exit-code", "a", "false"], { exit }).done, 2);

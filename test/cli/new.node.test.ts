@@ -88,7 +88,7 @@ test("new worker: wrong input is refused before anything is written", async () =
   assert.deepEqual([readdirSync(at("used")), existsSync(at("none"))], [["notes.txt"], false]);
 });
 
-test("a CLI installed by npm or Bun finds its own package's URL, without a password", async () => {
+test("a CLI that npm or Bun installed finds the URL it came from, and strips the password", async () => {
   const resolved = URL_OF_GIT.replace("//", "//user:password@");
   write({
     "npm/node_modules/proconsul/package.json": DESCRIBED,
@@ -122,7 +122,7 @@ test("a CLI run from a clone finds its commit, and the origin's URL if the origi
   assert.match((await source()).warning ?? "", /changes that are not committed/);
 });
 
-test("a CLI inside another project does not take that project for its own package", async () => {
+test("a CLI that is copied into another project does not mistake that project for Proconsul's package", async () => {
   write({ "other/package.json": '{ "name": "other" }', "other/dist/cloudflare.js": "" });
   assert.equal(await ownPackage(at("other/dist/cli.js")), null);
 });

@@ -9,7 +9,7 @@ const ODD = "a\nFORGED";
 const ROOT = "11111111-2222-3333-4444-555555555555";
 const TOKEN = "21111111-2222-3333-4444-555555555555";
 
-test("a cell of a CLI table has no line break or tab, and its width counts the escapes", () => {
+test("a CLI table escapes line breaks and tabs, and still aligns its columns", () => {
   assert.equal(
     columns([
       ["a\tb\r\n", "c"],
@@ -19,7 +19,7 @@ test("a cell of a CLI table has no line break or tab, and its width counts the e
   );
 });
 
-test("stored text cannot forge a row in any command's output", async () => {
+test("stored text cannot add a fake row to any command's output", async () => {
   const agent = await startTestAgent({
     settings: {
       acl: { enabled: true, tokens: { initial_management: ROOT, default: ROOT } },

@@ -178,7 +178,7 @@ const IGNORING = [
   ),
 ];
 
-test("a read-only command ignores extra arguments with a warning, but never an option", async () => {
+test("a read-only command warns about extra arguments and ignores them, but refuses a misplaced option", async () => {
   for (const name of IGNORING) {
     const [plain, extra] = [await run(name), await run(`${name} x`)];
     assert.deepEqual([extra.code, extra.out, extra.lines], [plain.code, plain.out, plain.lines], name);

@@ -38,7 +38,7 @@ const READERS: readonly [line: string, text: string][] = [
 ];
 
 for (const [line, text] of READERS)
-  test(`${line} reads UTF-16 and byte order marks, and refuses Windows-1252 with the line`, async () => {
+  test(`${line} reads UTF-16 and byte order marks, and refuses Windows-1252 with the line number`, async () => {
     const sent = async (bytes: Uint8Array | string): Promise<string[]> =>
       (await given(line, bytes)).io.agent.asked.map((asked) => `${decodeURI(asked.line)} ${asked.body}`);
     const plain = await sent(text);

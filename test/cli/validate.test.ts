@@ -122,7 +122,7 @@ const rows: Record<string, Row> = {
 };
 
 for (const [name, row] of Object.entries(rows))
-  test(`the validate command gives the expected result for ${name}`, async () => {
+  test(`\`validate\` prints the right message and exit code for ${name}`, async () => {
     const { code, out, err } = await run(row.line, {}, (io) => {
       for (const [path, text] of Object.entries(row.files)) io.files.set(path, new TextEncoder().encode(text));
     });

@@ -127,7 +127,7 @@ test("`watch` runs its command at the start and on each change, with JSON on std
   );
 });
 
-test("an event watch delivers each event once, starting with those that the agent still has", async () => {
+test("an event watch first delivers the events that the agent still has, then each new event once", async () => {
   const event = (ID: string): object => ({ ID, Name: "deploy", Payload: null });
   const [a, b, c, d] = ["a", "b", "c", "d"].map(event);
   // An event list's index is not ordered, so it may decrease. A restarted agent has forgotten the old events.

@@ -51,7 +51,7 @@ async function observe(
 }
 const indexes = (asked: Options[]): unknown[] => asked.map(({ index }) => index);
 
-test("a watch yields the first answer and each different one, but no duplicates", async () => {
+test("a watch yields the first answer and each changed answer, and skips duplicates", async () => {
   const { asked, seen } = await observe([answer(5, [1]), answer(6, [1]), answer(7, [2])]);
   assert.deepEqual(seen, [[1], [2]]);
   assert.deepEqual(indexes(asked), [undefined, 5, 6]);

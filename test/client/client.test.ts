@@ -309,7 +309,7 @@ test("the client sends and receives flags, lock indexes and indexes above 2^53 e
   assert.equal(index, 17293822569102704643n);
 });
 
-test("the client returns the metadata from the headers beside the value", async () => {
+test("the client returns Consul's response headers as metadata next to the value", async () => {
   const headers = {
     "X-Consul-Index": "42",
     "X-Consul-KnownLeader": "true",

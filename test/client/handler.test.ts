@@ -77,7 +77,7 @@ test("one caller's abort does not fail others that share its request", async () 
   assert.equal((await second).value, true);
 });
 
-test("each codec gets its own value from a shared replica, and another token gets another replica", async () => {
+test("lookups with different codecs share a replica, and lookups with different tokens do not", async () => {
   const { consul, client } = world();
   const read = async (codec: Codec<unknown>, token?: string): Promise<unknown> =>
     (await client.kv.follow("flag", codec, { ...onDemand, token }).ready()).value;
@@ -87,7 +87,7 @@ test("each codec gets its own value from a shared replica, and another token get
   assert.equal(consul.agent.asked[1]?.headers.get("X-Consul-Token"), "other");
 });
 
-test("a codec that is recreated on each call still gets the last good value", async () => {
+test("a followed key keeps its last good value even if each call passes a new codec object", async () => {
   const it = world();
   const handle = () => it.client.kv.follow("flag", json(flag)).lookup();
   handle();
@@ -103,7 +103,7 @@ test("a codec that is recreated on each call still gets the last good value", as
   await it.client.close();
 });
 
-test("closing one holder's replica leaves the others running, and the last one stops the watch", async () => {
+test("a shared watch keeps running until the last replica that uses it is closed", async () => {
   const it = world();
   const kept = it.client.kv.follow("flag", json(flag));
   const brief = it.client.kv.follow("flag", json(flag));
@@ -123,7 +123,7 @@ test("closing one holder's replica leaves the others running, and the last one s
   await it.client.close();
 });
 
-test("with one key per user, watches and replicas are capped, and evicted replicas still work", async () => {
+test("the client limits its watches and replicas when many keys are followed, and evicted replicas still work", async () => {
   let [streams, reads, value] = [0, 0, "old"];
   const clock = new FakeClock();
   const fetch: ClientFetch = async (url) => {
@@ -152,7 +152,7 @@ test("with one key per user, watches and replicas are capped, and evicted replic
   await client.close();
 });
 
-test("a lookup without a watch refreshes, and an idle replica is not stale", async () => {
+test("a replica without a watch refreshes on lookup, and does not count as stale just because it was idle", async () => {
   const { clock, consul, client } = world();
   const replica = client.kv.follow("flag", json(flag), onDemand);
   await replica.ready();
@@ -210,7 +210,7 @@ test("discover calls with different transports share the instances and ejections
   assert.deepEqual([other.ejected, consul.requests], [["node-a/a"], 1]);
 });
 
-test("the client releases a closed registration, and accepts extra slashes in a tree's prefix", async () => {
+test("the client forgets a closed registration, and accepts extra slashes in a tree's prefix", async () => {
   const { consul, client } = world();
   const registration = await client.register({ Name: "web" }, onDemand);
   await registration.close();

@@ -107,7 +107,7 @@ test("the client refuses to lock a key that is not a lock", async () => {
   assert.equal(store.sessions.size, 0);
 });
 
-test("a used lock can be acquired where JSON loses digits, as in browsers before 2025", async () => {
+test("a released lock can be acquired again even if the JSON parser rounds its 64-bit flags", async () => {
   const { store, options } = world();
   const exact = "3304740253564472344";
   const client = createClient({
@@ -261,7 +261,7 @@ test("a lock's fencing number grows with each holder, even if the key was delete
   await semaphore.release();
 });
 
-test("a lock's guard names its key and session", async () => {
+test("a lock's guard is a check-session operation for its key and session", async () => {
   const { client, options } = world();
   const lock = await acquireLock(client, "k", options);
   assert.deepEqual(lock?.guard, { KV: { Verb: "check-session", Key: "k", Session: lock?.session } });
@@ -303,7 +303,7 @@ test("a lock is lost after its TTL if the agent does not respond", async () => {
   assert.equal(clock.sleeps.size, 0);
 });
 
-test("a lock that is lost before it is confirmed is acquired again", async () => {
+test("the client acquires a lock again if it is lost right after the acquire request", async () => {
   const { store, client, options } = world();
   store.onAcquired = (key) => {
     store.onAcquired = () => {};

@@ -34,7 +34,7 @@ test("a service URL is registered as host and port, checked by the agent, and ca
   assert.deepEqual((await client.agent.services()).value, {});
 });
 
-test("each form of service URL is called as given, even if it was registered as the address", async () => {
+test("a service is called at the URL that it was registered with, in every form of URL", async () => {
   await using agent = await startTestAgent({ fetch: () => new Response() });
   const { client } = agent;
   const rows: [given: string, called: string, address: string][] = [
@@ -57,7 +57,7 @@ test("each form of service URL is called as given, even if it was registered as 
     await assert.rejects(client.registerUrl("bad", bad), /needs http\(s\):\/\/host:port\/path/, bad);
 });
 
-test("the error names the missing rights if ACLs hide the instances, but not for a misspelled service", async () => {
+test("a discovery error names the missing rights if ACLs hide the instances, but not if the name is misspelled", async () => {
   const tokens = { initial_management: "root", agent: "root" };
   await using agent = await startTestAgent({ config: { acl: { enabled: true, default_policy: "deny", tokens } } });
   await agent.client.catalog.register({ Node: "n", Address: "10.0.0.1", Service: { Service: "web", Port: 80 } });

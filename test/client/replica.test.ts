@@ -104,7 +104,7 @@ test("client cache: an answer's age includes the server's time since its last co
   await client.close();
 });
 
-test("client cache: a malformed last-contact header is ignored, and the lookup still ages", async () => {
+test("client cache: a malformed last-contact header is ignored, and the answer's age is still right", async () => {
   const { clock, consul, client, web } = world();
   consul.lastContactMs = "0, 0" as unknown as number;
   await web({ background: false }).ready();
@@ -290,7 +290,7 @@ test("client cache: a waiting lookup ends on its signal or its timeout, and says
   await client.close();
 });
 
-test("client cache without a watch: a cached value is served, refreshed or replaced, depending on age", async () => {
+test("client cache without a watch: a lookup refreshes an aging value in the background, and waits if it is too old", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   const pending: Promise<unknown>[] = [];
@@ -319,7 +319,7 @@ test("client cache without a watch: a cached value is served, refreshed or repla
   await client.close();
 });
 
-test("client cache without a watch: lookups share one request, and a cancelled one blocks nobody", async () => {
+test("client cache without a watch: lookups share one request, and a cancelled request blocks no other lookup", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   await web(options).ready();

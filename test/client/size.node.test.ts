@@ -30,7 +30,7 @@ test("the full createClient is less than 10.1 KiB after gzip", (t) => {
   assert.ok(all - client < 300, `${all} bytes with every other export`);
 });
 
-test("unused exports are tree-shaken", () => {
+test("importing one small export of the client adds less than 300 bytes to a bundle", () => {
   const codec = weigh('export { json } from "./src/client/index.ts"');
   const errors = weigh('export { ClientError } from "./src/client/index.ts"');
   assert.ok(codec < 300 && errors < 300, `${codec} and ${errors} bytes`);

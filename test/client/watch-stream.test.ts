@@ -73,7 +73,7 @@ async function seen(client: ReturnType<typeof createClient>, count: number): Pro
   return values;
 }
 
-test("watch stream: the value is always complete after a state in several parts, a put or a delete", async () => {
+test("watch stream: the client yields the whole value after a multi-part state, a put or a delete", async () => {
   const { client, asked } = served({
     says: [
       event("state", "", { Part: 0, More: true, Changes: [put("p/b", "1")] }),
@@ -180,7 +180,7 @@ test("watch stream: a comment before the first state does not count as an answer
   await client.close();
 });
 
-test("the client falls back to long polls: at once on a 404 or a wrong type, after retries on a 500", async () => {
+test("the client falls back to long polls if the stream gets a 404, a wrong content type or repeated 500s", async () => {
   const list = (value: string): Response =>
     Response.json([entry("p/a", value)], { headers: { "X-Consul-Index": "7", "X-Consul-KnownLeader": "true" } });
   for (const refusals of [

@@ -171,7 +171,7 @@ test("the binary codec reuses one buffer for several values in sequence", () => 
   }
 });
 
-test("the binary decoder keeps field names distinct when they collide in its cache", () => {
+test("the binary decoder does not confuse two field names that share a slot in its cache", () => {
   const value = Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`field-${i * 7919}`, i]));
   const encoded = encode(value);
   for (let i = 0; i < 3; i += 1) assert.deepEqual(decode(encoded, ordinary), value);

@@ -8,7 +8,7 @@ function build(settings: Record<string, unknown>): ReturnType<typeof buildConfig
   return buildConfig({ sources: [{ name: "a", format: "json", text }], flags: null, hostname: "h", interfaces: null });
 }
 
-test("an https address in retry_join selects an anchor, with no gossip and infrequent full syncs", () => {
+test("an https address in retry_join makes the agent a leaf, with no gossip and infrequent full syncs", () => {
   const built = build({ retry_join: ["HTTPS://Dc.example.workers.dev/"], gateway_token: "0123456789abcdef" });
   assert.ok("config" in built, JSON.stringify(built));
   const { anchor, ports, gossipLan, gossipWan, timings, disableCoordinates } = built.config;
@@ -20,7 +20,7 @@ test("an https address in retry_join selects an anchor, with no gossip and infre
   assert.equal("config" in plain && plain.config.anchor, "");
 });
 
-test("an anchor must be a client agent's only join address, and may use plain http only on loopback", () => {
+test("a URL in retry_join must be a client agent's only join address, and may use plain http only on loopback", () => {
   const faults = (settings: Record<string, unknown>): string => {
     const built = build(settings);
     return "errors" in built ? built.errors.join("\n") : "";
@@ -35,7 +35,7 @@ test("an anchor must be a client agent's only join address, and may use plain ht
   assert.match(faults({ retry_join_wan: ["https://a.example"], server: true }), /remote_datacenters/);
 });
 
-test("with an anchor, ineffective and missing settings cause warnings", () => {
+test("an agent that joins by URL warns about settings that are missing or have no effect", () => {
   const built = build({ retry_join: ["https://a.example"], encrypt: "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=" });
   assert.ok("config" in built);
   assert.match(built.warnings.join("\n"), /encrypt has no effect/);

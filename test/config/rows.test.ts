@@ -27,7 +27,7 @@ function read(given: Record<string, SettingValue>) {
   return { config, debugConfig, errors: reader.errors };
 }
 
-test("declaring a setting yields a key, a default, a field and a line of DebugConfig", () => {
+test("one declaration gives a setting its config key, its default, its field and its line in DebugConfig", () => {
   const { type, support, reloadable, default: value } = keys.get("kettle.boil_time")!;
   assert.deepEqual([type, support, reloadable, value], ["duration", "supported", true, "90s"]);
   assert.deepEqual(read({}), {

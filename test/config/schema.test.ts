@@ -32,7 +32,7 @@ const nested = (path: string, value: unknown): unknown =>
 
 const read = (value: unknown): ReturnType<typeof settingsOf> => settingsOf(parseJson(JSON.stringify(value)));
 
-test("every config key takes a value of its type and refuses another, naming the key", () => {
+test("every config key accepts a value of its type, and a value of another type gets an error that names the key", () => {
   for (const { path, type } of configKeys.values()) {
     const { good, bad } = samples[type];
     const right = read(nested(path, good));
@@ -61,7 +61,7 @@ test("the config schema is consistent in its paths, its defaults and its renamed
   }
 });
 
-test("the expected config keys are reloadable", () => {
+test("the config schema marks which keys can be reloaded and which need a restart", () => {
   const reloadable = [
     "acl.tokens.default acl.tokens.agent acl.tokens.replication checks services watches",
     "node_meta log_level discard_check_output dns_config.node_ttl dns_config.soa.min_ttl recursors",

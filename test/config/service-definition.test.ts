@@ -370,7 +370,7 @@ test("service definition: both spellings of a field are equivalent, in any lette
   );
 });
 
-test("service definition: `Check` is numbered before `Checks` in requests, and after in files", () => {
+test("service definition: `Check` is numbered before `Checks` in a request, but after them in a file", () => {
   const body = { name: "x", check: { name: "one", ttl: "1s" }, checks: [{ name: "two", ttl: "1s" }] };
   const names = (source: typeof http | typeof file): string[] =>
     decodeServiceDefinition(body, source).checks.map(({ name }) => name);

@@ -33,7 +33,8 @@ const refused: readonly [string, string[]][] = [
 ];
 
 for (const [line, wanted] of refused)
-  test(`start-up advice: agent ${line}`, () => assert.deepEqual(advice(...line.split(" ").filter(Boolean)), wanted));
+  test(`\`agent ${line}\` gets the right advice at start-up`, () =>
+    assert.deepEqual(advice(...line.split(" ").filter(Boolean)), wanted));
 
 test("the command that is suggested after a refused start is accepted", () => {
   const [, command = ""] = advice();

@@ -226,7 +226,7 @@ test("DNS: a CNAME loop in the catalog terminates", () => {
   assert.equal(ask(service, "SRV", "one.service.consul").rcode, "NOERROR");
 });
 
-test("DNS: a service whose address is its own DNS name resolves to its node's address", () => {
+test("DNS: a service whose address is its own .consul name resolves to its node's address", () => {
   const source = sourceOf(web("a", "10.0.0.1", { Address: "web.service.consul" }));
   const reply = ask(serviceFor(source), "A", "WEB.service.consul");
   assert.deepEqual(lines(reply.answers), ["A WEB.service.consul 0 10.0.0.1"]);
@@ -265,7 +265,7 @@ test("DNS: node metadata is returned as TXT where requested, with RFC 1464 quoti
   assert.equal(ask(without, "SRV", "web.service.consul", { transport: "tcp" }).additionals.length, 1);
 });
 
-test("DNS: a virtual IP is an answer for its own family, and an additional record for the other", () => {
+test("DNS: a virtual IP of the requested family is the answer, and one of the other family is an additional record", () => {
   const source = new MemorySource();
   source.virtualAddresses.set("web", "240.0.0.1").set("six", "2000::1");
   const service = serviceFor(source, { nodeTtlSeconds: 9 });
@@ -277,7 +277,7 @@ test("DNS: a virtual IP is an answer for its own family, and an additional recor
   assert.deepEqual([none.rcode, none.authorities.length], ["NOERROR", 0]);
 });
 
-test("DNS: a literal address is an additional record if the other family was requested", () => {
+test("DNS: an .addr name of the other IP family is returned as an additional record", () => {
   const service = serviceFor(new MemorySource());
   const reply = ask(service, "AAAA", "0a000001.addr.consul");
   assert.deepEqual(
@@ -310,7 +310,7 @@ test("DNS: a prepared query uses its own TTL and order, and gets the client's ad
   assert.equal(source.queriedFrom, "");
 });
 
-test("DNS: the client subnet is echoed, with the scope for which the answer is valid", () => {
+test("DNS: the client subnet is echoed, with scope 0 unless the answer comes from a prepared query", () => {
   const source = sourceOf(web("a", "10.0.0.1")).query({ Name: "q", Service: "web" });
   const service = serviceFor(source);
   const scope = (name: string, subnet: string) => {
@@ -400,7 +400,7 @@ test("DNS: no path to a datacenter gives NXDOMAIN, and a failed lookup gives SER
   assert.throws(rcode, TypeError);
 });
 
-test("DNS: zone transfers get NOTIMP, foreign names REFUSED, and newer EDNS versions BADVERS", () => {
+test("DNS: a zone transfer gets NOTIMP, a name outside our domain REFUSED, and a newer EDNS version BADVERS", () => {
   const service = serviceFor(new MemorySource());
   assert.equal(ask(service, "AXFR", "consul").rcode, "NOTIMP");
   const refused = ask(service, "A", "www.example.com", { edns: 1232 });

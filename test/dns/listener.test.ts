@@ -113,7 +113,7 @@ test("DNS: fragmented and pipelined questions on one TCP connection are all answ
   assert.deepEqual(got, ids);
 });
 
-test("an HTTP request on the DNS port gets a hint about the API's address", async (t) => {
+test("an HTTP request on the DNS port gets a reply that points to the API's address", async (t) => {
   const { port } = await listening(t);
   const answer = await fetch(`http://${HOST}:${port}/v1/kv/a`, { method: "PUT", body: "x" });
   assert.equal(answer.status, 400);

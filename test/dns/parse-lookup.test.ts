@@ -82,7 +82,7 @@ test("DNS: node, mesh, virtual IP, query and literal address names are parsed", 
   assert.equal(ipv6.type === "addr" && ipv6.address.length, 16);
 });
 
-test("DNS: the rightmost keyword wins", () => {
+test("DNS: if a name has several keywords such as `service` and `node`, the rightmost one decides the lookup", () => {
   assert.deepEqual(lookup("service.node.consul"), node("service"));
   assert.deepEqual(lookup("node.service.consul"), service("node"));
 });
@@ -116,7 +116,7 @@ test("DNS: answers keep the question's domain and its letter case", () => {
   assert.equal(parse("1.0.0.10.in-addr.arpa").domain, "consul");
 });
 
-test("DNS: other names go to the recursors, and so do DS questions for our names if recursors are set", () => {
+test("DNS: names outside our domain go to the recursors, and so do DS questions if recursors are set", () => {
   for (const name of ["", "www.example.com", "example", "xconsul", "consul.example"]) {
     assert.deepEqual(lookup(name), { type: "foreign" }, name);
   }
@@ -130,7 +130,7 @@ test("DNS: if one domain is a suffix of the other, the longer one wins", () => {
   assert.equal(parseQuestion("db.service.consul", TYPE.A, nested, "dc1", false).domain, "consul");
 });
 
-test("DNS: with the root as its domain, the server owns every name except those under arpa", () => {
+test('DNS: if the domain is ".", every name is looked up locally, and arpa names stay reverse lookups', () => {
   const root = zones(".");
   assert.deepEqual(parseQuestion("db.service", TYPE.A, root, "dc1", false), { lookup: service("db"), domain: "" });
   assert.equal(parseQuestion("1.0.0.10.in-addr.arpa", TYPE.PTR, root, "dc1", false).lookup.type, "reverse");

@@ -45,7 +45,7 @@ const FIRST = "192.0.2.1:53";
 const SECOND = "192.0.2.2:53";
 const recursors = ["192.0.2.1", "192.0.2.2"];
 
-test("DNS: a foreign question goes to the first recursor, over the client's transport and with a new ID", async () => {
+test("DNS: a name outside our domain is sent to the first recursor, over the client's transport and with a new ID", async () => {
   const { source, asked } = recursing({ [FIRST]: answers });
   const service = serviceFor(source, { recursors, recursorTimeoutMs: 1500 });
   const ids = new Set<number>();

@@ -44,7 +44,7 @@ test("DNS: a cached negative answer is invalidated by the change that makes it w
   assert.equal(ask(service, "A", "db.service.consul").rcode, "NOERROR");
 });
 
-test("DNS: an answer built from several lookups is fresh only while all of them are", () => {
+test("DNS: a cached answer that took several lookups is invalidated when any of them changes", () => {
   const source = sourceOf(1).register({ Node: "alias", Address: "n0.node.consul" });
   const service = serviceFor(source);
   const answers = () => lines(ask(service, "A", "alias.node.consul").answers);
@@ -205,7 +205,7 @@ test("DNS: evicted answers free their space, so caching still works after 100 MB
   }
 });
 
-test("DNS: a cached answer is charged for all of its records, even if its replies are small", () => {
+test("DNS: the cache counts all records of an answer toward its size, even those left out of the reply", () => {
   const cache = new ReplyCache(new Random(1));
   const scan = new QueryScan();
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };

@@ -11,7 +11,7 @@ test("CONTRIBUTING.md shows the same example feature that the tests run", () => 
   assert.ok(read("../../CONTRIBUTING.md").includes(read("example-feature.ts").replaceAll("../../src/", "../../")));
 });
 
-test("the example feature is told of an election, and its route needs the right that it declares", async (t) => {
+test("the example feature is notified of an election, and its route needs the permission that it declares", async (t) => {
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
   const agent = await startTestAgent({ features: [...features, elections], settings: { acl } });
   t.after(() => agent.stop());
@@ -21,7 +21,7 @@ test("the example feature is told of an election, and its route needs the right 
   assert.ok(agent.agent.endpoints.has("elections.count"));
 });
 
-test("an agent without features stores keys and services, and has none of their routes", async (t) => {
+test("an agent without features stores keys and services, and serves no feature's routes", async (t) => {
   const agent = await startTestAgent({ features: [] });
   t.after(() => agent.stop());
   await agent.fetch("PUT", "/v1/kv/a", "1");

@@ -167,7 +167,7 @@ test("a filter compares integers exactly, up to 64 bits", () => {
 
 const prefix = "Failed to create boolean expression evaluator: ";
 
-test("filter errors use go-bexpr's wording, and are those that Consul answers with 500", () => {
+test("filter errors use go-bexpr's wording, and have the code that Consul answers with 500", () => {
   const table: readonly [string, string][] = [
     ["Nope == 1", 'Selector "Nope" is not valid'],
     ["Node.Nope.x == 1", 'Selector "Node.Nope" is not valid'],

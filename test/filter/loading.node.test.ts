@@ -22,7 +22,7 @@ const PROGRAM = `
   await loadPatterns();
   console.log(events.list("").map(({ Name }) => Name).join());`;
 
-test("until the regex engine is loaded, a pattern gives no answer and events wait in order", async () => {
+test("while the regex engine is loading, matching a pattern throws, and user events are queued in order", async () => {
   const cwd = new URL("../../", import.meta.url);
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", PROGRAM], { cwd });
   assert.equal(stdout, "mine,all\n");

@@ -91,7 +91,7 @@ test("network coordinates estimate the round trips of two distant datacenters", 
   );
 });
 
-test("coordinates give a large height to a central node that is far from all others", () => {
+test("network coordinates give a large height to a central node that is far from all others", () => {
   const radius = 100 * MS;
   const rtt = (i: number, j: number): number => {
     if (i === 0) return 2 * radius;
@@ -123,7 +123,7 @@ test("network coordinates approximate random round trips within an error bound",
   );
 });
 
-test("coordinates do not drift away as a whole", () => {
+test("network coordinates do not drift away as a whole", () => {
   const dist = 0.5;
   // Four corners of a square, whose centre is not the origin.
   const at = [

@@ -49,7 +49,7 @@ test("gossip's push-pull multiplier grows by one for each doubling above 32 memb
   }
 });
 
-test("a suspect's remaining time falls logarithmically from the maximum to the minimum", () => {
+test("gossip: a suspect's remaining time falls logarithmically from the maximum to the minimum", () => {
   const rows = [
     [0, 0, 30_000],
     [1, 2000, 14_000],
@@ -63,7 +63,7 @@ test("a suspect's remaining time falls logarithmically from the maximum to the m
   }
 });
 
-test("only confirmations from new members shorten a suspicion timer", () => {
+test("gossip: only confirmations from new members shorten a suspicion timer", () => {
   const rows: [string[], number][] = [
     [[], 2000],
     [["me", "foo"], 1250],
@@ -86,7 +86,7 @@ test("only confirmations from new members shorten a suspicion timer", () => {
   assert.equal(one.deadlineMs, 1500, "and does");
 });
 
-test("a suspicion timer counts a late confirmation from its start, and does not count stalls", () => {
+test("a late confirmation shortens a suspicion as if from its start, and a local stall extends it", () => {
   const suspicion = new Suspicion("me", 3, 500, 2000, 0);
   suspicion.confirm("foo", 1000);
   assert.equal(suspicion.deadlineMs, 1250);
@@ -101,7 +101,7 @@ test("a suspicion timer counts a late confirmation from its start, and does not 
   assert.equal(patient.deadlineMs, 1600, "no confirmation puts it off");
 });
 
-test("a member's health score stays in [0, max - 1], and scales its timeouts by score + 1", () => {
+test("gossip: a member's health score stays in [0, max - 1], and scales its timeouts by score + 1", () => {
   const awareness = new Awareness(8);
   assert.equal(awareness.scaleMs(1000), 1000);
   awareness.apply(10);
@@ -159,7 +159,7 @@ test("gossip's logarithms are exact at whole powers, unlike Math.log10 on some e
   }
 });
 
-test("no input of gossip's logarithms is so near a boundary that engines could round it differently", () => {
+test("gossip's logarithms are far enough from rounding boundaries to be equal on every engine", () => {
   for (let n = 2; n <= 100_000; n += 1) {
     const billionths = Math.log10(n) * 1e9;
     // Values are rounded to 10^-9, then truncated to 10^-3. Engines could differ only just below a multiple.
@@ -184,7 +184,7 @@ test("a Lamport clock gives times that are later than any it has seen", () => {
   assert.deepEqual([clock.next(), clock.time], [42, 43]);
 });
 
-test("every incarnation number has a later one", () => {
+test("incarnation numbers wrap around, so a higher one always exists", () => {
   const last = 2 ** 48 - 1;
   for (const [a, b] of [
     [1, 2],

@@ -34,7 +34,7 @@ test("the member table's counts follow every change of a member's state", () => 
   assert.deepEqual([table.size, table.reachable, table.suspects], [3, 2, 0]);
 });
 
-test("a suspect member counts as alive, a dead member as failed, and both may be leaving", () => {
+test("gossip: a suspect member counts as alive, a dead member as failed, and both may be leaving", () => {
   const table = tableOf("alive", "suspect", "dead", "left");
   assert.deepEqual(table.all.map(statusOf), ["alive", "alive", "failed", "left"]);
   for (const member of table.all) member.leaving = true;

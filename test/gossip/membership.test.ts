@@ -35,7 +35,7 @@ function until(network: Network, ms: number, isDone: () => boolean, what: string
   assert.ok(network.runUntil(network.now + ms, isDone), what);
 }
 
-test("a gossip member that is alone has nothing to do", () => {
+test("a gossip member without peers sets no timer", () => {
   const network = new Pool({ seed: 1 });
   const host = network.add("a");
   assert.equal(host.gossip.deadline, null);
@@ -43,7 +43,7 @@ test("a gossip member that is alone has nothing to do", () => {
   assert.deepEqual(host.gossip.counts, { alive: 1, leaving: 0, left: 0, failed: 0 });
 });
 
-test("a join reports the outcome for each address, and skips the member's own address", () => {
+test("gossip: a join reports the outcome for each address, and skips the member's own address", () => {
   const network = new Pool({ seed: 1, refuses: true });
   const [a, b] = [network.add("a"), network.add("b")];
   join(network, b, "a:8301", "nobody:8301", "b:8301");
@@ -90,7 +90,7 @@ test("leaving the gossip pool completes after a timeout if nobody answers", () =
   assert.notEqual(status(m0, "m1"), "left");
 });
 
-test("a member that left can rejoin", () => {
+test("gossip: a member that left can rejoin", () => {
   const network = settled(3);
   const [m0, m1] = network.hosts as [Host, Host];
   network.step(m1, { type: "leave" });
@@ -128,7 +128,7 @@ test("force-leave: a failed member is marked as left everywhere, and prune remov
   );
 });
 
-test("a live member refutes a force-leave", () => {
+test("gossip: a live member refutes a force-leave", () => {
   const network = settled(3);
   const [m0, m1] = network.hosts as [Host, Host];
   network.step(m0, { type: "force-leave", ref: 1, name: "m1", prune: true });
@@ -157,7 +157,7 @@ test("force-leave: a member that is alive across a partition stays when the part
   );
 });
 
-test("failed and left members are removed after their respective timeouts", () => {
+test("gossip: failed and left members are removed after their respective timeouts", () => {
   const timings = { reconnectTimeoutMs: 600_000, tombstoneTimeoutMs: 300_000 };
   const network = new Pool({ seed: 1, timings });
   const change: Partial<GossipOptions> = { reconnectTimeoutTag: "rc_tm" };
@@ -192,7 +192,7 @@ test("failed and left members are removed after their respective timeouts", () =
   assert.equal(a.gossip.deadline, null, "alone again");
 });
 
-test("a failed member that restarts without joining is found again", () => {
+test("gossip: a failed member that restarts without joining is found again", () => {
   const network = settled(3);
   network.kill(network.host("m2"));
   until(network, 60_000, () => network.host("m0").gossip.counts.failed === 1, "failed");
@@ -202,7 +202,7 @@ test("a failed member that restarts without joining is found again", () => {
   until(network, 120_000, () => isConverged(network, 3), "found");
 });
 
-test("a member that restarts on another address reclaims its name after being dead for a while", () => {
+test("gossip: a member that restarts on another address reclaims its name after being dead for a while", () => {
   const network = settled(3);
   const m0 = network.host("m0");
   network.kill(network.host("m2"));
@@ -219,7 +219,7 @@ test("a member that restarts on another address reclaims its name after being de
   assert.ok(network.now - failedMs >= 30_000);
 });
 
-test("all members find a member that restarts on a new address, even if some still have the old one", () => {
+test("gossip: all members find a member that restarts on a new address, even if some still have the old one", () => {
   const network = settled(3);
   network.kill(network.host("m1"));
   // A member that never knew it accepts it immediately.
@@ -231,7 +231,7 @@ test("all members find a member that restarts on a new address, even if some sti
   until(network, 180_000, () => addresses().every((address) => address === "moved:8301"), "all have the new address");
 });
 
-test("a name conflict is reported, and the newer member must leave", () => {
+test("gossip: a name conflict is reported, and the newer member must leave", () => {
   const network = settled(5);
   const second = network.add("m1", { address: "second:8301" });
   join(network, second, "m0:8301");
@@ -251,7 +251,7 @@ test("a name conflict is reported, and the newer member must leave", () => {
   assert.equal(network.host("m1").effects.filter(({ type }) => type === "name-lost").length, 0);
 });
 
-test("a member can refute any claim about it, however high the incarnation", () => {
+test("gossip: a member can refute any claim about it, however high the incarnation", () => {
   for (const incarnation of [2 ** 47, 2 ** 48 - 1, 2 ** 48]) {
     const network = settled(4);
     const updates = [{ type: "dead", name: "m3", incarnation, from: "m1" }] as const;
@@ -262,7 +262,7 @@ test("a member can refute any claim about it, however high the incarnation", () 
   }
 });
 
-test("no event or intent has a Lamport time so high that later ones are blocked", () => {
+test("a gossip message with a huge Lamport time does not block later events or a force-leave", () => {
   const network = settled(4);
   for (const time of [2 ** 48, 2 ** 32]) {
     const updates = [
@@ -287,7 +287,7 @@ test("no event or intent has a Lamport time so high that later ones are blocked"
   assert.equal(status(network.host("m0"), "m3"), "left");
 });
 
-test("a member's new tags reach everyone, with a new incarnation", () => {
+test("gossip: a member's new tags reach everyone, with a new incarnation", () => {
   const network = settled(4);
   const m1 = network.host("m1");
   network.step(m1, { type: "tags", ref: 1, tags: { role: "db" } });
@@ -312,7 +312,7 @@ const RULES: MergeRule[] = [
   { type: "unique", tag: "id", message: "Member '{name}' has the id {value} of '{other}'" },
 ];
 
-test("a member that breaks a rule for joining the pool is refused with the reason", () => {
+test("gossip: a member that breaks a rule for joining the pool is refused with the reason", () => {
   const rows: [Record<string, string>, string][] = [
     [{ dc: "dc2", id: "2" }, "Member 'b' part of wrong datacenter 'dc2'"],
     [{ id: "2" }, "Member 'b' part of wrong datacenter ''"],
@@ -335,7 +335,7 @@ test("a member that breaks a rule for joining the pool is refused with the reaso
   }
 });
 
-test("a large pool is joined without comparing each of its members with every other one", () => {
+test("gossip: a large pool is joined without comparing each of its members with every other one", () => {
   const count = 500;
   let reads = 0;
   const members = Array.from({ length: count }, (_, at) => {
@@ -366,7 +366,7 @@ test("a large pool is joined without comparing each of its members with every ot
   assert.ok(reads < 20 * count, `${reads} looks at ${count} ids`);
 });
 
-test("a member that joins the wrong pool adds none of that pool's members", () => {
+test("gossip: a member that joins the wrong pool adds none of that pool's members", () => {
   const network = new Pool({ seed: 1 });
   network.add("a", { tags: { dc: "dc2" } });
   const b = network.add("b", { tags: { dc: "dc1" }, mergeRules: RULES });
@@ -433,7 +433,7 @@ test("gossip members with incompatible versions do not join each other", () => {
   assert.equal(a.gossip.counts.alive, 1);
 });
 
-test("a user event is delivered once everywhere, but not to a later joiner that ignores old ones", () => {
+test("a user event reaches every member once, except a later joiner that ignores old events", () => {
   const network = settled(6);
   const m1 = network.host("m1");
   network.step(m1, { type: "user-event", ref: 1, name: "deploy", payload: utf8("v2"), coalesce: false });
@@ -461,7 +461,7 @@ test("a user event is delivered once everywhere, but not to a later joiner that 
   assert.equal(count(m1), 3, "the Lamport clock of one that came later is not behind");
 });
 
-test("a leaf member is known to all members and learns of all, although it cannot be called", () => {
+test("a leaf member, which accepts no calls, still learns of all members and is known to them", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -548,7 +548,7 @@ test("a leaf member that dies together with its anchor is declared dead too", ()
   until(network, 60_000, () => network.hosts.every((host) => !host.isUp || host.gossip.counts.failed === 2), "both");
 });
 
-test("of two leaves with the same name, the newer one must leave", () => {
+test("gossip: of two leaves with the same name, the newer one must leave", () => {
   const network = settled(4);
   const leaves = ["m1", "m2"].map((anchor, at) => {
     const leaf = network.add("leaf", { address: "", tags: { id: String(at) } });

@@ -54,7 +54,7 @@ test("gossip: a message is filled up to its budget, and holds at least one updat
   assert.equal(taken.length, 10, "one that does not fit leaves room to the others");
 });
 
-test("gossip: an update is done after enough acknowledgements, and is not resent while enough are in flight", () => {
+test("gossip: an update leaves the queue after enough acknowledgements, and is not resent while enough are pending", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   const [first, second] = [queue.take(1000, 2), queue.take(1000, 2)];
@@ -79,7 +79,7 @@ test("gossip: acknowledgements of a replaced update change nothing", () => {
   assert.equal(queue.size, 1);
 });
 
-test("gossip: when the pool shrinks, updates that now have enough acknowledgements are done", () => {
+test("gossip: when the pool shrinks, updates that now have enough acknowledgements leave the queue", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   for (let times = 0; times < 3; times += 1) queue.acknowledge(queue.take(1000, 8), 8);
@@ -87,7 +87,7 @@ test("gossip: when the pool shrinks, updates that now have enough acknowledgemen
   assert.equal(queue.size, 0);
 });
 
-test("gossip: answers carry updates in rotation, and these do not count as sent", () => {
+test("gossip: replies carry the queued updates in rotation, without counting them as sent", () => {
   const queue = new UpdateQueue(100);
   for (let time = 1; time < 5; time += 1) queue.put(event("s", time));
   const budget = 2 * updateSize(event("s", 1));

@@ -46,7 +46,7 @@ test("a caller with many requests gets no more event loop turns than one with a 
   assert.deepEqual(done, { greedy: 500, modest: 500 });
 });
 
-test("work stops when its client is gone, and shared work goes on for the others", async () => {
+test("long work stops when its client disconnects, but shared work continues for the other clients", async () => {
   const { turns, timers, done, work, turn } = setUp();
   const shared = new SharedWork(work("a", 250));
   let leave;
@@ -60,7 +60,7 @@ test("work stops when its client is gone, and shared work goes on for the others
   assert.deepEqual([await result, done], ["a", { a: 250 }]);
 });
 
-test("an error reaches everybody who shares the work, and no other job", async () => {
+test("an error in shared work reaches every caller that shares it, and no other job", async () => {
   const { turns, work, turn } = setUp();
   const shared = new SharedWork(
     (function* failing() {

@@ -25,7 +25,7 @@ test("timers fire in order of time, and equal ones in the order they were set", 
   assert.equal(clock.wakeTime, null);
 });
 
-test("a cancelled timer does not fire, and the platform is no longer asked to wake for it", () => {
+test("a cancelled timer does not fire, and no longer wakes the platform", () => {
   const { clock, timers } = setUp();
   const timer = timers.after(10, () => assert.fail("fired"));
   timers.after(30, () => {});
@@ -45,7 +45,7 @@ test("a timer cancelled by another that is due in the same wake-up does not fire
   assert.equal(timers.pending, 0);
 });
 
-test("a timer set for now while firing waits for the next wake-up", () => {
+test("a timer that is set for the current time from inside a timer fires at the next wake-up", () => {
   const { clock, timers } = setUp();
   let count = 0;
   const again = (): void => {
@@ -93,7 +93,7 @@ test("random timers and cancellations fire as a sorted list would", () => {
   }
 });
 
-test("the platform's alarm, if it has one, is set only for the earliest lasting timer", () => {
+test("the platform's alarm is set for the earliest timer that must survive a sleep, and for no other", () => {
   const alarms: (number | null)[] = [];
   const clock = new VirtualClock();
   const timers = new Timers({

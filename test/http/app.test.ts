@@ -16,7 +16,7 @@ async function start(options: TestAgentOptions = {}): Promise<TestAgent> {
   return agent;
 }
 
-test("an unknown route gets 404 without the API's headers, and the root says that there is no page", async () => {
+test("an unknown route gets a plain 404, and / says so if the web page is turned off", async () => {
   const { fetch } = await start({ settings: { ui_config: { enabled: false } } });
   const cases: readonly [string, number, string][] = [
     ["/v1/nothing/here", 404, "Invalid URL path: not a recognized HTTP API endpoint\n"],

@@ -31,13 +31,13 @@ const forms: readonly [string, string][] = [
 ];
 
 for (const [sent, wanted] of forms) {
-  test(`the path of ${sent} is ${wanted}`, () => {
+  test(`HTTP: the path of ${sent} is ${wanted}`, () => {
     assert.equal(canonicalTarget(sent, false), wanted);
     assert.equal(canonicalTarget(wanted, false), wanted, "once is enough");
   });
 
   if (!/[\u0080-\u00ff]/.test(sent) && sent.startsWith("/")) {
-    test(`the path of ${sent} is the same after the WHATWG URL parser has handled it`, () => {
+    test(`HTTP: the path of ${sent} is the same after the WHATWG URL parser has handled it`, () => {
       const { target } = new WebRequest(new Request(`http://127.0.0.1:8500${sent}`));
       assert.equal(canonicalTarget(target, false), wanted);
     });
@@ -62,7 +62,7 @@ const refused: readonly string[] = [
 ];
 
 for (const sent of refused) {
-  test(`the path of ${JSON.stringify(sent)} is refused`, () => {
+  test(`HTTP: the path of ${JSON.stringify(sent)} is refused`, () => {
     assert.throws(
       () => canonicalTarget(sent, false),
       (error) => error instanceof OperationalError && error.code === "invalid-request",
@@ -75,7 +75,7 @@ test("a setting allows unprintable characters in a path, except control characte
   assert.throws(() => canonicalTarget("/v1/kv/%0A", true), OperationalError);
 });
 
-test("double slashes cause a redirect in the path, but not in the query", () => {
+test("HTTP: double slashes cause a redirect in the path, but not in the query", () => {
   assert.equal(collapsedTarget("/v1//kv///a?x=//"), "/v1/kv/a?x=//");
   assert.equal(collapsedTarget("/v1/kv/a?x=//"), null);
 });
@@ -85,7 +85,7 @@ test("a logged request target has no secrets", () => {
   assert.equal(redacted("/v1/kv/token=a?raw"), "/v1/kv/token=a?raw");
 });
 
-test("a long path of any kind is checked in linear time", () => {
+test("HTTP: a long path of any kind is checked in linear time", () => {
   const started = performance.now();
   for (const part of ["/a", "/.", "/%2e%2e", "/-!"]) canonicalTarget(part.repeat(50_000), false);
   canonicalTarget(`${"/a".repeat(50_000)}/..`, false);

@@ -28,7 +28,7 @@ test("a check definition that Go clients could not decode is refused", async () 
   assert.deepEqual((await agent.fetch("GET", "/v1/health/node/n")).json(), []);
 });
 
-test("in a Go client's registration, zero weights become 1, and the definition sets the check's type", async () => {
+test("in a Go client's registration, zero weights become 1, and the check's type comes from its definition", async () => {
   const Service = { ID: "s", Service: "s", Weights: { Passing: 0, Warning: 0 } };
   const Check = {
     Node: "",
@@ -209,7 +209,7 @@ test("a proxy is accepted in both spellings, and shown with Consul's field names
   });
 });
 
-test("a peer's record is refused, because it would be stored as a local one", async () => {
+test("a registration for a cluster peer is refused, because it would be stored as a local one", async () => {
   const node = { Node: "n", Address: "10.0.0.1" };
   const PeerName = "east";
   for (const [path, body] of [

@@ -8,7 +8,7 @@ import { core, routesOf, withRest } from "../../src/http/core-api.ts";
 const first = [core, ...features];
 const rest = (await withRest(first)).filter((api) => !first.includes(api));
 
-test("routes that are loaded at the start neither hide nor are changed by routes loaded later", () => {
+test("routes that load on demand do not overlap with the routes that load at the start", () => {
   const pathsOf = (apis: typeof rest): string[] =>
     routesOf(apis).flatMap(({ path }) => (path === "/v1/watch" ? [] : path));
   const finder = (paths: string[]) => routerOf(new Map(paths.map((path) => [path, path])));

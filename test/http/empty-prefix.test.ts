@@ -46,7 +46,7 @@ test("a blocking query on an empty prefix wakes only for writes under it or in i
   assert.deepEqual(top, [200]);
 });
 
-test("a write does not wake many queries that wait on empty prefixes in its folder", async () => {
+test("a write wakes only its own query when a hundred queries wait on empty prefixes in one folder", async () => {
   const ended = await park(Array.from({ length: 100 }, (_, at) => `/v1/kv/config/${at}/?recurse`));
   await put("config/7/a");
   await agent.advance(10);

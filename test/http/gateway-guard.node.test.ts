@@ -79,7 +79,7 @@ test("the gateway obeys its own limits on sizes, not the sender's", async (t) =>
   );
 });
 
-test("a decoy in an ignored field does not bypass block_endpoints", () => {
+test("a gateway call cannot bypass block_endpoints by naming an allowed key in an unused field", () => {
   const guard = gatewayGuard(
     testConfig({ settings: { http_config: { block_endpoints: ["/v1/kv/secret"] } } }),
     features,

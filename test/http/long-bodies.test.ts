@@ -7,7 +7,7 @@ import { startTestAgent } from "../support/agent.ts";
 
 const many = (length, each) => Array.from({ length }, (_, at) => each(at));
 
-test("nested loops resume where they paused, and no step exceeds its item limit", () => {
+test("nested loops that run in steps resume where they paused, and no step exceeds its item limit", () => {
   const rows = many(20, (row) => many(row, (at) => `${row}.${at}`));
   const seen = [];
   const work = inSteps(() => mapInSteps(rows, (row) => mapInSteps(row, (item) => (seen.push(item), item))), 7);

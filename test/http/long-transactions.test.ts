@@ -59,7 +59,7 @@ describe("a transaction with large trees", () => {
   });
 });
 
-test("a transaction whose trees are too large is refused before it writes, and hidden keys do not count", async (t) => {
+test("a writing transaction that would return over 32 MiB of visible keys is refused, and writes nothing", async (t) => {
   const { agent, limited } = await filled(1024);
   t.after(() => agent.stop());
   for (let at = 0; at < 17; at++) await manage(agent, "PUT", `kv/big/${at}`, "x".repeat(512 * 1024));

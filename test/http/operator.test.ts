@@ -116,7 +116,7 @@ test("the autopilot settings in config files apply only to a new cluster", async
   assert.equal((await agent.fetch("GET", AUTOPILOT)).json().MaxTrailingLogs, 7);
 });
 
-test("autopilot's Enterprise settings are stored, and only a write of a value raises the level", async () => {
+test("autopilot's Enterprise settings are stored, and the cluster's level rises only when one is set", async () => {
   const level = () => agent.agent.server.state.level;
   const before = level();
   const body = { MaxTrailingLogs: 9, RedundancyZoneTag: "z", UpgradeVersionTag: "v", DisableUpgradeMigration: true };

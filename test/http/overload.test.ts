@@ -68,7 +68,7 @@ test("too many large reads get 429, except the agent's own, and disconnects free
     assert.equal((await send(513).reply).status, 200);
   }));
 
-test("watchers that share an answer are never refused", () =>
+test("blocking queries that share one answer never get 429", () =>
   withKeys(async (agent) => {
     const index = (await agent.fetch("GET", "/v1/kv/?keys")).header("x-consul-index");
     const watching = times(1100, () => agent.running.fetch(new Request(`http://127.0.0.1/v1/kv/?keys&index=${index}`)));

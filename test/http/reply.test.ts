@@ -13,7 +13,7 @@ test("each response of a shared reply has its own headers", async () => {
   assert.deepEqual([second.status, await second.text()], [404, "none"]);
 });
 
-test("a cached reply frees its large body after a delay, and keeps it once it is needed again", () => {
+test("a cached reply frees its large body after a delay, and keeps it after it has to be encoded again", () => {
   const text = "é".repeat(70_000);
   const timers: (() => void)[] = [];
   let encoded = 0;

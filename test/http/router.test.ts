@@ -14,7 +14,7 @@ test("the HTTP router prefers an exact path, and then the longest wildcard", () 
   assert.equal(find("/kvx"), undefined);
 });
 
-test("a wildcard route needs its slash only if it overlaps with another route", () => {
+test("a wildcard route also matches without its trailing slash, unless it overlaps with another route", () => {
   assert.equal(find("/kv"), "/kv/*");
   assert.equal(find("/role"), undefined);
   assert.equal(find("/role/name"), "/role/*");

@@ -132,7 +132,7 @@ test("a watch resumes from its last ID, given by the header or ?since, without r
   await quiet.close();
 });
 
-test("resuming a watch after reaped deletions sends `compacted`, then the state", async () => {
+test("a watch that resumes after its deletions were reaped gets `compacted`, then the whole state", async () => {
   const events = await Events.open("kv/?recurse");
   await put("a", "1");
   await put("b", "1");
@@ -150,7 +150,7 @@ test("resuming a watch after reaped deletions sends `compacted`, then the state"
   await again.close();
 });
 
-test("a watcher of a quiet prefix stays current through progress events, and is never compacted", async () => {
+test("a watch of an unchanged prefix gets progress events, and never has to fetch the state again", async () => {
   const events = await Events.open("kv/quiet/?recurse");
   const first = await events.next();
   let last = first.Index;
@@ -251,7 +251,7 @@ test("a service watch sends its instances, then additions, failures and removals
   await late.close();
 });
 
-test("a list with many watchers is diffed once, not once per watcher", async (t) => {
+test("a watched list is compared with its previous version once, however many watchers it has", async (t) => {
   const register = (count: number, Port: number): Promise<unknown[]> =>
     Promise.all(
       Array.from({ length: count }, (_, at) =>
@@ -323,7 +323,7 @@ test("an invalid watch is refused with the reason", async () => {
   assert.equal((await agent.fetch("GET", "/v1/watch/status/leader")).status, 404);
 });
 
-test("a watcher that disconnects leaves nothing behind", async () => {
+test("a watcher that disconnects leaves no timer behind", async () => {
   const waiting = (): unknown => agent.agent.timers.pending;
   await put("a", "1");
   const before = waiting();
@@ -349,7 +349,7 @@ async function keysAfterCompacted(events: Events): Promise<string[]> {
   return parts.flatMap(({ Changes }) => Changes.map(({ Key }) => Key));
 }
 
-test("a watch sends 8 MiB of changed keys as a change, but one byte more as `compacted` and the state", async () => {
+test("a watch sends up to 8 MiB of changed keys as one change, and sends the whole state if there is more", async () => {
   const keys = [..."0123456789abcdef"].map((name) => `a/${name}`);
   await put("a/old", "unchanged");
   const events = await Events.open("kv/a/?recurse");

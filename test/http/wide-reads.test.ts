@@ -76,7 +76,7 @@ for (const [turnRows, how] of [
     });
     after(() => Promise.all([atOnce.agent.stop(), inTurns.agent.stop()]));
 
-    test(`an answer that is ${how} equals the one that is made at once, for every token`, async () => {
+    test(`a long answer that is ${how} equals the same answer built in one step, for every token`, async () => {
       for (const path of PATHS)
         for (const tokenOf of [() => ROOT, ({ limited }) => limited, () => "", () => ROOT]) {
           const expected = await seen(atOnce.agent, path, tokenOf(atOnce));

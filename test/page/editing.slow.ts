@@ -191,7 +191,7 @@ test("web page: stored text is escaped, secrets are hidden, and ?look is read-on
   assert.deepEqual(await visitor.page.locator(".head button").allInnerTexts(), ["Copy value"]);
 });
 
-test("web page: no row moves under the pointer, and a hidden tab closes its stream", async () => {
+test("web page: rows do not move while the pointer is over them, and a hidden tab closes its stream", async () => {
   await fail("first");
   await using visitor = await open("now");
   const { page } = visitor;

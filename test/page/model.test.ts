@@ -70,7 +70,7 @@ test("web page: problems are grouped by output, with outages first and maintenan
   );
 });
 
-test("web page: a failure's hint is the last related change in the minute before it", () => {
+test("web page: a failure shows the last related change from the minute before it as a hint", () => {
   const failing = check("a", "web", "critical");
   const catalog = build(failing).read();
   const history = new History();

@@ -65,7 +65,7 @@ for (const [change, expected] of [
   [{ kind: "remove", id: "c" }, "a b"],
   [{ kind: "remove", id: "x" }, null],
 ] as [ConfigurationChange, string | null][]) {
-  test(`${change.kind} ${change.id || "an empty ID"} on "a b (c)" gives ${expected ?? "no change"}`, () => {
+  test(`Raft: ${change.kind} of ${change.id || "an empty ID"} in the configuration "a b (c)" gives ${expected ?? "no change"}`, () => {
     const next = applyChange(three, change);
     assert.equal(next === null ? null : printConfiguration(next), expected);
   });

@@ -48,7 +48,7 @@ test("Raft durability: a vote in the current term is also persisted", () => {
   assert.deepEqual(only(effects, "persist")[0]?.hardState, { term: 2, vote: "b" });
 });
 
-test("full disk: a sole voter keeps entries that it has sent, and leads a new term", () => {
+test("Raft: a sole voter with a full disk keeps the entries that it has sent, and leads again in a new term", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["b"]) });
   const { raft } = machine;
   machine.from("b", ok(2, { term: raft.term }));
@@ -83,7 +83,7 @@ test("hashicorp/raft #695: an acknowledgement carries the term in which the entr
   assert.equal(machine.raft.stableIndex, 2);
 });
 
-test("a Raft server that hears a leader ignores a candidate's request and term", () => {
+test("a Raft follower ignores a candidate's request and term while it hears from a leader", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.now += 49;
@@ -93,7 +93,7 @@ test("a Raft server that hears a leader ignores a candidate's request and term",
   assert.equal(sent(machine.from("c", voteFor(9))).length, 1);
 });
 
-test("a Raft leader ignores candidates only while it hears a majority", () => {
+test("a Raft leader ignores candidates only while it hears from a majority", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -104,14 +104,14 @@ test("a Raft leader ignores candidates only while it hears a majority", () => {
   assert.deepEqual([machine.raft.role, machine.raft.term], ["follower", 9]);
 });
 
-test("a Raft server that hears a leader still answers a vote request for a leadership transfer", () => {
+test("a Raft follower that hears from a leader still answers a vote request for a leadership transfer", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   assert.equal(sent(machine.from("c", voteFor(3, true))).length, 1);
   assert.equal(machine.raft.term, 3);
 });
 
-test("a follower honours a lease that is longer than its own election timeout", () => {
+test("Raft: a follower honours a lease that is longer than its own election timeout", () => {
   const machine = new Machine();
   machine.from("b", append({ leaseMs: 180 }));
   machine.now += 199;
@@ -124,7 +124,7 @@ test("a follower honours a lease that is longer than its own election timeout", 
   assert.equal(machine.raft.term, 9);
 });
 
-test("a lease starts with its heartbeat round, and lasts only while a majority responds", () => {
+test("Raft: a lease starts with its heartbeat round, and lasts only while a majority responds", () => {
   const machine = new Machine();
   machine.lead("b");
   const electedMs = machine.now;
@@ -141,7 +141,7 @@ test("a lease starts with its heartbeat round, and lasts only while a majority r
   assert.equal(machine.raft.canReadLocally(electedMs + 50), false);
 });
 
-test("with a lease of 0, every read needs a majority", () => {
+test("Raft: with a lease of 0, every read needs a majority", () => {
   const machine = new Machine({ timings: { leaseMs: 0 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -150,7 +150,7 @@ test("with a lease of 0, every read needs a majority", () => {
   assert.equal(only(machine.from("b", ok(2, { round: 2 })), "read-ready").length, 1);
 });
 
-test("a new leader waits for the old leader's lease to expire, except after a transfer", () => {
+test("Raft: a new leader waits for the old leader's lease to expire, except after a transfer", () => {
   // A normal election already outlasts the promise. Here the clock stops exactly when the promise expires.
   const machine = new Machine();
   machine.from("b", append({ leaseMs: 90 }));
@@ -199,7 +199,7 @@ test("read index: a follower fails a read at once, and names its leader", () => 
   assert.deepEqual(machine.step({ type: "read-index", ref: 1 }), [{ type: "read-failed", refs: [1], leader: "b" }]);
 });
 
-test("read index: confirming and waiting reads fail when the leader steps down", () => {
+test("read index: all pending reads fail when the leader steps down", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -209,7 +209,7 @@ test("read index: confirming and waiting reads fail when the leader steps down",
   assert.deepEqual(only(effects, "read-failed"), [{ type: "read-failed", refs: [1, 2], leader: null }]);
 });
 
-test("membership changes run one at a time, and only after the leader commits in its term", () => {
+test("Raft: membership changes run one at a time, and only after the leader commits in its term", () => {
   const machine = new Machine();
   machine.lead("b");
   const add = { type: "change", ref: 1, change: { kind: "add", id: "d", address: "d" } } as const;
@@ -339,7 +339,7 @@ test("Raft: a membership change keeps the count of uncommitted bytes correct", (
   assert.equal(only(machine.propose("x"), "rejected")[0]?.reason, "overloaded");
 });
 
-test("a stalled follower handles queued messages before it starts an election", () => {
+test("Raft: a stalled follower handles queued messages before it starts an election", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.now = machine.raft.deadline! + 500;
@@ -355,7 +355,7 @@ test("a stalled follower handles queued messages before it starts an election", 
   assert.equal(machine.raft.role, "pre-candidate");
 });
 
-test("a clock that goes backwards counts as no elapsed time", () => {
+test("Raft: a clock that goes backwards counts as no elapsed time", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   const { deadline } = machine.raft;
@@ -364,7 +364,7 @@ test("a clock that goes backwards counts as no elapsed time", () => {
   assert.equal(machine.raft.deadline, deadline);
 });
 
-test("last contact is the time since the leader was last heard", () => {
+test("Raft: last contact is the time since the leader was last heard", () => {
   const machine = new Machine();
   assert.equal(machine.raft.lastContact(machine.now), Infinity);
   machine.from("b", append({}));
@@ -374,7 +374,7 @@ test("last contact is the time since the leader was last heard", () => {
   assert.equal(leader.raft.lastContact(leader.now + 7), 0);
 });
 
-test("a sole voter with a disk slower than its timers becomes leader in one term", () => {
+test("Raft: a sole voter with a disk slower than its timers becomes leader in one term", () => {
   const a = new Machine({ configuration: configurationOf(["a"], ["b"]), terms: [1, 2] });
   const slow = new Machine({ configuration: configurationOf(["a"], ["b"]), terms: [1, 2], writes: false });
   assert.equal(a.raft.role, "leader");
@@ -387,7 +387,7 @@ test("a sole voter with a disk slower than its timers becomes leader in one term
   assert.equal(slow.raft.role, "leader");
 });
 
-test("a long log is applied in batches, and lease reads wait for the last batch", () => {
+test("Raft: a long log is applied in batches, and lease reads wait for the last batch", () => {
   const machine = new Machine({ terms: [1, 1, 1, 1, 1], limits: { maxEntriesPerCommit: 2 } });
   machine.lead("b");
   const indexes = (effects: RaftEffect[]): number[] =>

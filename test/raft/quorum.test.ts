@@ -47,7 +47,7 @@ for (const [granted, refused, result] of [
   ["abcxyz", "de", "won"],
   ["abxyz", "", "pending"],
 ] as const) {
-  test(`an election of five with ${granted || "nobody"} for and ${refused || "nobody"} against is ${result}`, () => {
+  test(`Raft: an election of five with ${granted || "nobody"} for and ${refused || "nobody"} against is ${result}`, () => {
     const tally = new VoteTally();
     for (const id of granted) tally.record(id, true);
     for (const id of refused) tally.record(id, false);

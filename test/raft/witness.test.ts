@@ -50,7 +50,7 @@ test("a witness can vote right after a start, since no lease depends on it", () 
   assert.equal(w.raft.deadline, null);
 });
 
-test("a witness does not vote while it hears a leader", () => {
+test("a witness does not vote while it hears from a leader", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
   w.from("a", append({ prevIndex: 2, prevTerm: 2 }));
   w.now += T - 1;
@@ -88,7 +88,7 @@ test("entries committed with only the witness survive the loss of the leader", (
   assert.equal(group.member("w").raft.role, "follower");
 });
 
-test("a server that knows it is behind still asks witnesses for a vote, even non-voting ones", () => {
+test("a server whose log is behind still asks the witness for a vote, even if the witness is a non-voter", () => {
   const b = new Machine({ id: "b", configuration: configurationOf(["a", "b"], ["w"]) });
   b.from("a", append({ prevIndex: 9, prevTerm: 2, commit: 9 }));
   let said: ReturnType<typeof sent> = [];
@@ -149,7 +149,7 @@ test("while all servers respond, the leader rarely contacts the witness", () => 
   assert.equal(told, 1);
 });
 
-test("the leader uses the witness before a silent server forces it to step down", () => {
+test("the leader turns to the witness soon enough to stay in office when the other server stops responding", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   let beats = 1;

@@ -171,7 +171,7 @@ test("the replicator can be told to stop waiting, to stop altogether and to star
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("a replicator that may rest queries again only on request or after a failure", () => {
+test("a replicator in resting mode queries again only when it is told to, or after a failure", () => {
   const play = new Play({ ...TIMINGS, rests: true });
   play.step({ type: "start" }).answer(1, 2).written([1, 2]).answer(1, 2);
   assert.equal(play.machine.deadline, null);

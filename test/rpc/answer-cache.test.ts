@@ -94,7 +94,7 @@ test("answer cache: an answer ages while the servers are unreachable, and is fre
   assert.equal(await setting.told("a"), 0);
 });
 
-test("answer cache: a blocking query returns on timeout, on an unknown index and on stop", async () => {
+test("answer cache: a blocking query returns when its wait ends, when its index is unknown, or when the agent stops", async () => {
   const setting = new Setting();
   await setting.ask("a");
   const waits = (index: number): { ms: number | null } => {
@@ -169,7 +169,7 @@ test("answer cache: a cached answer that grows counts at its new size", async ()
   assert.ok(setting.cache.size <= 21, `${setting.cache.size}`);
 });
 
-test("answer cache: slow servers fall back to the cached answer, and a refusal evicts it", async () => {
+test("answer cache: the cached answer is used if the servers are slow, and is evicted if they refuse the query", async () => {
   const setting = new Setting(false);
   await setting.ask("a");
   setting.slownessMs = 20_000;

@@ -65,7 +65,7 @@ test("remote datacenter: a live member is preferred to a failed member that stil
   assert.equal((await servers.choose()).id, "s1", "its own answer is worth more than the pool's word");
 });
 
-test("remote datacenter: an earlier failure does not abort a request that was sent later", async () => {
+test("remote datacenter: a server's earlier failure does not abort a request that was sent to it later", async () => {
   const { servers, state } = makeServers([server("s1", true)], () => false);
   const peer = (await servers.choose()) as Peer;
   servers.failed(peer, "connection refused");

@@ -24,7 +24,7 @@ test("request IDs are recognizable, and unique within and across processes", () 
     assert.equal(isRequestId(other), false, JSON.stringify(other));
 });
 
-test("write names are unique across processes, and point to the oldest pending write", () => {
+test("write IDs are unique across processes, and each says which earlier write is the oldest still pending", () => {
   const ids = source();
   const [first, second, third] = [ids.nameWrite(), ids.nameWrite(), ids.nameWrite()];
   assert.deepEqual(
@@ -55,7 +55,7 @@ test("write names are unique across processes, and point to the oldest pending w
     assert.equal(isWriteName(wrong), false, JSON.stringify(wrong));
 });
 
-test("a repeated command runs once and gets the same result, even while it is in flight", async () => {
+test("RPC: a repeated command runs once and gets the same result, even while it is in flight", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const id = source().next();
   let done = 0;
@@ -71,7 +71,7 @@ test("a repeated command runs once and gets the same result, even while it is in
   assert.deepEqual([done, outcomes.repeated], [1, 2]);
 });
 
-test("a refused command is refused again without being run", async () => {
+test("RPC: a refused command is refused again without being run", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const id = source().next();
   let done = 0;

@@ -45,7 +45,7 @@ test("writes from another datacenter do not fail while a server stops", async (t
   assert.deepEqual(await repliesDuringStop(cluster, cluster.leaderOf("dc2") as Node), ["true"]);
 });
 
-test("a write that cannot finish delays the stop by about three seconds", async (t) => {
+test("RPC: a write that cannot finish delays the stop by about three seconds", async (t) => {
   const cluster = await Cluster.start(3, options);
   t.after(() => cluster.stop());
   await cluster.untilLeader();

@@ -68,14 +68,14 @@ describe("long lists between agents", () => {
     cluster.doubling = 0;
   });
 
-  test("a write between two pages is not visible in the answer", async () => {
+  test("paged RPC: a write between two pages is not visible in the answer", async () => {
     const expected = await text(server!, "GET", "kv/k/?recurse");
     betweenPages(() => server!.fetch("PUT", "/v1/kv/k/99", "new"));
     assert.equal(await text(client!, "GET", "kv/k/?recurse"), expected);
     assert.notEqual(await text(server!, "GET", "kv/k/?recurse"), expected);
   });
 
-  test("a caller whose answer has expired repeats the query, and gets one whole answer", async () => {
+  test("paged RPC: a caller whose answer has expired repeats the query, and gets one whole answer", async () => {
     betweenPages(async () => {
       await server!.fetch("PUT", "/v1/kv/k/0", "new");
       await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 16_000, resolve));
@@ -84,7 +84,7 @@ describe("long lists between agents", () => {
     assert.equal(await text(client!, "PUT", "txn", tree), await text(server!, "PUT", "txn", tree));
   });
 
-  test("a key list waits for a slow reader, and fails if its pages are lost", async () => {
+  test("paged RPC: a key list waits for a slow reader, and fails if its pages are lost", async () => {
     const expected = await text(server!, "GET", "kv/k/?recurse");
     betweenPages(async () => {
       await server!.fetch("PUT", "/v1/kv/k/0", "newer");
@@ -99,7 +99,7 @@ describe("long lists between agents", () => {
     onCall = () => {};
   });
 
-  test("a caller on a released version gets the whole list in one reply", async () => {
+  test("paged RPC: a caller on a released version gets the whole list in one reply", async () => {
     const { value, more, index } = await call({ ...query, pages: undefined });
     assert.equal(more, undefined);
     assert.equal(index, (await call(query)).index);

@@ -189,7 +189,7 @@ test("malformed RPC: the number of partial snapshots from new senders is limited
   await agent.stop();
 });
 
-test("malformed RPC: the number of introductions under new names is limited", async () => {
+test("malformed RPC: a server accepts hello calls from at most 256 new names", async () => {
   await withAgent(async (agent) => {
     const codes = new Map<string | null, number>();
     for (let i = 0; i < 400; i += 1) {

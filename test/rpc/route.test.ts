@@ -18,7 +18,7 @@ import { Random } from "../../src/util/random.ts";
 import { VirtualTime } from "../agent/local/local-fixture.ts";
 import { testConfig } from "../support/agent.ts";
 
-test("a read times out if no server answers", async () => {
+test("RPC: a read times out if no server answers", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   let calls = 0;

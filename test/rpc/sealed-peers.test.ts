@@ -129,7 +129,7 @@ test("encrypted RPC: a replayed call is refused even after old calls from many o
   assert.equal(b.handled.length, 0);
 });
 
-test("encrypted RPC: a call that is overtaken by its own replay has an unknown outcome", async () => {
+test("encrypted RPC: if a replayed copy arrives first, the call runs once and its sender gets an unknown outcome", async () => {
   const { network, a, b } = await acquainted();
   network.onRequest = (bytes) => {
     void b.door(PATH, bytes, "203.0.113.9");
@@ -233,7 +233,7 @@ test("encrypted RPC: agents with different keys refuse each other, and both side
   assert.match(String(stranger.logs[0]?.fields.reason), /peer has no key that decrypts/);
 });
 
-test("encrypted RPC: refusals reveal nothing to a caller that guesses", async () => {
+test("encrypted RPC: a wrong key and a wrong authentication tag get the same refusal", async () => {
   const { network, b, sent } = await acquainted();
   const wrongTag = sent.slice();
   wrongTag[wrongTag.length - 1] = (wrongTag.at(-1) as number) ^ 1;
@@ -358,7 +358,7 @@ test("encrypted RPC: repeated refusals are logged only a few times, with a count
   assert.equal(b.refusals.count, 1101);
 });
 
-test("encrypted RPC: callers without a key use no memory, and the number of tracked peers is limited", async () => {
+test("encrypted RPC: no state is kept for callers without a key, and the number of tracked peers is limited", async () => {
   const { network, b, sent } = await acquainted();
   const before = b.seal.lives;
   for (let i = 0; i < 500; i += 1) {

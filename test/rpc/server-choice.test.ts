@@ -88,7 +88,7 @@ test("choosing a server: a slow server triggers pings to all servers, unless it 
   assert.equal((await servers.choose()).id, "c");
 });
 
-test("choosing a server: waiting callers treat a server that moved or left as lost", async () => {
+test("choosing a server: a server that left or changed its address counts as lost for pending calls", async () => {
   const { servers, known } = make([server("a")]);
   const { peer } = known[0] as KnownServer;
   known[0] = { ...(known[0] as KnownServer), peer: { ...peer, address: "elsewhere:8300" } };

@@ -126,7 +126,7 @@ test("server list: a suspect server counts as lost until it answers a ping", asy
   assert.equal(list.isLost(used), false);
 });
 
-test("server list: a server that was once silent gets clients again after a rebalance", async () => {
+test("server list: a server that failed to answer once is used again after a rebalance", async () => {
   const used = new Set<string>();
   for (let seed = 0; seed < 20; seed += 1) {
     const now: Clock = { ms: 0, wakeAtMs: null };

@@ -34,7 +34,7 @@ const UNREADABLE: readonly [string, Uint8Array][] = [
 ];
 
 for (const [name, bytes] of UNREADABLE)
-  test(`an unreadable reply (${name}) gives an unknown outcome`, async () => {
+  test(`RPC: an unreadable reply (${name}) gives an unknown outcome`, async () => {
     const to = target(async () => bytes);
     const put = { key: "a", value: new Uint8Array(1), flags: 0 };
     await assert.rejects(callCommand(to, newRequest(kvPut, put, askedBy(""))), { code: "outcome-unknown" });
@@ -42,7 +42,7 @@ for (const [name, bytes] of UNREADABLE)
     await assert.rejects(callQuery(to, newRequest(kvGet, "a", askedBy(""), options)), { code: "outcome-unknown" });
   });
 
-test("a call that is corrupted in transit is not run, and may be retried", async () => {
+test("RPC: a call that is corrupted in transit is not run, and may be retried", async () => {
   let served = 0;
   const door = new PeerDoor({ ...identity, id: "b" }, (error) => assert.fail(String(error)));
   door.serve(FORWARD_PATH, () => {

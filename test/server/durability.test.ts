@@ -179,7 +179,7 @@ test("a restore replaces the store, and no index goes backwards", async () => {
   await agent.stop();
 });
 
-test("a snapshot restored into a younger group continues above the snapshot's index", async () => {
+test("a snapshot that is restored into a cluster with a lower index continues above the snapshot's index", async () => {
   const old = await startTestAgent({ flags: SERVER });
   for (let i = 0; i < 200; i++) await put(old, "a", `v${i}`);
   const parts: Uint8Array[] = [];

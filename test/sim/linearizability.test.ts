@@ -82,7 +82,7 @@ const registers: readonly [string, boolean, readonly Call[]][] = [
   ],
 ];
 
-test("the linearizability checker judges small histories of a register", () => {
+test("the linearizability checker tells valid from invalid histories of a register", () => {
   for (const [name, expected, history] of registers) assert.equal(isLinearizable(history), expected, name);
 });
 
@@ -135,7 +135,7 @@ const tables: readonly [string, boolean, readonly Call<TxnOperation>[]][] = [
   ],
 ];
 
-test("the linearizability checker judges small histories of a table", () => {
+test("the linearizability checker tells valid from invalid histories of a key-value table", () => {
   for (const [name, expected, history] of tables)
     assert.equal(new Search(TABLE, history).run(Infinity) === "linearizable", expected, name);
 });
@@ -212,7 +212,7 @@ const locks: readonly [string, boolean, readonly Call<LockOperation>[]][] = [
   ],
 ];
 
-test("the linearizability checker judges small histories of a lock", () => {
+test("the linearizability checker tells valid from invalid histories of a lock", () => {
   for (const [name, expected, history] of locks)
     assert.equal(new Search(LOCK, history).run(Infinity) === "linearizable", expected, name);
 });
@@ -260,7 +260,7 @@ const lists: readonly [string, boolean, boolean, readonly Call<ListOperation>[]]
   ],
 ];
 
-test("the linearizability checker judges small histories of lists and sets", () => {
+test("the linearizability checker tells valid from invalid histories of lists and sets", () => {
   for (const [name, asList, asSet, history] of lists) {
     assert.equal(listProblem(history) === null, asList, `list: ${name}: ${listProblem(history)}`);
     assert.equal(setProblem(history) === null, asSet, `set: ${name}: ${setProblem(history)}`);
@@ -358,7 +358,7 @@ function compare<S, O>(model: Model<S, O>, count: number, operation: (random: Ra
   return right;
 }
 
-test("the linearizability checker agrees with brute force on a register", () => {
+test("the linearizability checker agrees with a brute-force search on histories of a register", () => {
   const right = compare(REGISTER, 4000, (random) => (): Operation => {
     const value = pick(random, VALUES);
     const some = pick(random, [null, ...VALUES]);
@@ -374,7 +374,7 @@ test("the linearizability checker agrees with brute force on a register", () => 
   assert.ok(right > 400 && right < 3600, `${right} of 4000 are right`);
 });
 
-test("the linearizability checker agrees with brute force on a table", () => {
+test("the linearizability checker agrees with a brute-force search on histories of a key-value table", () => {
   const right = compare(TABLE, 3000, (random) => (): TxnOperation => {
     const step = (): TxnStep => {
       const key = pick(random, ["x", "y"]);
@@ -386,7 +386,7 @@ test("the linearizability checker agrees with brute force on a table", () => {
   assert.ok(right > 200 && right < 2800, `${right} of 3000 are right`);
 });
 
-test("the linearizability checker agrees with brute force on a lock", () => {
+test("the linearizability checker agrees with a brute-force search on histories of a lock", () => {
   const right = compare(LOCK, 3000, (random) => (): LockOperation => {
     const session = pick(random, ["s", "t"]);
     return pick<LockOperation>(random, [
@@ -412,7 +412,7 @@ const growing = (isOrdered: boolean): Model<readonly string[], ListOperation> =>
   key: (elements) => (isOrdered ? elements : elements.toSorted()).join(),
 });
 
-test("the linearizability checker agrees with brute force on lists and sets", () => {
+test("the linearizability checker agrees with a brute-force search on histories of lists and sets", () => {
   for (const isOrdered of [true, false]) {
     let right = 0;
     for (let seed = 1; seed <= 3000; seed += 1) {

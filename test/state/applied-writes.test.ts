@@ -29,7 +29,7 @@ test("a repeated write is not applied again, and returns its first result", () =
   assert.equal(valueOf(log.store), "2");
 });
 
-test("a write that its sender no longer waits for is not applied", () => {
+test("a late write is not applied if its sender has already given up on it", () => {
   const log = new Log();
   set(log, "7", [sender("a"), 7, 2]);
   for (const number of [1, 4]) {
@@ -40,7 +40,7 @@ test("a write that its sender no longer waits for is not applied", () => {
   assert.equal(valueOf(log.store), "5");
 });
 
-test("the record of applied writes is in snapshots, and survives a restore of an older backup", () => {
+test("the list that deduplicates writes is saved in snapshots, and survives a restore of an older backup", () => {
   const log = new Log();
   const backup = [...log.store.snapshot().records()];
   set(log, "1", [sender("a"), 1, 0]);
@@ -53,7 +53,7 @@ test("the record of applied writes is in snapshots, and survives a restore of an
   }
 });
 
-test("the record of applied writes is bounded, and a restored copy evicts in the same order", () => {
+test("the list that deduplicates writes is bounded, and a restored copy evicts entries in the same order", () => {
   const log = new Log();
   for (let number = 1; number <= 9000; number += 1) set(log, "", [sender("busy"), number, number - 1]);
   for (let i = 0; i < 16_383; i += 1) set(log, "", [sender(i), 1, 0]);

@@ -6,7 +6,7 @@ import { check, deregister, kv, Log, node, register, service } from "./fixtures.
 const ID_A = "40e4a748-2192-161a-0510-9bf59fe950b5";
 const ID_B = "51f5b859-32a3-272b-1621-acf60fe950b5";
 
-test("repeating a registration changes nothing and advances no index", () => {
+test("catalog: repeating a registration changes nothing and advances no index", () => {
   const log = new Log();
   const command = register(node("n", { Meta: { rack: "r1" } }), {
     service: service("web", { Tags: ["v1"], Meta: { env: "prod" } }),
@@ -18,7 +18,7 @@ test("repeating a registration changes nothing and advances no index", () => {
   assert.equal(log.store.healthService("web").index, 2);
 });
 
-test("the store keeps every listed field in order, and notices a change of each", () => {
+test("the store keeps the fields of nodes, services and checks in order, and detects a change to each", () => {
   const other = (value: unknown): unknown => {
     if (typeof value === "object") return Array.isArray(value) ? ["x"] : { x: "x" };
     return typeof value === "string" ? `${value}x` : typeof value === "number" ? value + 1 : !value;
@@ -56,7 +56,7 @@ test("the store keeps every listed field in order, and notices a change of each"
   }
 });
 
-test("an update advances the index of its record and of the services that include it", () => {
+test("catalog: an update advances the index of its record and of the services that include it", () => {
   const log = new Log();
   log.value(register("n", { service: service("web"), checks: [check("c", { ServiceID: "web" })] }));
   log.value(register("m", { service: service("db") }));
@@ -77,7 +77,7 @@ test("an update advances the index of its record and of the services that includ
   assert.equal(log.store.serviceChecks("web").index, 9);
 });
 
-test("registering a node clears omitted fields, unless the node update is skipped", () => {
+test("catalog: registering a node clears omitted fields, unless the node update is skipped", () => {
   const log = new Log();
   log.value(register(node("n", { Meta: { a: "b" }, ID: ID_A })));
   log.value(register(node("n", { Address: "10.0.0.2" }), { skipNodeUpdate: true }));
@@ -157,7 +157,7 @@ test("a known node ID with a new name renames the node, and drops its services a
   assert.deepEqual(log.store.serviceNodes("web").value, []);
 });
 
-test("a healthy node's name cannot be taken by another ID", () => {
+test("catalog: a healthy node's name cannot be taken by another ID", () => {
   const reserved = `Node name n is reserved by node ${ID_A} with name n (10.0.0.1)`;
   const log = new Log();
   log.value(register(node("n", { ID: ID_A }), { checks: [check("serfHealth")] }));
@@ -179,7 +179,7 @@ test("a healthy node's name cannot be taken by another ID", () => {
   );
 });
 
-test("a healthy node without an ID can get one, and a rename cannot take its name", () => {
+test("a healthy node without an ID can be given one, but another node cannot be renamed to its name", () => {
   const log = new Log();
   log.value(register("n", { checks: [check("serfHealth")] }));
   log.value(register(node("m", { ID: ID_B })));
@@ -318,7 +318,7 @@ test("a Connect query returns a service's proxies and native instances", () => {
   );
 });
 
-test("names are case-insensitive for ASCII letters only", () => {
+test("catalog: names are case-insensitive for ASCII letters only", () => {
   const log = new Log();
   log.value(register("Node", { service: service("Web", { ID: "W" }), checks: [check("C")] }));
   log.value(register("nODE", { service: service("web", { ID: "w", Port: 5 }), checks: [check("c", { Output: "x" })] }));
@@ -329,7 +329,7 @@ test("names are case-insensitive for ASCII letters only", () => {
   assert.equal(log.store.node("äb").value, null);
 });
 
-test("a name that contains NUL matches nothing", () => {
+test("catalog: a name that contains NUL matches nothing", () => {
   const log = new Log();
   log.value(
     register("n", {

@@ -84,7 +84,7 @@ test("federation: replicated data is accepted only from the current primary data
   );
 });
 
-test("federation: an entry in flight when the primary datacenter stepped down writes nothing", () => {
+test("federation: a config entry write is refused if the datacenter stopped being the primary before it is applied", () => {
   const log = new Log();
   log.value(set({ primary: primary("dc2", 1) }));
   log.value(entry("a"));
@@ -96,7 +96,7 @@ test("federation: an entry in flight when the primary datacenter stepped down wr
   }
 });
 
-test("federation: a takeover and the old primary datacenter's last data are applied in one entry", () => {
+test("federation: a new primary datacenter takes over and stores the old primary's last data in one log entry", () => {
   const log = new Log();
   assert.equal(log.value(replicate(0, [entry("a")], primary("dc2", 1))), true);
   assert.deepEqual(log.store.federation().value?.Primary, primary("dc2", 1));

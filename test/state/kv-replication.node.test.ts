@@ -89,7 +89,7 @@ test("KV replication: an answer respects its byte limit, but always has at least
   assert.deepEqual([feed(1), feed(250), feed(1000)], ["a", "ab", "abc"]);
 });
 
-test("KV replication: a full scan pages keys in name order, and includes the deletions of stamped keys", () => {
+test("KV replication: a full scan returns keys in name order, and includes deleted keys that have a version stamp", () => {
   const log = new Log();
   log.value({
     type: "federation.set",

@@ -229,7 +229,7 @@ test("the store shares a key's value instead of copying it", () => {
   assert.equal(log.store.kvGet("k").value?.Value, value);
 });
 
-test("a lock is refused if its last holder's session ended after the leader's check", () => {
+test("a lock command is refused if the previous holder's session ended after the leader checked the lock delay", () => {
   const take = (seen: LockSeen): Command => ({
     type: "kv.lock",
     key: "k",

@@ -47,7 +47,7 @@ test("a new session needs its node, and checks that exist and are not critical",
   });
 });
 
-test("legacy Checks bind a session alongside NodeChecks, and are kept", () => {
+test("a session ends when a check in either its legacy Checks or its NodeChecks fails", () => {
   const log = new Log();
   log.value(register("n", { checks: [check("serf"), check("old"), check("bad", { Status: "critical" })] }));
   const create = (id: string, Checks: string[]): Command => ({
@@ -147,7 +147,7 @@ for (const { name, by } of ends) {
   }
 }
 
-test("a check that turns to warning keeps its sessions", () => {
+test("a session survives when its check turns to warning", () => {
   const log = bound();
   log.value(register("n", { checks: [check("up", { Status: "warning" })] }));
   assert.notEqual(log.store.session("s").value, null);
@@ -178,7 +178,7 @@ test("queries that are bound to a session are deleted with it", () => {
   );
 });
 
-test("a session check passes while its node has a session with that name", () => {
+test("a check of type session passes while its node has a session with the configured name", () => {
   const log = new Log();
   const held = check("held", { Status: "critical", Type: "session", Definition: { SessionName: "leader" } });
   log.value(register("n", { checks: [held] }));

@@ -102,7 +102,7 @@ test("every state table's file is listed, and the tables' names and positions do
 });
 
 for (const table of TABLES) {
-  test(`table ${table.name}: its key and form fit the rows that commands write`, () => {
+  test(`table ${table.name}: its key function and validation accept the rows that commands write`, () => {
     const { key, after } = firstChange(table);
     assert.equal(table.key(after!), key);
     checkSnapshotRecord({ table: table.name, record: after } as SnapshotRecord);
@@ -144,7 +144,7 @@ for (const table of TABLES) {
     );
   });
 
-  test(`table ${table.name}: it accepts no rows below its level`, () => {
+  test(`table ${table.name}: it refuses rows until the cluster has reached the table's level`, () => {
     const { key, after } = firstChange(table);
     assert.throws(() => tablesAt(table.level - 1).writeRow(table, key, null, after), /reached its level/);
     if (table.level === 1) return;
@@ -164,7 +164,7 @@ test("all state tables survive a restore onto storage and a restart, and STATE_T
   assert.deepEqual(storage.dump(), []);
 });
 
-test("at level 1, the state tables' stored rows, snapshot and mark match version 0.1.0", async () => {
+test("at level 1, the store's rows, snapshot and metadata have the same bytes as in version 0.1.0", async () => {
   const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };

@@ -48,7 +48,7 @@ test("a recreated key loses its tombstone, and gets a new one when it is deleted
   assert.equal(log.value({ type: "tombstone.reap", index: 6 }), 1);
 });
 
-test("the watch topics of deleted records stay until reaped, and those of live records always stay", () => {
+test("a deleted record's index is kept until it is reaped, and a live record's index is always kept", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   log.value(register("m", { service: service("db") }));

@@ -10,7 +10,7 @@ function of(values: Iterable<number>): Histogram {
   return histogram;
 }
 
-test("a histogram's quantile is within a sixteenth of the exact value", () => {
+test("a histogram estimates a quantile to within a sixteenth of the exact value", () => {
   const values = Array.from({ length: 10_000 }, (_, i) => 0.001 * 1.0017 ** i);
   const histogram = of(values);
   for (const q of [0.001, 0.1, 0.5, 0.9, 0.99, 0.999, 1]) {

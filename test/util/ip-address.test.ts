@@ -101,7 +101,7 @@ test("a network's membership test handles addresses inside, outside and of the o
   }
 });
 
-test("IP addresses are recognized as unspecified, masked, and joined with a port", () => {
+test("IP address helpers detect unspecified addresses, apply masks and append ports", () => {
   const [any4, any6, loopback] = ["0.0.0.0", "::", "127.0.0.1"].map((text) => parseIp(text));
   assert.ok(any4 && any6 && loopback);
   assert.deepEqual([any4, any6, loopback].map(isUnspecified), [true, true, false]);

@@ -93,7 +93,7 @@ test("JSON parser: error messages match Go's", () => {
   for (const [text, message] of malformed) assert.throws(() => parseJson(text), { name: "JsonError", message }, text);
 });
 
-test("a JSON body is read up to its first value, and truncated text reports EOF", () => {
+test("only the first value of a JSON body is read, and truncated text reports EOF", () => {
   assert.deepEqual(parseJsonBody('{"a":1} trailing'), { a: 1 });
   assert.throws(() => parseJsonBody(""), { message: "EOF", truncated: true });
   assert.throws(() => parseJsonBody(" \n"), { message: "EOF" });
@@ -154,7 +154,7 @@ test("the JSON writer escapes what Go escapes for HTML", () => {
   assert.equal(stringifyJson({ "<k>": "a&b\u2028\u2029" }), '{"\\u003ck\\u003e":"a\\u0026b\\u2028\\u2029"}');
 });
 
-test("the JSON writer for data without bytes matches the general one, with and without a bigint", () => {
+test("the fast JSON writer gives the same text as the general one, with and without a bigint", () => {
   for (const TTL of [5, 2n ** 60n])
     for (const pretty of [false, true]) {
       const rows = [{ Output: "<a> & \u2028", Definition: { TTL }, Absent: undefined }];

@@ -18,7 +18,7 @@ test("the two-generation cache keeps used entries, and evicts and reports unused
   assert.ok(!dropped.includes("used"));
 });
 
-test("the two-generation cache reports each value once when it is replaced, deleted or cleared", () => {
+test("the two-generation cache calls its eviction callback once for each replaced, deleted or cleared value", () => {
   const dropped: string[] = [];
   const map = new TwoGenerationCache<string, string>(4, (value) => dropped.push(value));
   map.set("a", "1");

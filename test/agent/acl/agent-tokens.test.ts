@@ -10,7 +10,7 @@ const inCatalog = async (api: Api): Promise<string> =>
   Object.keys((await manage(api, "GET", "catalog/services")).json()).join();
 
 for (const isPersisted of [true, false])
-  test(`a token from the API ${isPersisted ? "survives" : "ends with"} a reload and a restart`, async () => {
+  test(`an agent token that was set through the API ${isPersisted ? "survives" : "ends with"} a reload and a restart`, async () => {
     const options = {
       blobs: new MemoryBlobs(),
       config: { acl: aclOn({ enableTokenPersistence: isPersisted }, { default: "wrong" }) },
@@ -33,7 +33,7 @@ test("a damaged token file fails the start, and the error does not quote it", as
 });
 
 for (const own of ["", "deleted"])
-  test(`services, checks and maintenance sync with their own token (agent token "${own}")`, () =>
+  test(`services, checks and maintenance sync with the token that registered them (agent token "${own}")`, () =>
     withServer(
       async (agent) => {
         const headers = as((await newToken(agent, writes("web"))).secret);
@@ -72,7 +72,7 @@ test("an alias check reads with its own token, not with the agent's", () =>
     assert.match((await manage(agent, "GET", "agent/checks")).text, /private/);
   }));
 
-test("an alias of a local service shows its status, but only the output that its token may read", () =>
+test("an alias check of a local service shows the status, but hides output that its token may not read", () =>
   withServer(async (agent) => {
     const token = await newToken(agent, writes("web"));
     await agent.fetch(

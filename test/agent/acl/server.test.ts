@@ -77,7 +77,7 @@ for (const [path, resource] of [
   ["watch/kv/?recurse", "key"],
   ["watch/catalog/services?", "service"],
 ] as const)
-  test(`${path} resends the state if rights change between two waits or before it resumes`, () =>
+  test(`${path} sends the whole state again if the token's rights change while it is open or before it resumes`, () =>
     withServer(async (agent) => {
       for (const name of ["a", "b"]) {
         await manage(agent, "PUT", `kv/${name}`, "1");

@@ -47,7 +47,7 @@ async function statuses(cluster: Cluster, node: Node): Promise<string> {
 
 // -------------------------------------------------------------------------------------------------------------- the group
 
-test("remove-peer: an unknown server is refused, and a live one rejoins as a non-voter first", async () => {
+test("remove-peer: an unknown server is refused, and a removed live server rejoins as a non-voter", async () => {
   await withDatacenter(51, async (cluster, leader, client) => {
     const peer = "/v1/operator/raft/peer";
     assert.equal(
@@ -69,7 +69,7 @@ test("remove-peer: an unknown server is refused, and a live one rejoins as a non
   });
 });
 
-test("remove-peer: removing the leader elects another, which adds it again", async () => {
+test("remove-peer: after the leader is removed, a new leader is elected and adds it again", async () => {
   await withDatacenter(52, async (cluster, leader, client) => {
     assert.equal(await said(cluster, client, "DELETE", `/v1/operator/raft/peer?id=${leader.id}`), "200 ");
     const next = await cluster.untilLeader(cluster.servers.filter((node) => node !== leader));
@@ -144,7 +144,7 @@ test("leave: a server is removed from Raft, the quorum and the catalog, and can 
   }
 });
 
-test("force-leave: a dead server is removed from Raft at once, and from the members with -prune", async () => {
+test("force-leave: a dead server leaves Raft at once, and -prune also removes it from the member list", async () => {
   await withDatacenter(56, async (cluster, leader, client) => {
     const [first] = cluster.servers.filter((node) => node !== leader) as [Node];
     // MinQuorum stops autopilot from removing the server by itself.

@@ -34,7 +34,7 @@ test("an agent with a gossip key refuses to start on a platform that cannot encr
   });
 });
 
-test("the first gossip key is stored and wins at later starts, with a warning if another is given", async () => {
+test("the first gossip key is stored, and a different key at a later start is ignored with a warning", async () => {
   const blobs = new MemoryBlobs();
   await withAgent({ flags: [...DURABLE, `-encrypt=${KEY}`], blobs }, async (agent) => {
     assert.deepEqual(JSON.parse(text((await blobs.read(FILE)) as Uint8Array)), [KEY]);
@@ -126,7 +126,7 @@ test("an agent without a key answers an encrypted call by saying that it has no 
   });
 });
 
-test("encrypt_verify_incoming and _outgoing control which calls are accepted and sealed", async () => {
+test("encrypt_verify_incoming decides if plain calls are accepted, and _outgoing if calls are encrypted", async () => {
   for (const [incoming, outgoing] of [
     [true, true],
     [false, false],

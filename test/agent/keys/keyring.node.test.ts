@@ -154,7 +154,7 @@ test("using an unknown key, removing the primary key and installing a bad key ar
   });
 });
 
-test("a keyring change reports an unreachable datacenter, which keeps its key, and updates the others", async () => {
+test("a keyring change updates the reachable datacenters, and reports the one that it cannot reach", async () => {
   await withEncrypted(["dc1", "dc2", "dc3"], { seed: 73 }, async (cluster, first) => {
     cluster.cutLink("dc1", "dc2");
     cluster.cutLink("dc3", "dc2");
@@ -261,7 +261,7 @@ test("gossip keys are never sent unencrypted", async () => {
   });
 });
 
-test("a leaf agent changes no gossip key while unencrypted calls are accepted", async () => {
+test("a leaf agent refuses to change gossip keys while unencrypted calls are accepted", async () => {
   const config = { ...ENCRYPTED, encryptVerifyIncoming: false, encryptVerifyOutgoing: false };
   const cluster = await Cluster.start(1, { seed: 77, config, cipherOf: () => cipher });
   try {

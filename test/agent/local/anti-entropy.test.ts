@@ -100,7 +100,7 @@ test("at its start, an agent syncs its node, services and checks to the catalog 
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?"]);
 });
 
-test("registrations and statuses sync to the catalog at once, and deferred check outputs later", async () => {
+test("the catalog gets registrations and check statuses at once, and changed check outputs after a delay", async () => {
   const world = await new World().started();
   world.catalog.taken();
   world.local.addService(service({ Name: "web", Checks: [{ TTL: "1s" }, { TTL: "2s" }] }));
@@ -121,7 +121,7 @@ test("registrations and statuses sync to the catalog at once, and deferred check
   world.agrees();
 });
 
-test("local removals sync to the catalog at once, and extra catalog entries go at the next full sync", async () => {
+test("a local removal reaches the catalog at once, and the next full sync removes unknown catalog entries", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   await world.started();
@@ -186,7 +186,7 @@ test("node information that changes during a catalog sync is sent again", async 
   assert.deepEqual(world.catalog.node?.Meta, { rack: "r3" });
 });
 
-test("a node update that ACLs deny is tried once per full catalog sync", async () => {
+test("a node update that ACLs deny is logged, and does not keep services from syncing", async () => {
   const world = new World();
   world.catalog.fault = (call) => (call === "+ node" ? denied() : undefined);
   await world.started();
@@ -264,7 +264,7 @@ test("a service or check that the servers refuse does not block the catalog sync
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ bad"]);
 });
 
-test("a service or check that ACLs deny is tried once per full catalog sync", async () => {
+test("a service change that ACLs deny is not retried until the next full catalog sync", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.local.addService(service({ Name: "b" }));
@@ -336,7 +336,7 @@ test("a service that is registered again during its removal stays in the catalog
   world.agrees();
 });
 
-test("a service that is registered again before its removal syncs loses its old checks", async () => {
+test("a service that is removed and registered again before the sync loses its old checks in the catalog", async () => {
   const world = new World();
   world.local.addService(
     service({

@@ -199,7 +199,7 @@ test("a node's check shows its durations, even if they are zero", () => {
   assert.deepEqual([shown["g"]?.Interval, shown["g"]?.Timeout, shown["g"]?.Type], ["10s", "0s", "grpc"]);
 });
 
-test("registering again keeps a check's status, and keeps a service's checks unless they are replaced", () => {
+test("registering a service again keeps its checks and their statuses, unless it asks to replace them", () => {
   const local = newState();
   local.addService(
     service({
@@ -234,7 +234,7 @@ test("a check that moves to another service belongs only to that service", () =>
   assert.equal(local.checks.has("c"), true);
 });
 
-test("removing a local service removes its checks, without separate deregistrations", () => {
+test("removing a local service also removes its checks, which need no catalog request of their own", () => {
   const local = newState();
   local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   local.addCheck(check({ Name: "node", TTL: "1s" }), "", "remote");
@@ -328,7 +328,7 @@ test("a check interval below the minimum is raised, with a warning", () => {
   assert.deepEqual(told, ["fast: check has interval below minimum: minimum_interval=1s"]);
 });
 
-test("a check's new status is announced, and a repeated one is not", () => {
+test("a check's new status notifies listeners, and the same status again does not", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s" }), "", "remote");
   const record = local.requireCheck("c");
@@ -343,7 +343,7 @@ test("a check's new status is announced, and a repeated one is not", () => {
   assert.equal(record.inSync, true);
 });
 
-test("a check's deferred output is shown at once, and marked out of sync later", () => {
+test("a check's deferred output is visible locally at once, and is queued for the catalog later", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s", Status: "passing" }), "", "remote");
   const record = local.requireCheck("c");

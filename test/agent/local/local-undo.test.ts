@@ -105,7 +105,7 @@ test("rolling back a maintenance request ends maintenance mode, unless it was al
   assert.ok(state.checks.has("_node_maintenance"));
 });
 
-test("rolling back a local change keeps later changes by others", () => {
+test("rolling back a registration does not undo changes that were made after it", () => {
   const state = local();
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a"] }, () =>
     state.addService(service({ Name: "web", Port: 2 })),

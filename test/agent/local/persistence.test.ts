@@ -322,7 +322,7 @@ test("a registration that is saved under the wrong name is skipped", async () =>
   assert.equal(second.log.lines.filter((line) => line.startsWith("error")).length, 1);
 });
 
-test("waiting for registrations to be saved covers earlier changes, and fails if they were not saved", async () => {
+test("a wait for registrations to be saved ends when they are on disk, and fails if the save fails", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let open = (): void => {};
@@ -353,7 +353,7 @@ test("waiting for registrations to be saved covers earlier changes, and fails if
   assert.equal((await names(disk)).length, 2);
 });
 
-test("a failed save of a registration rejects its waiters, even if another change follows", async () => {
+test("a failed save of a registration is reported to its caller, even if another change follows", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let fail = (): void => {};

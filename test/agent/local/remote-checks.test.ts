@@ -179,7 +179,7 @@ test("a region's report applies at once, unless its check was changed or removed
   assert.equal(world.shown.get("a"), "critical o", "told again: the shown state may be older than the row");
 });
 
-test("when regions disagree, their checkers are polled, and a silent one stops counting", async () => {
+test("when regions disagree about a check, their checkers are polled, and one that does not reply is ignored", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -208,7 +208,7 @@ test("when regions disagree, their checkers are polled, and a silent one stops c
   assert.match(world.shown.get("a") ?? "", /^passing/);
 });
 
-test("a checker that has not run a check for three intervals does not count for that check", async () => {
+test("a checker's result is ignored if it has not run that check for three intervals", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/", 60_000));
   await world.time.advance(10);

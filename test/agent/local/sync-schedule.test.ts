@@ -89,7 +89,7 @@ test("a change starts a partial catalog sync at once, and changes during it star
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("a failed catalog sync is followed by a full one 15 to 30 seconds later, and changes wait for it", () => {
+test("after a failed catalog sync, a full sync runs 15 to 30 seconds later, and new changes wait for it", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const run = new Run(seed);
     run.input({ type: "start" });
@@ -122,7 +122,7 @@ test("a change after a failed partial catalog sync is sent without waiting", () 
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("a new server triggers a full catalog sync within 3 seconds, even after a failure", () => {
+test("a full catalog sync runs within 3 seconds after a server appears, even if the last sync failed", () => {
   for (const ok of [true, false]) {
     const run = new Run();
     run.input({ type: "start" });
@@ -136,7 +136,7 @@ test("a new server triggers a full catalog sync within 3 seconds, even after a f
   }
 });
 
-test("a server that appears during a catalog sync still brings the next sync forward", () => {
+test("if a server appears during a catalog sync that fails, the next sync runs within 3 seconds", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "server-up" });

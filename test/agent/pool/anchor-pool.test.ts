@@ -143,7 +143,7 @@ test("a new leaf agent and the other members learn of each other, and events rea
   await assert.rejects(pool.fire("x", new Uint8Array(5000), false), /exceeds the limit/);
 });
 
-test("a leaf agent whose socket closes may reconnect within the grace period, or is stored as failed", async () => {
+test("a leaf agent whose socket closes is marked as failed unless it reconnects within the grace period", async () => {
   const world = new World();
   let pool = await world.instance();
   const first = world.open("a");
@@ -195,7 +195,7 @@ test("a leaf agent that pings stays alive while the anchor sleeps, and a silent 
   assert.deepEqual([a.closedWith, b.closedWith], [SILENT, SILENT]);
 });
 
-test("members have 30 seconds to reconnect after the runtime drops all sockets", async () => {
+test("anchor: members have 30 seconds to reconnect after the runtime drops all sockets", async () => {
   const world = new World();
   world.nodes = [
     { name: "m1", id: uuidOf(1), address: "10.0.0.1", isPassing: true },
@@ -210,7 +210,7 @@ test("members have 30 seconds to reconnect after the runtime drops all sockets",
   assert.deepEqual(world.said, ["update m1", "failed m2"]);
 });
 
-test("a refused leaf agent gets the reason, and a leaf with the same name and ID replaces its old socket", async () => {
+test("a refused leaf agent is told why, and a leaf that reconnects replaces its old socket", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");

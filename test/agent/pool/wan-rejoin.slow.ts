@@ -61,7 +61,7 @@ async function estrange(cluster: Cluster, change: (node: Node) => void): Promise
   for (const node of third) assert.notEqual(wanStatus(node, "s3.dc2"), 1);
 }
 
-test("a server finds a datacenter by its saved addresses, though its join target forgot it", async () => {
+test("a server finds another datacenter by saved addresses, even if the server that it joins does not know it", async () => {
   for (const seed of [51, 52])
     await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302"], seed, LONG_MS, async (cluster) => {
       await estrange(cluster, () => {});

@@ -27,7 +27,7 @@ const says = (max: number, life: string): unknown => ({ min: 1, max, life, group
 const round = (answers: Record<string, unknown>): ReadonlyMap<string, ReturnType<typeof spokenLevels>> =>
   new Map(Object.entries(answers).map(([id, said]) => [id, spokenLevels(said)]));
 
-test("the cluster's level rises once every server has reported the higher one twice without a restart", async () => {
+test("the cluster's level rises after every server has twice reported that it supports the new level", async () => {
   const { level, server } = leaderOf("a", "b", "c");
   await level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
   assert.equal(server.state.level, 1, "asked once");
@@ -72,7 +72,7 @@ test("a server that recovered a lost quorum waits for other survivors before rai
   assert.equal(server.state.level, 1);
 });
 
-test("a joining server must support a proposed cluster level, even before it is applied", async () => {
+test("once a higher cluster level is proposed, a joining server must support it", async () => {
   const { level, server } = leaderOf("a");
   server.write = () => Promise.reject(new Error("leadership lost"));
   assert.equal(level.needed, 1);

@@ -108,7 +108,7 @@ test("query failover: a hanging datacenter delays the next one by half a second"
   assert.ok(atMs >= 500 && atMs < 600, `${atMs} ms`);
 });
 
-test("query failover: a datacenter that was silent gets no head start, but its answer is still used", async () => {
+test("query failover: a datacenter that timed out before is not waited for, but is used if it answers first", async () => {
   const world = new Datacenters({ dc2: { afterMs: 60_000, instances: 5 }, dc3: { afterMs: 20, instances: 1 } });
   world.silent.add("dc2");
   const { datacenter, atMs } = await world.walk({ NearestN: 2 });

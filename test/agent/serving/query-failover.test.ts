@@ -64,7 +64,7 @@ async function setStatus(cluster: Cluster, at: Node, datacenter: string, port: n
   assert.equal(reply.status, 200, reply.text);
 }
 
-test("query failover: a local instance is returned until it is critical, then the next datacenter's", async () => {
+test("query failover: the next datacenter's instance is returned once the local one is critical", async () => {
   await withWeb(async (cluster, server, client) => {
     for (const node of [server, client]) {
       const local = await run(cluster, node, "/v1/query/nearest/execute");

@@ -189,7 +189,7 @@ consul_txn_apply_count 0
   );
 });
 
-test("an idle labelled series leaves the Prometheus text after the retention time, and can return", () => {
+test("a labelled Prometheus series is dropped after it is idle for the retention time, and returns when used", () => {
   const { metrics, advance } = metricsAt({ prometheusRetentionMs: 60_000 });
   const sample = metrics.sample("api.http", "A", [["path", "v1.kv._"]]);
   sample.add(1);
@@ -234,7 +234,7 @@ test("a late timer makes one long metrics interval, and the next starts at the c
   assert.equal(summary().Timestamp, "2026-01-02 16:04:10 +0000 UTC");
 });
 
-test("a full metric family evicts idle series, and increments through old handles still count", () => {
+test("a full metric family evicts idle series, and later increments of an evicted series are still counted", () => {
   const { metrics, advance } = metricsAt();
   const family = metrics.family("queries", "Counts queries", ["service"]);
   const incrementer = (name: string) => family.incrementer([name], 2);

@@ -18,7 +18,7 @@ async function start(t: TestContext, telemetry: object, platform: TestAgentOptio
 
 const HOSTILE = `/v1/health/service/web?tag=${encodeURIComponent("a:1|c\nb,#c")}`;
 
-test("statsd gets labels and the host inside names, each count once, and a final flush on stop", async (t) => {
+test("statsd names include the host and label values, each count is sent once, and a stop sends the rest", async (t) => {
   const { server, metrics, sent } = await start(t, { statsd_address: ":8125", prefix_filter: ["-consul.raft"] });
   metrics.gauges((gauge) => [-5, Number.NaN].forEach((value) => gauge("signed", value, "")));
   for (let i = 0; i < 2; i++) await server.fetch("GET", HOSTILE);
@@ -54,7 +54,7 @@ test("DogStatsD gets tags, and a busy timer is reduced to 100 lines with the sam
   assert.ok(Math.abs(total((value) => value) / sample.totalSum - 1) < 0.01);
 });
 
-test("a hanging telemetry sink times out, is logged once, recovers, and delays a stop by half a second", async (t) => {
+test("a hanging telemetry sink times out, is logged once, and delays a stop by at most half a second", async (t) => {
   const signals: AbortSignal[] = [];
   const { server, metrics } = await start(
     t,
@@ -175,7 +175,7 @@ test("host and runtime metrics have Consul's units, and percentages cover only t
   assert.ok(pauses.quantile(1) > 1.8e9);
 });
 
-test("telemetry.certificate chooses the certificates and the severity", async (t) => {
+test("telemetry.certificate selects which certificate expiries are reported, and at which log level", async (t) => {
   const expiry = (file: string, days: number) => ({ kind: "cert", file, expiresAtMs: Date.UTC(2030, 0, 1 + days) });
   const tls = { expiries: () => [expiry("a.pem", 10), expiry("", 2)], setRoots() {} } as unknown as AgentTls;
   for (const [certificate, expected] of [
@@ -196,7 +196,7 @@ function total(node: Node, name: string): number {
   return series.reduce((sum, { instrument }) => sum + instrument.totalCount, 0);
 }
 
-test("metrics count a forwarded query once on each side, and a returning member as a flap", async (t) => {
+test("metrics count a forwarded query once at each agent, and count a member that fails and returns as a flap", async (t) => {
   const cluster = await Cluster.start(1, { config: { disableCoordinates: true } });
   t.after(() => cluster.stop());
   const server = await cluster.untilLeader();

@@ -312,7 +312,7 @@ test("federation: datacenters are listed nearest first, in agreement with their 
   }
 });
 
-test("federation: force-leave takes a name with its datacenter, and a leave is seen everywhere", async () => {
+test("federation: force-leave accepts a name with its datacenter, and every datacenter sees a leave", async () => {
   await withFederation(1, { seed: 12 }, async (cluster, first) => {
     const [second] = cluster.serversOf("dc2");
     await (second as Node).crash();

@@ -66,66 +66,73 @@ function site(t: TestContext) {
 const command = (...words: string[]): Promise<string> => backupCommand(toolCommand("bun"), words);
 const archiveAt = async (url: string) => new Archive(await archiveAccess(url, "", process.env), "dc1");
 
-test("backups in S3", { skip: unavailable("s3") }, async (t) => {
+test("backups in S3 survive lost objects and rehearsal restores", { skip: unavailable("s3") }, async (t) => {
   const dir = temporaryDir();
   const { url, stop } = await STORAGES.s3!(dir.path);
   t.after(() => stop().then(dir.remove));
   const prefix = (name: string): string => url.replace("/consul?", `/${name}?`);
 
-  await t.test("lost pieces of a backup's log are errors, but the state before them can be restored", async (t) => {
-    const to = prefix("holes");
-    const server = await site(t).start("a", { to });
-    const indexes: number[] = [];
-    for (let n = 0; n < 14; n++) indexes.push(await server.put("a", `${n}`));
-    const archive = await archiveAt(to);
-    const found = await survey(archive);
-    const pieces = await countPieces(archive, found, found.runs[0]!);
-    const lose = (...back: number[]) => archive.delete(back.map((by) => pieceName(found.records[0]!, pieces - by)));
-    assert.match(await server.backup("verify"), /^0: [^]*Its servers have stored nothing newer/);
+  await t.test(
+    "a backup with missing log objects reports an error, but the state before the gap can be restored",
+    async (t) => {
+      const to = prefix("holes");
+      const server = await site(t).start("a", { to });
+      const indexes: number[] = [];
+      for (let n = 0; n < 14; n++) indexes.push(await server.put("a", `${n}`));
+      const archive = await archiveAt(to);
+      const found = await survey(archive);
+      const pieces = await countPieces(archive, found, found.runs[0]!);
+      const lose = (...back: number[]) => archive.delete(back.map((by) => pieceName(found.records[0]!, pieces - by)));
+      assert.match(await server.backup("verify"), /^0: [^]*Its servers have stored nothing newer/);
 
-    await lose(1);
-    for (const words of [["restore", "-yes", to], ["verify"], ["list"]])
-      assert.match(await server.backup(...words), new RegExp(`^1: [^]*servers have stored index ${indexes[13]}`));
-    assert.match(await command("verify", to), /^0: [^]*Not proven: that no objects were lost from its very end/);
+      await lose(1);
+      for (const words of [["restore", "-yes", to], ["verify"], ["list"]])
+        assert.match(await server.backup(...words), new RegExp(`^1: [^]*servers have stored index ${indexes[13]}`));
+      assert.match(await command("verify", to), /^0: [^]*Not proven: that no objects were lost from its very end/);
 
-    await lose(3, 4, 5, 6, 7, 8, 9, 10, 11);
-    for (const verb of ["verify", "list", "open"]) assert.match(await command(verb, to), /^1: [^]*log-\d+ is missing/);
-    assert.match(await server.backup("restore", "-yes"), new RegExp(`^1: .*is missing\n.*-at=${indexes[2]}\\.`));
-    assert.equal(await server.value("a?"), "13");
-    const older = await server.backup("restore", "-yes", `-at=${indexes[2]}`);
-    assert.match(older, new RegExp(`^0: [^]*Restored dc1 to index ${indexes[2]} of timeline \\w+, written 2`));
-    assert.equal(await server.value("a?"), "2");
-  });
+      await lose(3, 4, 5, 6, 7, 8, 9, 10, 11);
+      for (const verb of ["verify", "list", "open"])
+        assert.match(await command(verb, to), /^1: [^]*log-\d+ is missing/);
+      assert.match(await server.backup("restore", "-yes"), new RegExp(`^1: .*is missing\n.*-at=${indexes[2]}\\.`));
+      assert.equal(await server.value("a?"), "13");
+      const older = await server.backup("restore", "-yes", `-at=${indexes[2]}`);
+      assert.match(older, new RegExp(`^0: [^]*Restored dc1 to index ${indexes[2]} of timeline \\w+, written 2`));
+      assert.equal(await server.value("a?"), "2");
+    },
+  );
 
-  await t.test("a rehearsal restore has the original's history, and does not replace it in the archive", async (t) => {
-    const to = prefix("shared");
-    const { start } = site(t);
-    const production = await start("production", { to });
-    await production.put("a", "real");
-    let rehearsal = await start("rehearsal", { to });
-    assert.match(await rehearsal.backup("restore", "-yes", to), /^0/);
-    await rehearsal.put("a", "rehearsed");
-    const [program, ...first] = toolCommand("bun");
-    const words = ["history", `-http-addr=${rehearsal.base}`, `-archive=${to}`, "-format=json", "kv", "a"];
-    const { stdout } = await promisify(execFile)(program!, [...first, ...words], { env: childEnvironment() });
-    const rows = JSON.parse(stdout).Rows as { After: { Value: string } }[];
-    assert.deepEqual(
-      rows.map(({ After }) => atob(After.Value)),
-      ["rehearsed", "real"],
-    );
+  await t.test(
+    "a test restore into a second datacenter has the original's history, and does not replace its backup",
+    async (t) => {
+      const to = prefix("shared");
+      const { start } = site(t);
+      const production = await start("production", { to });
+      await production.put("a", "real");
+      let rehearsal = await start("rehearsal", { to });
+      assert.match(await rehearsal.backup("restore", "-yes", to), /^0/);
+      await rehearsal.put("a", "rehearsed");
+      const [program, ...first] = toolCommand("bun");
+      const words = ["history", `-http-addr=${rehearsal.base}`, `-archive=${to}`, "-format=json", "kv", "a"];
+      const { stdout } = await promisify(execFile)(program!, [...first, ...words], { env: childEnvironment() });
+      const rows = JSON.parse(stdout).Rows as { After: { Value: string } }[];
+      assert.deepEqual(
+        rows.map(({ After }) => atob(After.Value)),
+        ["rehearsed", "real"],
+      );
 
-    assert.match(await production.backup("restore", "-yes", to), /^0: .*this datacenter's own/);
-    assert.equal(await production.value("a?"), "real");
-    await eventually("production warns", () => OTHER_WRITER.test(production.log()), WAIT_MS);
-    // Otherwise it looks only once a minute.
-    await rehearsal.stop();
-    rehearsal = await start("rehearsal", { to }, { ports: rehearsal.ports });
-    await eventually("the rehearsal warns", () => OTHER_WRITER.test(rehearsal.log()), WAIT_MS);
-    assert.match(await command("verify", "-at=0s", to), /^1: the archive has several timelines/);
-  });
+      assert.match(await production.backup("restore", "-yes", to), /^0: .*this datacenter's own/);
+      assert.equal(await production.value("a?"), "real");
+      await eventually("production warns", () => OTHER_WRITER.test(production.log()), WAIT_MS);
+      // Otherwise it looks only once a minute.
+      await rehearsal.stop();
+      rehearsal = await start("rehearsal", { to }, { ports: rehearsal.ports });
+      await eventually("the rehearsal warns", () => OTHER_WRITER.test(rehearsal.log()), WAIT_MS);
+      assert.match(await command("verify", "-at=0s", to), /^1: the archive has several timelines/);
+    },
+  );
 });
 
-test("backups: after a jump of the clock either way, a time selects the same write as ?at=", async (t) => {
+test("backups: after the clock jumps forward or back, a backup and ?at= select the same write for a time", async (t) => {
   const { start, moveClock, folder } = site(t);
   const server = await start("a", { to: folder("archive") });
   for (const byMs of [2 * HOUR_MS, -2 * HOUR_MS]) {

@@ -116,7 +116,7 @@ for (const isNoted of [true, false])
     await assert.rejects(replay(archive, { at: { atMs: 40 } }), /begins later/);
   });
 
-test("backup archive: a replay fails if the log continues after a lost snapshot, even an unchanged one", async () => {
+test("backup archive: a replay fails if log objects follow a missing snapshot, instead of returning older data", async () => {
   const { storage, archive, newest } = await sample();
   const { end } = (await archive.require<PieceHeader>(newest.slice(4))).header;
   const run = { timeline: "sample", origin: "", term: 1, start: end, parent: null };

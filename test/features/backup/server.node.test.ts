@@ -56,7 +56,7 @@ async function serve(
   };
 }
 
-test("backup: any point can be restored by index or time, even inside a piece or across snapshots", async (t) => {
+test("backup: every write can be restored by index or by time, wherever it falls in the archive", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 500 });
   const moments = [];
@@ -81,7 +81,7 @@ test("backup: any point can be restored by index or time, even inside a piece or
   assert.match(await server.cli("list -datacenter=dc2 s3://b"), /^1: there is no backup of datacenter dc2/);
 });
 
-test("backup: a rebuilt datacenter neither overwrites, hides nor expires the old archive", async (t) => {
+test("backup: a rebuilt datacenter does not overwrite, hide or expire the old datacenter's archive", async (t) => {
   const storage = new MemoryObjects();
   const old = await serve(t, storage);
   const index = await old.put("a", "old");
@@ -136,7 +136,7 @@ test("backup: after a rebuild, the journal refuses the indexes of the lost serve
   assert.equal((await rebuilt.fetch("GET", `/v1/kv/app/a?raw&at=${Index}`)).text, "old");
 });
 
-test("backup: a restored copy does not hide a datacenter that keeps running", async (t) => {
+test("backup: a replay refuses to choose if a restored copy and the original both write to the archive", async (t) => {
   const storage = new MemoryObjects();
   const original = await serve(t, storage);
   await original.put("a", "1", 2000);
@@ -206,7 +206,7 @@ test("backup: a storage that loses everything gets a new snapshot", async (t) =>
   assert.equal(keysOf(await replay(storage.archive())), "a=1 b=2");
 });
 
-test("backup: a failed verification is reported, and followed by a standalone snapshot", async (t) => {
+test("backup: a failed verification is reported, and a new snapshot is written that needs no earlier log", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 1000 });
   const intact = await server.put("a", "1");
@@ -227,7 +227,7 @@ test("backup: a failed verification is reported, and followed by a standalone sn
   assert.partialDeepStrictEqual(await server.status(), { Healthy: true, Failures: 1 });
 });
 
-test("backup: old runs expire only after a verification, and an interrupted deletion is finished", async (t) => {
+test("backup: old backups expire only after a verification, and an interrupted deletion is finished later", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 500, keepMs: 2000, verifies: false });
   for (let n = 0; n < 20; n++) await server.put("a", `${n}`);
@@ -342,7 +342,7 @@ test("backup: a follower runs the verification, and the next leader continues wi
   assert.equal(storage.names(/snapshot$/).length, 1);
 });
 
-test("backup: a leader does not continue the log across a restore that its predecessor never uploaded", async (t) => {
+test("backup: a new leader does not append to the archived log if the last restore was never uploaded", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, put, leader } = await group(t, storage);
   const saved = await cluster.beside(leader.fetch("GET", "/v1/snapshot"));
@@ -396,7 +396,7 @@ test("history -archive prints the journal's rows, and keeps forgotten values hid
   }
 });
 
-test("backup: without a listing, the head reveals a long gap, and commands say what is unproven", async (t) => {
+test("backup: a long gap is found even in a storage that cannot list, and commands say what they could not check", async (t) => {
   const storage = Object.assign(new MemoryObjects(), { canList: false });
   const server = await serve(t, storage);
   for (let n = 0; n < 24; n++) await server.put("a", `${n}`);
@@ -417,7 +417,7 @@ test("backup: the leader finds a gap in its archived log within an hour, and wri
   assert.equal(keysOf(await replay(storage.archive())), "a=7");
 });
 
-test("backup: a lost run, an unfinished snapshot or unsent writes are not mistaken for the end", async (t) => {
+test("backup: commands do not report an archive as complete if objects are missing or writes are not uploaded yet", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { verifies: false });
   const first = await server.put("a", "1");
@@ -439,7 +439,7 @@ test("backup: a lost run, an unfinished snapshot or unsent writes are not mistak
   assert.match(await server.cli("restore -yes"), /^1: .*is missing, although the servers have stored it/);
 });
 
-test("backup: an idle datacenter and its rehearsal copy detect each other", async (t) => {
+test("backup: an idle datacenter and a restored copy that share an archive both log a warning", async (t) => {
   const storage = new MemoryObjects();
   const original = await serve(t, storage);
   await original.put("a", "1");

@@ -56,7 +56,7 @@ test("a leaf certificate has one SPIFFE ID, is cached, and is renewed before it 
   assert.notEqual(next.PrivateKeyPEM, leaf.PrivateKeyPEM);
 });
 
-test("a CA rotation wakes blocking queries, cross-signs, and prunes the old root once its leaves expire", async (t) => {
+test("a CA rotation wakes blocking queries, cross-signs the new root, and removes the old one after its leaves expire", async (t) => {
   const agent = await start(t);
   const leaf = await leafOf(agent);
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;

@@ -22,128 +22,135 @@ async function cli({ ports }: ConfiguredAgent, line: string): Promise<string> {
     .stdout;
 }
 
-test("automatic certificates", { timeout: 600_000 }, async (t) => {
-  const dir = temporaryDir();
-  const [servers, clients]: [ConfiguredAgent[], ConfiguredAgent[]] = [[], []];
-  t.after(async () => {
-    await Promise.all([...servers, ...clients].map((agent) => agent.signal("SIGKILL")));
-    dir.remove();
-  });
-  const { files } = await (await testAuthority(dir.path)).issue("server.dc1.consul");
-  for (const runtime of RUNTIMES) servers.push(await ConfiguredAgent.create(dir.path, `server-${runtime}`, runtime));
-  const first = servers[0] as ConfiguredAgent;
-  const retry_join = servers.map(({ ports }) => `127.0.0.1:${ports.serf_lan}`);
-  for (const server of servers)
-    server
-      .configure({
-        server: true,
-        bootstrap_expect: 3,
-        // A busy machine must not cause an election.
-        performance: { raft_multiplier: 10 },
-        retry_join,
-        encrypt,
-        tls: { defaults: files, internal_rpc },
-        auto_encrypt: { allow_tls: true },
-        auto_config: authorizing(),
-      })
-      .start();
-  for (const server of servers) await server.answers("/v1/catalog/nodes");
-  const defaults = { ca_file: files.ca_file, verify_outgoing: true };
-  for (const [at, runtime] of RUNTIMES.entries()) {
-    const { ports } = await ConfiguredAgent.create(dir.path, "unused", runtime);
-    const client = new ConfiguredAgent(dir.path, `client-${runtime}`, runtime, {
-      ...ports,
-      server: servers[at]?.ports.server as number,
+test(
+  "agents get and renew their certificates automatically, on Node, Bun and Deno",
+  { timeout: 600_000 },
+  async (t) => {
+    const dir = temporaryDir();
+    const [servers, clients]: [ConfiguredAgent[], ConfiguredAgent[]] = [[], []];
+    t.after(async () => {
+      await Promise.all([...servers, ...clients].map((agent) => agent.signal("SIGKILL")));
+      dir.remove();
     });
-    clients.push(
-      client.configure({ retry_join, encrypt, tls: { defaults, internal_rpc }, auto_encrypt: { tls: true } }),
-    );
-    client.start();
-    await client.answers("/v1/catalog/nodes");
-  }
-  const introduced = await ConfiguredAgent.create(dir.path, "db_1", "node");
-  const intro_token_file = join(dir.path, "intro.jwt");
-  writeFileSync(intro_token_file, introToken({ sub: "db_1" }));
-  clients.push(
-    introduced.configure({
-      tls: { defaults },
-      auto_config: { enabled: true, intro_token_file, server_addresses: [`127.0.0.1:${first.ports.server}`] },
-    }),
-  );
-  introduced.start();
-  await introduced.answers("/v1/catalog/nodes");
-
-  const savedFile = ({ name }: ConfiguredAgent): string => join(dir.path, name, "auto-certificate.json");
-  const allRenewed = async (): Promise<string> => {
-    const { ActiveRootID } = JSON.parse(await cli(first, "watch -type=connect_roots")) as CaRoots;
-    for (const client of clients)
-      await eventually(
-        `${client.name} to renew`,
-        () => readFileSync(savedFile(client), "utf8").includes(ActiveRootID),
-        WAIT_MS,
-      ).catch(() => assert.fail(client.log));
-    return ActiveRootID;
-  };
-
-  await t.test("no write is lost or refused during three CA rotations", async () => {
-    const [written, refused]: [string[], string[]] = [[], []];
-    const stopping = new AbortController();
-    const writers = clients.map(async (client) => {
-      for (let count = 0; !stopping.signal.aborted; count++) {
-        const key = `w/${client.name}/${count}`;
-        const { text } = await client
-          .send("PUT", `/v1/kv/${key}`, "x")
-          .catch((error: Error) => ({ text: error.message }));
-        if (text === "true") written.push(key);
-        else refused.push(`${key}: ${text}`);
-        await setTimeout(2);
-      }
-    });
-    const roots = new Set<string>();
-    try {
-      for (const client of clients.slice(0, 3)) {
-        await cli(client, "connect ca set-config -rotate");
-        roots.add(await allRenewed());
-        const goal = written.length + 200;
-        await eventually("more writes", () => written.length >= goal, WAIT_MS);
-      }
-    } finally {
-      stopping.abort();
-      await Promise.all(writers);
-    }
-    assert.deepEqual([roots.size, refused], [3, []]);
-    assert.deepEqual(JSON.parse((await first.send("GET", "/v1/kv/w/?keys&consistent")).text), written.sort());
-    t.diagnostic(`${written.length} writes`);
-  });
-
-  await t.test("every server has the CA secret, and a client agent issues leaf certificates", async () => {
-    for (const { name } of servers)
-      assert.equal(readdirSync(join(dir.path, name)).filter((file) => /^connect-ca-\w+\.secret$/.test(file)).length, 1);
-    assert.match(await cli(introduced, "watch -type=connect_leaf -service=web"), /"spiffe:.*\/svc\/web"/);
-    assert.match(await cli(introduced, "connect ca get-config"), /"LeafCertTTL": "72h"/);
-  });
-
-  await t.test("a client agent enrols again if the servers reject its certificate", async () => {
-    const { cert: chain, key } = await (await testAuthority(dir.path)).issue("stranger");
-    for (const client of clients) {
-      await client.signal("SIGKILL");
-      const saved = JSON.parse(readFileSync(savedFile(client), "utf8"));
-      writeFileSync(savedFile(client), JSON.stringify({ ...saved, held: { ...saved.held, chain, key } }));
+    const { files } = await (await testAuthority(dir.path)).issue("server.dc1.consul");
+    for (const runtime of RUNTIMES) servers.push(await ConfiguredAgent.create(dir.path, `server-${runtime}`, runtime));
+    const first = servers[0] as ConfiguredAgent;
+    const retry_join = servers.map(({ ports }) => `127.0.0.1:${ports.serf_lan}`);
+    for (const server of servers)
+      server
+        .configure({
+          server: true,
+          bootstrap_expect: 3,
+          // A busy machine must not cause an election.
+          performance: { raft_multiplier: 10 },
+          retry_join,
+          encrypt,
+          tls: { defaults: files, internal_rpc },
+          auto_encrypt: { allow_tls: true },
+          auto_config: authorizing(),
+        })
+        .start();
+    for (const server of servers) await server.answers("/v1/catalog/nodes");
+    const defaults = { ca_file: files.ca_file, verify_outgoing: true };
+    for (const [at, runtime] of RUNTIMES.entries()) {
+      const { ports } = await ConfiguredAgent.create(dir.path, "unused", runtime);
+      const client = new ConfiguredAgent(dir.path, `client-${runtime}`, runtime, {
+        ...ports,
+        server: servers[at]?.ports.server as number,
+      });
+      clients.push(
+        client.configure({ retry_join, encrypt, tls: { defaults, internal_rpc }, auto_encrypt: { tls: true } }),
+      );
       client.start();
+      await client.answers("/v1/catalog/nodes");
     }
-    for (const client of clients) await client.answers("/v1/catalog/nodes");
-  });
-
-  await t.test("auto_config survives a restart and a reload without its intro token", async () => {
-    await introduced.signal("SIGKILL");
-    rmSync(intro_token_file);
+    const introduced = await ConfiguredAgent.create(dir.path, "db_1", "node");
+    const intro_token_file = join(dir.path, "intro.jwt");
+    writeFileSync(intro_token_file, introToken({ sub: "db_1" }));
+    clients.push(
+      introduced.configure({
+        tls: { defaults },
+        auto_config: { enabled: true, intro_token_file, server_addresses: [`127.0.0.1:${first.ports.server}`] },
+      }),
+    );
     introduced.start();
     await introduced.answers("/v1/catalog/nodes");
-    await introduced.reload();
-    await cli(introduced, "connect ca set-config -rotate");
-    await allRenewed();
-  });
-});
+
+    const savedFile = ({ name }: ConfiguredAgent): string => join(dir.path, name, "auto-certificate.json");
+    const allRenewed = async (): Promise<string> => {
+      const { ActiveRootID } = JSON.parse(await cli(first, "watch -type=connect_roots")) as CaRoots;
+      for (const client of clients)
+        await eventually(
+          `${client.name} to renew`,
+          () => readFileSync(savedFile(client), "utf8").includes(ActiveRootID),
+          WAIT_MS,
+        ).catch(() => assert.fail(client.log));
+      return ActiveRootID;
+    };
+
+    await t.test("no write is lost or refused during three CA rotations", async () => {
+      const [written, refused]: [string[], string[]] = [[], []];
+      const stopping = new AbortController();
+      const writers = clients.map(async (client) => {
+        for (let count = 0; !stopping.signal.aborted; count++) {
+          const key = `w/${client.name}/${count}`;
+          const { text } = await client
+            .send("PUT", `/v1/kv/${key}`, "x")
+            .catch((error: Error) => ({ text: error.message }));
+          if (text === "true") written.push(key);
+          else refused.push(`${key}: ${text}`);
+          await setTimeout(2);
+        }
+      });
+      const roots = new Set<string>();
+      try {
+        for (const client of clients.slice(0, 3)) {
+          await cli(client, "connect ca set-config -rotate");
+          roots.add(await allRenewed());
+          const goal = written.length + 200;
+          await eventually("more writes", () => written.length >= goal, WAIT_MS);
+        }
+      } finally {
+        stopping.abort();
+        await Promise.all(writers);
+      }
+      assert.deepEqual([roots.size, refused], [3, []]);
+      assert.deepEqual(JSON.parse((await first.send("GET", "/v1/kv/w/?keys&consistent")).text), written.sort());
+      t.diagnostic(`${written.length} writes`);
+    });
+
+    await t.test("every server has the CA secret, and a client agent issues leaf certificates", async () => {
+      for (const { name } of servers)
+        assert.equal(
+          readdirSync(join(dir.path, name)).filter((file) => /^connect-ca-\w+\.secret$/.test(file)).length,
+          1,
+        );
+      assert.match(await cli(introduced, "watch -type=connect_leaf -service=web"), /"spiffe:.*\/svc\/web"/);
+      assert.match(await cli(introduced, "connect ca get-config"), /"LeafCertTTL": "72h"/);
+    });
+
+    await t.test("a client agent enrols again if the servers reject its certificate", async () => {
+      const { cert: chain, key } = await (await testAuthority(dir.path)).issue("stranger");
+      for (const client of clients) {
+        await client.signal("SIGKILL");
+        const saved = JSON.parse(readFileSync(savedFile(client), "utf8"));
+        writeFileSync(savedFile(client), JSON.stringify({ ...saved, held: { ...saved.held, chain, key } }));
+        client.start();
+      }
+      for (const client of clients) await client.answers("/v1/catalog/nodes");
+    });
+
+    await t.test("auto_config survives a restart and a reload without its intro token", async () => {
+      await introduced.signal("SIGKILL");
+      rmSync(intro_token_file);
+      introduced.start();
+      await introduced.answers("/v1/catalog/nodes");
+      await introduced.reload();
+      await cli(introduced, "connect ca set-config -rotate");
+      await allRenewed();
+    });
+  },
+);
 
 test("auto_encrypt works with a CA that a company root has signed", { timeout: 300_000 }, async (t) => {
   const dir = temporaryDir();

@@ -41,7 +41,7 @@ async function tokenWith(server: TestAgent, Name: string, Rules: string): Promis
   return (await ok(server.fetch("PUT", `/v1/acl/token?token=${ROOT}`, { Policies: [{ Name }] }))).json().SecretID;
 }
 
-test("CVE-2020-28053: the configuration needs operator:write, and a cached leaf needs service:write", async (t) => {
+test("CVE-2020-28053: the CA configuration needs operator:write, and a cached leaf certificate needs service:write", async (t) => {
   const server = await startServer(t, { acl });
   const token = await tokenWith(
     server,

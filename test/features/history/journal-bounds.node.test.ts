@@ -23,7 +23,7 @@ async function restart(agent: TestAgent, options: TestAgentOptions): Promise<Tes
 }
 
 for (const optionsOf of [disk, onTables])
-  test(`${optionsOf.name}: a hot key loses its own history, and no answer is wrong`, async () => {
+  test(`${optionsOf.name}: a key that changes very often loses only its own history, and no answer is wrong`, async () => {
     const options = { ...optionsOf(), ...small };
     const next = random(7 + Number(process.env["SEED"] ?? 0));
     let agent = await startTestAgent(options);
@@ -86,7 +86,7 @@ test("a failing check with changing output does not evict the history of keys", 
   await agent.stop();
 });
 
-test("journal files are not merged across the snapshot that a restart loads", async () => {
+test("a key's history survives a restart after the journal has thinned out another key's many changes", async () => {
   const options = { ...disk(), ...small };
   let agent = await startTestAgent(options);
   const index = await put(agent, "a", "old");
@@ -150,7 +150,7 @@ for (const optionsOf of [disk, onTables]) {
     }
   });
 
-  test(`${optionsOf.name}: a lasting clock jump is accepted, and the newest files are kept`, async () => {
+  test(`${optionsOf.name}: old history expires after lasting clock jumps, but the newest files are kept`, async () => {
     const oldestAfter = async (days: number[]) => {
       const options = optionsOf();
       const indexes: number[] = [];

@@ -12,7 +12,7 @@ const rowsAt = (node: Node, datacenter = ""): Promise<JournalRow[]> =>
   node.cluster.run(clientOf(node).changes.recent({ kinds: ["kv"], consistency: "stale", datacenter }));
 
 for (const enabled of [false, true])
-  test(`a server that was away rebuilds the same rows at level ${enabled ? 2 : 1}`, async () => {
+  test(`a server that was down rebuilds the same journal rows as the leader, at level ${enabled ? 2 : 1}`, async () => {
     const cluster = await Cluster.start(3, { config: { acl: aclOn({ enabled }) } });
     const leader = await cluster.untilLeader();
     const follower = cluster.nodes.find((node) => node !== leader) as Node;
@@ -73,7 +73,7 @@ test("a client agent reads the journal of another datacenter, and sets maintenan
   await cluster.stop();
 });
 
-test("maintenanceAt changes nothing at an agent that would ignore the node", async () => {
+test("maintenanceAt fails with 501 if the agent is too old to set maintenance on another node", async () => {
   const { agent } = createClient({
     fetch: async (url) =>
       url.includes("enable") ? new Response() : new Response("Missing value for enable", { status: 400 }),

@@ -45,7 +45,7 @@ test("the journal shows old and new values, streams changes, and can be resumed"
     assert.deepEqual([shown(await next(stream)), shown(await next(stream))], ["compacted", "state"]);
   }, OPEN));
 
-test("the journal is bounded, and a check's time of change outlives its row", () =>
+test("the journal's size is limited, and a check's time of change is kept after its row is dropped", () =>
   withServer(async (agent) => {
     const changes = clientOf(agent);
     await register(agent, "web");
@@ -132,7 +132,7 @@ test("with the list policy, the journal names only keys that may be listed", () 
     { config: { acl: aclOn({ enableKeyListPolicy: true }) } },
   ));
 
-test("watches share one stream and ID, and a refused or blocked one does not affect the others", () =>
+test("several watches share one stream, and a refused or blocked watch does not affect the others", () =>
   withServer(
     async (agent) => {
       const { secret } = await newToken(agent, readKeys("a"));

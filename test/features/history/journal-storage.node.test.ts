@@ -26,7 +26,7 @@ for (const [where, optionsOf, seed] of [
   ["files", disk, 1],
   ["tables", onTables, 2],
 ] as const)
-  test(`${where}: undoing random changes gives every earlier state, across restarts and restores`, async () => {
+  test(`${where}: the journal rebuilds every earlier state after random writes, restarts and restores`, async () => {
     const options = optionsOf();
     const next = random(seed + Number(process.env["SEED"] ?? 0));
     const states = new Map<number, string>();
@@ -156,7 +156,7 @@ test("a failing journal disk blocks neither writes nor snapshots, and the journa
   await agent.stop();
 });
 
-test("a server fetches the history that it missed or lost, including forget requests", async () => {
+test("a server fetches the history that it missed or lost from other servers, and keeps forgotten values hidden", async () => {
   const api = (node: Node): Api => ({ fetch: (...request) => cluster.run(node.fetch(...request)) });
   const cluster = await Cluster.start(3, { raft: { snapshotThreshold: 2, trailingLogs: 2 } });
   const leader = await cluster.untilLeader();
@@ -213,7 +213,7 @@ test("a follower that lags passes reads of the past to the leader", async (t) =>
   await cluster.stop();
 });
 
-test("an oversized write keeps its keys but not all values, and ?at= refuses the missing ones", async () => {
+test("the journal keeps the keys of an oversized write but not all values, and ?at= gets 410 for the missing ones", async () => {
   const agent = await startTestAgent({ settings: { journal: { max_size: "1MB" } } });
   const value = "x".repeat(300_000);
   await put(agent, "f/1", value);

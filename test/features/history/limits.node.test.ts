@@ -103,7 +103,7 @@ test("a history search stops when its client disconnects, or never starts if it 
     assert.equal(held.length, 0);
   }));
 
-test("a history search decodes only one of the rows that its caller cannot see", () =>
+test("a history search does not decode every row that ACLs hide from its caller", () =>
   withServer(async (agent) => {
     for (let at = 0; at < 10; at++) {
       await manage(agent, "PUT", `kv/${at}`, "1");
@@ -140,7 +140,7 @@ test("streams open the journal's files one at a time", () =>
     assert.equal(most, 1);
   }));
 
-test("a transaction that reads the past rebuilds each key once, and only after its length is checked", () => {
+test("a transaction with ?at= rebuilds overlapping keys once, and is refused first if it has too many operations", () => {
   const tree = (key: string) => ({ kind: "kv", verb: "get-tree", key });
   const get = (key: string) => ({ kind: "kv", verb: "get", key });
   const { keys, tables } = pastReadOf(txnRead, [

@@ -40,7 +40,7 @@ test("Worker: the journal streams new writes after a sleep, and keeps its earlie
   await assert.rejects(kv.get("large", { at }), { status: 410 });
 });
 
-test("Worker: a hot key does not push out the history of other keys", async (t) => {
+test("Worker: a key that changes very often does not push out the history of other keys", async (t) => {
   const worker = await LocalWorker.start({
     code: await bundle(HARNESS),
     bindings: { CONFIG: 'journal { max_size = "4MB" }' },

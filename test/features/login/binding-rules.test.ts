@@ -103,7 +103,7 @@ test("a login fails if no binding rule applies, or if one bound name is invalid"
     assert.throws(() => bind(JWT, rules, { value: { user } }, CONTEXT), { code: "refused" });
 });
 
-test("in a binding rule, a missing claim differs from every value and matches no pattern", () => {
+test("in a binding rule's selector, a missing claim equals no value and matches no pattern", () => {
   assert.ok(bind(JWT, [rule("role", "admins", 'value.user != ""')], {}, CONTEXT).Roles);
   const byPattern = [rule("role", "admins", 'value.user matches "^a"')];
   assert.ok(bind(JWT, byPattern, { value: { user: "audit" } }, CONTEXT).Roles);

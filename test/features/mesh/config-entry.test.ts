@@ -840,7 +840,7 @@ test("a service's protocol cannot change while a listener uses it, however the n
   for (const Name of ["w", "W"]) assert.throws(() => entries.set(defaults({ Name, Protocol: "grpc" })), /listener/);
 });
 
-test("a TCP listener's service may switch to HTTP, but may not get a router", () => {
+test("a service behind a TCP listener may change its protocol to HTTP, but a router for it is refused", () => {
   const entries = new Entries();
   entries.set(offering("tcp"));
   entries.set(defaults({ Protocol: "http" }));
@@ -859,7 +859,7 @@ test("a JWT provider cannot be deleted while intentions name it", () => {
   assert.equal(entries.remove("jwt-provider", "j"), true);
 });
 
-test("conflicts between stored config entries block no write and no deletion", () => {
+test("config entries that already conflict in the store can still be updated, replicated and deleted", () => {
   const entries = new Entries();
   const lax = defaults({ MutualTLSMode: "permissive" });
   const all = [lax, offering("http"), byPath({ JWT }), { Kind: "terminating-gateway", Name: "g" }].map(readConfigEntry);

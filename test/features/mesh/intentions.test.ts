@@ -69,18 +69,21 @@ agentTest(
   { settings: { default_intention_policy: "deny" } },
 );
 
-agentTest("an entry keeps its sources in the written order, and match results are sorted", async (agent) => {
-  const Sources = ["web", "api", "cron"].map((Name) => ({ Name, Action: "allow" }));
-  await store(agent, { Kind: "service-intentions", Name: "db", Sources });
-  for (const source of ["web", "batch"]) await agent.fetch("PUT", exact(source, "db"), { Action: "deny" });
-  const entry = (await agent.fetch("GET", "/v1/config/service-intentions/db")).json();
-  assert.deepEqual(
-    entry.Sources.map(({ Name, Action }: Record<string, string>) => `${Name} ${Action}`),
-    ["web deny", "api allow", "cron allow", "batch deny"],
-  );
-  const { db } = (await agent.fetch("GET", `${PATH}/match?by=destination&name=db`)).json();
-  assert.equal(pairs(db), "api>db batch>db cron>db web>db");
-});
+agentTest(
+  "an intentions entry keeps its sources in the written order, but the match route sorts them",
+  async (agent) => {
+    const Sources = ["web", "api", "cron"].map((Name) => ({ Name, Action: "allow" }));
+    await store(agent, { Kind: "service-intentions", Name: "db", Sources });
+    for (const source of ["web", "batch"]) await agent.fetch("PUT", exact(source, "db"), { Action: "deny" });
+    const entry = (await agent.fetch("GET", "/v1/config/service-intentions/db")).json();
+    assert.deepEqual(
+      entry.Sources.map(({ Name, Action }: Record<string, string>) => `${Name} ${Action}`),
+      ["web deny", "api allow", "cron allow", "batch deny"],
+    );
+    const { db } = (await agent.fetch("GET", `${PATH}/match?by=destination&name=db`)).json();
+    assert.equal(pairs(db), "api>db batch>db cron>db web>db");
+  },
+);
 
 agentTest("CVE-2021-36213: an intention with HTTP permissions never allows a whole connection", async (agent) => {
   assert.equal(await allows(agent, "web", "db"), true);
@@ -232,7 +235,7 @@ agentTest("a discovery chain has routes, nested splits, redirects, default subse
   assert.deepEqual([Chain.StartNode, Chain.CustomizationHash.length], [`resolver:${id("web", "dc2")}`, 8]);
 });
 
-agentTest("exported services and ingress names follow their entries", async (agent) => {
+agentTest("exported services and .ingress DNS names reflect their config entries", async (agent) => {
   for (const Service of [{ Service: "db" }, { Service: "gw", Kind: "ingress-gateway", Port: 1 }])
     await agent.fetch("PUT", "/v1/catalog/register", { Node: "edge", Address: "10.0.0.4", Service });
   const rcode = async (): Promise<unknown> =>

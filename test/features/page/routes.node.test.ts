@@ -62,7 +62,7 @@ test("web page: a refused write gets the reason", async (t) => {
   }
 });
 
-test("proconsul ui: the login code works once, and only requests with the pass reach the agent", async () => {
+test("proconsul ui: the login code works once, and only logged-in requests reach the agent", async () => {
   const fetch = async (url: string, init: RequestInit) =>
     new Response(`${url} ${new Headers(init.headers).get("x-consul-token")}`);
   const proxy = pageProxy({ address: "http://agent", token: "secret", fetch }, "code", "pass");
@@ -82,7 +82,7 @@ test("proconsul ui: the login code works once, and only requests with the pass r
   );
 });
 
-test("web page: ?once ends when every watch has caught up, even if a state has several parts", async (t) => {
+test("web page: a watch with ?once ends after it has sent the current state, even one in several parts", async (t) => {
   const fetch = await start(t, {});
   for (const name of "abc") await fetch("PUT", `/v1/kv/big/${name}`, "x".repeat(300_000));
   await fetch("PUT", "/v1/catalog/register", { Node: "a/b", Address: "192.0.2.1", Service: { Service: "web" } });

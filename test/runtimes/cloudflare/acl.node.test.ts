@@ -31,7 +31,7 @@ test("on a Worker with ACLs, the secret is a management token and the default po
   assert.equal((await acl.worker.fetch("/v1/kv/a", { headers })).status, 403);
 });
 
-test("calls between agents need the agents' secret or the Worker's secret", async () => {
+test("Worker: calls between agents need the agents' secret or the Worker's secret", async () => {
   const { secret } = await acl.token('operator = "write"');
   const paths = {
     "/rpc/1/leaf": "gateway",
@@ -44,7 +44,7 @@ test("calls between agents need the agents' secret or the Worker's secret", asyn
       assert.equal((await acl.status(token, path)) !== 403, token === own || token === SECRET, `${path} ${token}`);
 });
 
-test("a replica gives each token its own view, and follows permission changes", async () => {
+test("Worker: a replica gives each token its own view, and follows permission changes", async () => {
   const path = "/v1/kv/r/?keys&stale";
   for (const key of ["a", "b"]) await acl.manage(`/v1/kv/r/${key}`, 1);
   const [wide, narrow] = [await acl.token(readKeys("r/")), await acl.token(readKeys("r/a"))];
@@ -63,7 +63,7 @@ test("a replica gives each token its own view, and follows permission changes", 
   await until("the token is refused", async () => (await acl.status(narrow.secret, path)) === 403);
 });
 
-test("DNS uses the request's token, or else the agent's DNS token", async () => {
+test("Worker: DNS uses the request's token, or else the agent's DNS token", async () => {
   await acl.manage("/v1/agent/service/register", { Name: "web", Address: "10.0.0.1" });
   await acl.manage("/v1/query", { Name: "web", Service: { Service: "web" } }, "POST");
   const rules = 'node_prefix "" { policy = "read" } service "web" { policy = "read" }';

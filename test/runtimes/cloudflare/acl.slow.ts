@@ -44,7 +44,7 @@ const sleep = ({ worker }: AclWorker): Promise<void> => worker.sleepThrough();
 
 // The timeout is shorter than the wait of a blocking query.
 describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
-  test("blocking queries end when their token expires while the object sleeps", async (t) => {
+  test("Worker: blocking queries end when their token expires while the object sleeps", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     await acl.manage("/v1/kv/k/a", 1);
     const { secret } = await acl.token(readKeys("k/"), { ExpirationTTL: "1m" });
@@ -54,7 +54,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     assert.equal(await acl.status(secret, "/v1/kv/k/?keys&stale"), 403);
   });
 
-  test("blocking queries obey a token change or deletion after a sleep", async (t) => {
+  test("Worker: blocking queries obey a token change or deletion after a sleep", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     for (const key of ["a", "b"]) await acl.manage(`/v1/kv/k/${key}`, 1);
     const [changed, deleted] = [await acl.token(readKeys("k/")), await acl.token(readKeys("k/"))];
@@ -69,7 +69,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
   });
 
   for (const replicates of [false, true])
-    test(`a rotated secret stays revoked everywhere, even after a restore (replication: ${replicates})`, async (t) => {
+    test(`Worker: a rotated secret stays revoked everywhere, even after a restore (replication: ${replicates})`, async (t) => {
       const dir = mkdtempSync(join(tmpdir(), "proconsul-rotation-"));
       const CONFIG = `primary_datacenter = "dc1" acl { enabled = true enable_token_replication = ${replicates} }`;
       const bindings = { DATACENTERS: "dc1,dc2", CONFIG };
@@ -97,7 +97,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     [ACL_ON, ""],
     ["", ACL_ON],
   ] as const)
-    test(`nothing is served if only the ${own === "" ? "object" : "Worker"} has ACLs`, async (t) => {
+    test(`Worker: nothing is served if only the ${own === "" ? "object" : "Worker"} has ACLs`, async (t) => {
       const others = { code: await bundle(HARNESS), classes: ["DatacenterObject"], bindings: { CONFIG: other } };
       const acl = await start(t, { CONFIG: own, REPLICA_REGIONS: "enam" }, { others });
       const reads = ["/v1/kv/a", "/v1/kv/a?stale", "/v1/kv/a?index=1", "/v1/watch/kv/a"];
@@ -113,7 +113,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
       assert.equal(await acl.status("", path), 404, path);
   });
 
-  test("a leaf agent joins with the gateway secret, but its clients gain no permissions", async (t) => {
+  test("a leaf agent joins a Worker with the gateway secret, but that secret is not a valid ACL token", async (t) => {
     const token = "the-gateway-secret";
     const acl = await start(t, { PROCONSUL_GATEWAY_TOKEN: token });
     await acl.manage("/v1/kv/a", 1);

@@ -26,7 +26,7 @@ test("a Worker datacenter that cannot start reports why, and retries if an alarm
   assert.ok(storage.alarm !== null && storage.alarm >= before + 60_000);
 });
 
-test("a checker that cannot start is woken again", async () => {
+test("Worker: a checker that cannot start is woken again", async () => {
   const storage = new FakeStorage();
   const object = new CheckerObject(stateOf(storage), { DATACENTERS: "dc1" } as unknown as Environment);
   await object.alarm();
@@ -36,7 +36,7 @@ test("a checker that cannot start is woken again", async () => {
   assert.ok(storage.alarm !== null);
 });
 
-test("checks over an alarm's request limit run in the next alarm, and are not marked critical", async (t) => {
+test("Worker: checks over an alarm's request limit run in the next alarm, and are not marked critical", async (t) => {
   const SUBREQUESTS = 50;
   const CHECKS = 120;
   const reports: CheckerReport[] = [];

@@ -62,7 +62,7 @@ test("no Worker module creates an Error while it loads, since that slows the sta
   assert.equal(stdout, "0\n");
 });
 
-test("a Worker serves ordinary requests from its core modules, and fails if it needs a missing one", async () => {
+test("a Worker serves ordinary requests without its lazily loaded modules, and other requests fail with 500", async () => {
   const all = codeIn(dir);
   const entries = Object.keys(all).filter((name) => /^(?:index|datacenter-object|agent-settings|server)\b/.test(name));
   const kept = new Set(entries.flatMap((name) => [...loadedBy(all, name)]));

@@ -73,7 +73,7 @@ async function listen(server: Server, port = 0): Promise<number> {
 const close = (server: Server): Promise<void> => new Promise((resolve) => server.close(() => resolve()));
 const tcpServer = (): Server => createServer((socket) => socket.on("error", () => {}).resume());
 
-test("HTTP and TCP checks from two regions track a service across evictions and repeated alarms", async (t) => {
+test("Worker: HTTP and TCP checks from two regions track a service across evictions and repeated alarms", async (t) => {
   let isUp = true;
   const web = createHttpServer((_request, response) => response.writeHead(isUp ? 200 : 503).end("said"));
   const webPort = await listen(web);
@@ -113,7 +113,7 @@ test("HTTP and TCP checks from two regions track a service across evictions and 
   assert.equal(await world.checker("alarm"), "null");
 });
 
-test("a flapping service ends with the right status despite random evictions", async (t) => {
+test("Worker: a flapping service ends with the right status despite random evictions", async (t) => {
   let isUp = true;
   let asked = 0;
   const runs = (): number => asked;
@@ -140,7 +140,7 @@ test("a flapping service ends with the right status despite random evictions", a
   await world.until("web", "passing");
 });
 
-test("failures_before_critical keeps its count while a checker sleeps", async (t) => {
+test("Worker: failures_before_critical keeps its count while a checker sleeps", async (t) => {
   let status = 200;
   const failed: number[] = [];
   const web = createHttpServer((_request, response) => {
@@ -260,7 +260,7 @@ test("a Worker's HTTP checks have limits on redirects, body size and time", asyn
   assert.match(outputs[4]?.Output ?? "", /302 Found/);
 });
 
-test("400 checks are split evenly over two checkers, which run five at a time", async (t) => {
+test("Worker: 400 checks are split evenly over two checkers, which run five at a time", async (t) => {
   let open = 0;
   let most = 0;
   const web = createHttpServer((_request, response) => {

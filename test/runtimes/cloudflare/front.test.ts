@@ -47,7 +47,7 @@ test("the Worker never retries a write, or a call that hit an overload or a bug"
   assert.deepEqual(await ask("GET", [{}]), [503, 1]);
 });
 
-test("the error for a missing binding says what to bind", async () => {
+test("Worker: the error for a missing binding says what to bind", async () => {
   const response = await worker.fetch(new Request("http://localhost/v1/kv/a"), {} as Bindings);
   assert.equal(response.status, 500);
   assert.match(await response.text(), /DatacenterObject as DATACENTER/);

@@ -38,7 +38,7 @@ describe("in an app without a secret", () => {
     assert.deepEqual([put.url, await put.text()], [`${app().base}${BASE}/v1/kv/joined/key?flags=1`, "true"]);
   });
 
-  test("the web page and its files are served under the mount path", async () => {
+  test("Worker: the web page and its files are served under the mount path", async () => {
     for (const path of ["", "/", "/ui"]) assert.equal((await app().fetch(BASE + path)).url, `${app().base}${BASE}/ui/`);
     const page = await app().fetch(`${BASE}/ui/dc1/kv/a`);
     const script = new URL(/src="([^"]+)"/.exec(await page.text())?.[1] ?? "", page.url);
@@ -64,7 +64,7 @@ describe("in an app without a secret", () => {
     assert.ok(streamed.includes(btoa("second")));
   });
 
-  test("a deployed app without a secret closes the mount path, but its code still reaches the datacenter", async () => {
+  test("a deployed app without a secret refuses outside requests to its datacenter, but its own code has access", async () => {
     for (const path of [`${BASE}/v1/kv/own`, "/v1/kv/own"]) {
       const refused = await app().fetch(path, { headers: VISITOR });
       assert.equal(refused.status, 403, path);
@@ -78,7 +78,7 @@ describe("in an app without a secret", () => {
     assert.equal((await app().fetch(`${BASE}/v1/kv/own`, { headers })).status, 403);
   });
 
-  test("a mount path that does not match the route is an error", async () => {
+  test("Worker: a mount path that does not match the route is an error", async () => {
     assert.match(await app().text("/misplaced/v1/kv/a"), /\/misplaced\/v1\/kv\/a is not below \/mis:/);
   });
 
@@ -98,7 +98,7 @@ describe("in an app without a secret", () => {
 describe("in an app with a secret", () => {
   const app = appWith({ PROCONSUL_TOKEN: SECRET });
 
-  test("the mount path needs the secret, but the app's code needs it only for agent calls", async () => {
+  test("an app's code uses its mounted datacenter without the secret, but outside requests and agent calls need it", async () => {
     assert.equal(await app().text("/own/key", { method: "POST" }), "from the app");
     assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
     assert.equal(await app().text(`${BASE}/v1/kv/key?raw`, { headers: { "x-consul-token": SECRET } }), "from the app");

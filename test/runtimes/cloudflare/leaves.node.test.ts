@@ -103,7 +103,7 @@ for (const runtime of ["node", "bun", "deno"] as const)
     });
   });
 
-test("a killed agent turns critical and recovers on restart, and a removed agent disappears", async (t) => {
+test("Worker: a killed agent turns critical and recovers on restart, and a removed agent disappears", async (t) => {
   const worker = await startWorker(t);
   const [leaf, other] = [
     await makeLeaf(t, { anchor: worker.base }),
@@ -171,7 +171,7 @@ test("connected agents and their pings let the Durable Object sleep, and still g
   assert.equal(leaf.log.includes("lost the connection"), false);
 });
 
-test("a restarted Worker gets its agents and their services back", async (t) => {
+test("Worker: a restarted Worker gets its agents and their services back", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-edge-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const [port] = (await freePorts(1)) as [number];
@@ -190,7 +190,7 @@ test("a restarted Worker gets its agents and their services back", async (t) => 
   assert.equal(await (await leaf.put("/v1/kv/a", "b")).text(), "true");
 });
 
-test("a failed join names the cause: wrong token or datacenter, no server, or a taken name", async (t) => {
+test("Worker: a failed join names the cause: wrong token or datacenter, no server, or a taken name", async (t) => {
   const worker = await startWorker(t);
   const refused = async (options: Partial<LeafOptions>, why: RegExp): Promise<void> => {
     const leaf = await makeLeaf(t, { anchor: worker.base, node: "m9", ...options });

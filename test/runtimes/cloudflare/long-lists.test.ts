@@ -53,7 +53,7 @@ for (const target of [
   "/v1/kv/k/?keys&at=0s",
   "/v1/watch/kv/k/?recurse",
 ]) {
-  test(`${target} reads only a few rows ahead of its client, and most rows only once`, async () => {
+  test(`Worker: ${target} reads only a few rows ahead of its client, and most rows only once`, async () => {
     const { reader, first } = await opened(target);
     const keys = keysIn(first);
     while (keys.length < KEYS.length) {
@@ -66,14 +66,14 @@ for (const target of [
     assert.ok(taken >= KEYS.length && taken < 1.25 * KEYS.length, `${taken} rows were read`);
   });
 
-  test(`${target} stops reading when its client disconnects`, async () => {
+  test(`Worker: ${target} stops reading when its client disconnects`, async () => {
     await (await opened(target)).reader.cancel();
     await agent.advance(1000);
     assert.ok(taken < KEYS.length / 4, `${taken} rows were read`);
   });
 }
 
-test("a list stays consistent with its index while its keys are written", async () => {
+test("Worker: a list stays consistent with its index while its keys are written", async () => {
   const expected = (await agent.fetch("GET", "/v1/kv/k/?recurse")).text;
   const { reader, first } = await opened("/v1/kv/k/?recurse");
   await agent.fetch("PUT", "/v1/kv/k/2000", "changed");
@@ -84,7 +84,7 @@ test("a list stays consistent with its index while its keys are written", async 
   assert.ok(whole === expected);
 });
 
-test("a list of the past includes keys changed or deleted since, but not newer keys", async () => {
+test("Worker: a list of the past includes keys changed or deleted since, but not newer keys", async () => {
   for (const key of ["k/0/old", "k/1500/a", "k/1500/b", "k/z"]) await agent.fetch("PUT", `/v1/kv/${key}`, "old");
   const { lastIndex } = agent.agent.server!.state;
   const forms = ["k/?recurse", "k/?keys", "k/?keys&separator=/", "k/1500?recurse", "k/new?recurse", "k/new?keys"];

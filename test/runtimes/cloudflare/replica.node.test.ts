@@ -66,7 +66,7 @@ test("a replica answers a stale read like the datacenter, and follows its change
   await until("/v1/kv/none?stale&raw", "some");
 });
 
-test("a stale query on an empty prefix waits for its own keys, even across a wake-up", async () => {
+test("a replica's blocking query on an empty prefix ignores other keys, even across an eviction", async () => {
   const path = "/v1/kv/empty/?recurse&stale";
   const waiting = ask(`${path}&index=${(await ask(path)).index}&wait=60s`);
   await worker.put("/v1/kv/elsewhere", "1");
@@ -80,7 +80,7 @@ test("a stale query on an empty prefix waits for its own keys, even across a wak
   await until(path, "");
 });
 
-test("a replica keeps datacenters apart, and passes on invalid queries and oversized answers", async () => {
+test("a replica keeps datacenters apart, and forwards invalid queries and those with oversized answers", async () => {
   await worker.put("/v1/kv/where", "dc1");
   await worker.put("/v1/kv/where?dc=dc2", "dc2");
   for (const dc of ["dc1", "dc2"]) {
@@ -95,7 +95,7 @@ test("a replica keeps datacenters apart, and passes on invalid queries and overs
   assert.deepEqual([(JSON.parse(large.body) as unknown[]).length, large.region], [3, null]);
 });
 
-test("a replica answers DNS over HTTPS, and passes on questions that it cannot answer", async () => {
+test("a replica answers DNS over HTTPS, and forwards the questions that it cannot answer", async () => {
   const Service = { Service: "web", Port: 8080, Tags: ["v1"] };
   await worker.put("/v1/catalog/register", { Node: "n1", Address: "10.0.0.7", Service });
   const query = JSON.stringify({ Name: "nearest", Service: { Service: "web" } });
@@ -116,7 +116,7 @@ test("a replica answers DNS over HTTPS, and passes on questions that it cannot a
     assert.equal((JSON.parse((await ask(`/dns-query?name=${name}`)).body) as { Status: number }).Status, 3, name);
 });
 
-test("identical concurrent queries are answered even if the first client disconnects", async () => {
+test("Worker: identical concurrent queries are answered even if the first client disconnects", async () => {
   await worker.put("/v1/kv/crowd", "all");
   const over = new AbortController();
   const first = worker.fetch("/v1/kv/crowd?stale&raw", { signal: over.signal }).catch(() => null);

@@ -22,7 +22,7 @@ import { SharedBodies } from "../../../runtimes/cloudflare/replica/shared-bodies
 
 const ANY = Number.POSITIVE_INFINITY;
 
-test("a URL is parsed into a replica query", () => {
+test("Worker replica: a URL is parsed into a replica query", () => {
   const of = (path: string): unknown => {
     const question = staleQuestionOf(new URL(path, "https://worker"), "dc1");
     return question && [question.target, question.index, question.waitMs, question.maxStaleMs];
@@ -49,7 +49,7 @@ test("a URL is parsed into a replica query", () => {
   for (const [path, expected] of table) assert.deepEqual(of(path), expected, path);
 });
 
-test("the region nearest to the client is chosen", () => {
+test("Worker replica: the region nearest to the client is chosen", () => {
   const all = ["weur", "enam", "wnam", "apac", "oc", "sam"];
   const at = (latitude: string, longitude: string): object => ({ latitude, longitude });
   const table: [readonly string[], object | undefined, string][] = [
@@ -68,7 +68,7 @@ test("the region nearest to the client is chosen", () => {
     assert.equal(nearestRegion(regions, asker), expected, JSON.stringify(asker));
 });
 
-test("a stale read goes to the nearest replica or datacenter, and a bad setting is reported", async () => {
+test("Worker replica: a stale read goes to the nearest replica or datacenter, and a bad setting is reported", async () => {
   const asked: string[] = [];
   const objects = (kind: string): ObjectNamespace => ({
     idFromName: (name) => name,
@@ -224,7 +224,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["two", 0, true]);
   });
 
-  test("a replica answers a blocking query on a change or timeout, and passes on a newer index", async () => {
+  test("a replica answers a blocking query on a change or timeout, and forwards one whose index is newer than its own", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale&index=3");
     await settled();

@@ -86,7 +86,7 @@ test("Worker: a restore stores rows as they arrive without logging them, while t
   assert.deepEqual((await again.fetch("GET", "/v1/kv/key/7?raw")).bytes, store.kvSnapshot().get("key/7")?.Value);
 });
 
-test("Worker: a restore also works on tables without staging, as written for a released version", async () => {
+test("Worker: a restore also works on table storage that has no staging area, as in released versions", async () => {
   const storage = new FakeStorage();
   createTables(storage.sql);
   const own = new SqlTables(storage);
@@ -107,7 +107,7 @@ test("Worker: a restore keeps the history, and can be undone", async () => {
   assert.deepEqual([undone.text.trim(), keysOf(agent)], ["true", ["old"]]);
 });
 
-test("Worker: a restore of a large catalog restarts the history, instead of holding every row for it", async () => {
+test("Worker: a restore of a large catalog discards the earlier history, instead of holding every row in memory", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
   const log = new Log();

@@ -9,7 +9,7 @@ before(async () => {
   code = await bundle(HARNESS);
 });
 
-test("a socket and its attachment survive hibernation, and messages wake the object but pings do not", async (t) => {
+test("Worker: a socket and its attachment survive hibernation, and messages wake the object but pings do not", async (t) => {
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const base = worker.base.replace("http", "ws");
@@ -37,7 +37,7 @@ test("a socket and its attachment survive hibernation, and messages wake the obj
   b.close();
 });
 
-test("a WebSocket is refused if its handler declines or its path has no handler", async (t) => {
+test("Worker: a WebSocket is refused if its handler declines or its path has no handler", async (t) => {
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const open = (path: string): Promise<string> =>

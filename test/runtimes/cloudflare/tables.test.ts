@@ -95,7 +95,7 @@ for (const seed of [1, 2, 3]) {
   });
 }
 
-test("a stored map and its views match the in-memory map for all kinds of Unicode keys", () => {
+test("Worker: a stored map and its views match the in-memory map for all kinds of Unicode keys", () => {
   const next = random(7);
   const letters = [
     "a",
@@ -136,7 +136,7 @@ test("a stored map and its views match the in-memory map for all kinds of Unicod
   assert.ok(views.length > 3 && memory.size > 100, "there was something to compare");
 });
 
-test("a view stays unchanged while its map is written during a scan", () => {
+test("Worker: a view stays unchanged while its map is written during a scan", () => {
   const stored = new StoredMap<number>(over(fake()), "map");
   for (let at = 0; at < 200; at++) stored.set(`k${String(at).padStart(3, "0")}`, at);
   const view = stored.snapshot();
@@ -164,7 +164,7 @@ test("writing a key to a Durable Object writes one row of its state tables", () 
   assert.equal(storage.written - before, 1);
 });
 
-test("a key range scan decodes only the values that it needs", () => {
+test("Worker: a key range scan decodes only the values that it needs", () => {
   let decoded = 0;
   const counted = (bytes: Uint8Array): unknown => {
     decoded += 1;
@@ -181,7 +181,7 @@ test("a key range scan decodes only the values that it needs", () => {
   assert.equal(decoded, 3);
 });
 
-test("a record over the row size limit reads back whole, and leaves no rows when deleted", () => {
+test("Worker: a record over the row size limit reads back whole, and leaves no rows when deleted", () => {
   const storage = fake();
   const table = new SqlTables(storage).table("kv");
   const large = new Uint8Array(3 * PART_BYTES + 7).map((_, at) => at % 251);
@@ -205,7 +205,7 @@ test("a record over the row size limit reads back whole, and leaves no rows when
 /** The size of the value that a row holds itself. */
 const INLINE = "CASE typeof(v) WHEN 'blob' THEN length(v) ELSE 0 END";
 
-test("a large value is stored outside the lookup table, and removed when replaced or deleted", () => {
+test("Worker: a large value is stored outside the lookup table, and removed when replaced or deleted", () => {
   const storage = fake();
   const sizes = (): unknown[] => [
     ...storage.sql.exec(`SELECT (SELECT max(${INLINE}) FROM state), (SELECT count(*) FROM state_large)`).raw(),
@@ -224,7 +224,7 @@ test("a large value is stored outside the lookup table, and removed when replace
   assert.deepEqual(sizes(), [[10, 0]]);
 });
 
-test("a released version can still read every large value, even after restores", () => {
+test("Worker: a released version can still read every large value, even after restores", () => {
   const storage = fake();
   const large = new Uint8Array(INLINE_BYTES_MAX + 1).fill(7);
   for (const restores of [0, 1, 2]) {
@@ -245,7 +245,7 @@ test("a released version can still read every large value, even after restores",
   }
 });
 
-test("a scan of large values keeps only a few in memory at a time", () => {
+test("Worker: a scan of large values keeps only a few in memory at a time", () => {
   let decoded = 0;
   const stored = new StoredMap({ ...over(fake()), decode: (bytes) => (decoded++, decode(bytes)) }, "map");
   for (let at = 0; at < 9; at++) stored.set(`k${at}`, new Uint8Array(600_000));

@@ -120,7 +120,7 @@ test("a Durable Object sleeps during a blocking query, which still returns on ti
   assert.equal(await worker.json<number>("/test/instances"), made + 1);
 });
 
-test("a consistent blocking query makes the Durable Object confirm that it is still the datacenter", async (t) => {
+test("a Durable Object writes to its storage to confirm each consistent read, also in a blocking query", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const proofs: number[] = [];
@@ -175,7 +175,7 @@ test("a Worker refuses an unsupported watch as other runtimes do", async (t) => 
   assert.deepEqual([wait.status, await wait.text()], [400, "Invalid wait time"]);
 });
 
-test("a lost Durable Object ends its streams, and clients resume from their last ID", async (t) => {
+test("a Worker ends its streams when it loses the Durable Object, and clients resume from their last ID", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/a", "1");
   const events = new Events(worker, "/v1/watch/kv/a");

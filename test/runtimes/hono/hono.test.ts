@@ -58,7 +58,7 @@ test("hono: a proxy without the middleware says what is missing", async () => {
   assert.match(await (await app.request("/")).text(), /app\.use\(consul\(\)\)/);
 });
 
-test("hono: a path counts as traversal if any server on the way could read a .. segment in it", () => {
+test("hono: a path is treated as a traversal if it has a .. segment in any encoding", () => {
   for (const path of ["/..", "/a/%2E./b", "/..%2fa", "/a%5c..%5cb", "/..;x/a", "/%25%32%65%252e/", "/..%20/", "/..?a"])
     assert.equal(mayClimb(`http://host${path}`), true, path);
   for (const path of ["/", "/a..b", "/..a", "/.../a", "/./a", "/a?b=/../", "/100%25", "/%zz"])

@@ -118,7 +118,7 @@ for (const [what, bytes] of CASES)
   });
 
 for (const target of ["/aged", "/a", "/streamed"])
-  test(`HTTP fast path: a request pipelined after ${target} with Connection: close does not run`, async () => {
+  test(`HTTP fast path: a request that is pipelined behind a closing request for ${target} is not run`, async () => {
     const seen: string[] = [];
     const said = await untilClosed(
       listenHttp,

@@ -31,7 +31,7 @@ test("request targets are encoded, but not bodies or headers, wherever the input
   assert.equal(out, wanted, "byte by byte");
 });
 
-test("a connection's bytes pass unchanged when the next request line cannot be located", () => {
+test("a request whose length is ambiguous passes through the URL encoder unchanged", () => {
   for (const header of ["Content-Length: 1, 1", "Content-Length:\r\n 3", `Content-Length:${" ".repeat(300)}3`]) {
     const odd = Buffer.from(`PUT /a HTTP/1.1\r\n${header}\r\n\r\n\xff\xff\xff`, "latin1");
     assert.equal(new TargetEncoder().encode(odd), odd, header);

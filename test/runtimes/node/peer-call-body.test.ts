@@ -35,7 +35,7 @@ test("a large call arrives whole, and holds its memory budget until it is answer
   assert.equal(calls.refusal(call), null);
 });
 
-test("only the start of an RPC call is buffered if it is not encrypted with our key", async (t) => {
+test("a large RPC call is not buffered in full if it is not encrypted with our key", async (t) => {
   const [ours, other] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
   const settings = { encrypt: Buffer.from(ours).toString("base64") };
   const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher } });

@@ -35,7 +35,7 @@ function snapshot(words: string[], env: Record<string, string> = {}): Promise<Ra
 }
 const well = ({ code, err }: Ran): void => assert.deepEqual([code, err.replace(/^Another program.*\n/m, "")], [0, ""]);
 
-test("a snapshot is saved and found under its exact name, whatever its characters", async () => {
+test("object storage: a snapshot is saved and found under its exact name, whatever its characters", async () => {
   const keys = [
     "nightly_2026.snap",
     "a/b/nightly_2026.snap",
@@ -69,7 +69,7 @@ test("a snapshot is saved and found under its exact name, whatever its character
   assert.match(dots.err, /"a\/\.\.\/x\.snap" cannot be requested over HTTP/);
 });
 
-test("a snapshot that 0.1.0 saved under an escaped name is found by either name", async () => {
+test("object storage: a snapshot that 0.1.0 saved under an escaped name is found by either name", async () => {
   const written: [given: string, key: string][] = [
     ["nightly_2026.snap", "nightly_5f2026.snap"],
     ["backup/nightly_2026.snap", "backup/nightly_5f2026.snap"],
@@ -93,7 +93,7 @@ test("a snapshot that 0.1.0 saved under an escaped name is found by either name"
   assert.equal(String(bucket.objects.get("x_5fy.snap")), "old");
 });
 
-test("a presigned URL is used unchanged, for the one operation that it allows", async () => {
+test("object storage: a presigned URL is used unchanged, for the one operation that it allows", async () => {
   const key = "a folder/nightly_2026+é.snap";
   well(await snapshot(["save", bucket.presigned("PUT", key)]));
   assert.deepEqual([...bucket.objects.keys()], [key]);

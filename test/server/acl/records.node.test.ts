@@ -14,7 +14,7 @@ async function start(t: TestContext, size: number, config: ClusterOptions["confi
   return cluster;
 }
 
-test("the initial management token works from a new leader's first request, even after a change", async (t) => {
+test("the initial management token works on a new leader's first request, also after the setting changes", async (t) => {
   const cluster = await start(t, 3);
   for (const secret of [ROOT, "another"]) {
     await cluster.until(() => cluster.nodes.some(({ server }) => server.leading), "a leader");
@@ -60,7 +60,7 @@ test("the token list takes one filter at a time", async (t) => {
   assert.match(await said(leader, "GET acl/tokens?servicename=s&authmethod=a"), /^500 can only filter by one of/);
 });
 
-test("concurrent writes cannot share the bootstrap, a name or an ID, or revive a deleted token", async (t) => {
+test("concurrent ACL writes cannot bootstrap twice, reuse a name or an ID, or revive a deleted token", async (t) => {
   const cluster = await start(t, 3, withAcls({ initial_management: "" }));
   const leader = await cluster.untilLeader();
   const id = ROOT.replace("1", "a");

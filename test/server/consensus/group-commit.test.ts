@@ -248,7 +248,7 @@ test("group commit: queued proposals fail when the server stops", async () => {
   assert.equal(host.failures.length, 3);
 });
 
-test("a reader that waits for a commit is notified at once", async () => {
+test("a read that waits for a commit is woken as soon as the entry commits", async () => {
   const host = await startLeader();
   host.propose("1");
   host.clock.advance(0);
@@ -332,7 +332,7 @@ test("Raft follower: a heartbeat is answered at once, even during a write", asyn
   assert.equal((await reply).length, 1);
 });
 
-test("Raft follower: new entries release a held reply, and both are acknowledged together", async () => {
+test("Raft follower: if more entries arrive during a disk write, the later reply acknowledges both batches", async () => {
   const host = await startFollower();
   const first = host.consensus.received("b", [entries(2, 1)]);
   const second = host.consensus.received("b", [entries(3, 1)]);

@@ -237,7 +237,7 @@ test("moving the primary: a plan changes nothing, and the move reaches every dat
   });
 });
 
-test("moving the primary: writes during the step-down are kept, even with a slow disk", async () => {
+test("moving the primary: writes that arrive while the old primary steps down are kept, even with a slow disk", async () => {
   await withPrimary({ seed: 20, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const old = leader(cluster, "dc1");
     const append = old.log.append.bind(old.log);
@@ -363,7 +363,7 @@ test("moving the primary: a broken link leaves no primary until the link returns
   });
 });
 
-test("moving the primary: after a forced move, the old primary yields and reports what it drops", async () => {
+test("moving the primary: after a forced move, the old primary steps down and reports the data that it drops", async () => {
   await withPrimary({ seed: 24 }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "a http");

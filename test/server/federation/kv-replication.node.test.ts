@@ -278,7 +278,7 @@ test("two-way KV replication: the later of two concurrent writes wins, and the c
   });
 });
 
-test("two-way KV replication: a rule on only one side is an error that says what is missing", async () => {
+test("two-way KV replication: a rule in only one datacenter causes an error that says what is missing", async () => {
   await withRules(9, { dc1: [], dc2: [twoWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await cluster.advance(5000);

@@ -140,7 +140,7 @@ test("autopilot: a leader or follower with a full disk is unhealthy, and lowers 
   assert.equal(group.autopilot.health.failureTolerance, 1);
 });
 
-test("autopilot: a new leader ignores what it saw as a follower, so a failing server gets its grace period", () => {
+test("autopilot: a new leader forgets the health that it saw as a follower, so a failing server gets a full grace period", () => {
   const group = new Group();
   group.leader = "c";
   group.pass(60_000, []);
@@ -222,7 +222,7 @@ for (const [name, ail, wanted] of ailments) {
   });
 }
 
-test("autopilot: health and state give a reason only for the server whose state has diverged", () => {
+test("autopilot: only the server whose state has diverged gets a reason in the health and state replies", () => {
   const group = new Group();
   group.diverged.add("b");
   group.pass(2000);

@@ -56,7 +56,7 @@ async function leaderless(cluster: Cluster, among: readonly Node[]): Promise<voi
 }
 
 for (const seed of [1, 2, 3, 4, 5]) {
-  test(`recovery, seed ${seed}: one of three survives with all acknowledged writes, and others stay out`, async () => {
+  test(`recovery, seed ${seed}: one survivor of three keeps all acknowledged writes, and the lost servers cannot rejoin`, async () => {
     await withCluster(3, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));

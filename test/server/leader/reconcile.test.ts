@@ -48,7 +48,7 @@ test("an alive member is registered once with serfHealth, plus a service if it i
   assert.equal(reconcileMember(server, state), null);
 });
 
-test("an agent that returns with a new ID takes over its name, and old sessions end", () => {
+test("an agent that returns with a new node ID takes over its old name, and the old node's sessions end", () => {
   const state = storeAfter(client);
   const session = {
     ID: "00000009-1111-1111-1111-111111111111",
@@ -125,7 +125,7 @@ test("a failed member keeps the node data that its agent registered", () => {
   assert.equal(state.node("c1").value?.Meta?.["rack"], "7");
 });
 
-test("nodes that the pool no longer knows count as absent, unless registered by hand", () => {
+test("a node that gossip no longer knows counts as gone, unless it was registered through the catalog API", () => {
   const state = storeAfter(client, server);
   const external = state.apply(7, {
     type: "catalog.register",

@@ -43,7 +43,7 @@ test("a blocking query on a key is woken only by that key", async () => {
   assert.equal(agent.agent.server.blocked, 0);
 });
 
-test("a blocking query that times out returns the same index, at most a sixteenth after its wait", async () => {
+test("a blocking query that times out returns the same index, and overruns its wait by at most a sixteenth", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   const query = ask(`/v1/kv/a?index=${index}&wait=16s`);
@@ -54,7 +54,7 @@ test("a blocking query that times out returns the same index, at most a sixteent
   assert.equal((await query.reply).header("x-consul-index"), index);
 });
 
-test("a blocking query with an index from another store returns after a second, not after its wait", async () => {
+test("a blocking query with an index from another store returns after one second instead of its full wait", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   for (const consistency of ["", "&stale", "&consistent"]) {

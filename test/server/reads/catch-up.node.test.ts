@@ -121,7 +121,7 @@ test("a stale read from another datacenter gets a no-leader error while a restar
   }
 });
 
-test("a token deleted after the last snapshot stays deleted, and the error says what to use", () =>
+test("a restarted server without a leader refuses a token that was deleted after its last snapshot", () =>
   withCluster(3, { config: withAcls(), raft: SNAPSHOTS }, async (cluster) => {
     const leader = await cluster.untilLeader();
     const { AccessorID, SecretID } = await ok(leader, "PUT acl/token", JSON.stringify(MANAGEMENT));
@@ -146,7 +146,7 @@ test("a token deleted after the last snapshot stays deleted, and the error says 
     assert.equal(await said(lone, "GET kv/a?stale", undefined, SecretID), "403 ACL not found");
   }));
 
-test("a management token can recover a lone server if its log revokes no tokens", () =>
+test("a management token can start a quorum recovery on a lone server, if its log revokes no tokens", () =>
   withCluster(3, { config: withAcls(), raft: SNAPSHOTS }, async (cluster) => {
     const { SecretID } = await ok(await cluster.untilLeader(), "PUT acl/token", JSON.stringify(MANAGEMENT));
     await untilSnapshot(cluster);

@@ -333,7 +333,7 @@ test("follower reads: an answer older than max_stale is fetched again, and the r
   });
 });
 
-test("follower reads: a follower refuses a call that asks for the leader's own answer", async () => {
+test("follower reads: a follower refuses a forwarded read that is meant only for the leader", async () => {
   await withFollower(async (cluster, follower, leader) => {
     const call = { name: kvGet.name, args: "a", options: { consistency: "default", index: 0, waitMs: 0 } };
     const client = new PeerClient(

@@ -136,7 +136,7 @@ test("an interrupted snapshot restore is cancelled in the log as soon as the dis
   );
 });
 
-test("a snapshot restore that another leader has ended reports an error", async () => {
+test('a snapshot restore fails with "try again" if another leader has ended it', async () => {
   const leader = new Leader();
   leader.refusals = [null, false];
   await assert.rejects(passing(new RestoreWriter(leader).write(snapshot)), /was interrupted: try again/);

@@ -51,7 +51,7 @@ describe("snapshot upload", () => {
   });
   after(() => cluster.stop());
 
-  test("a client agent forwards small parts, starting before it has the whole file", async () => {
+  test("snapshot restore: a client agent forwards small parts, starting before it has the whole file", async () => {
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");
     assert.ok(calls.every(({ bytes }) => bytes < 1.5 * MIB));
@@ -65,7 +65,7 @@ describe("snapshot upload", () => {
     assert.equal(await marker(), "after");
   });
 
-  test("a leader on a released version gets the snapshot in one call", async () => {
+  test("snapshot restore: a leader on a released version gets the snapshot in one call", async () => {
     isReleased = true;
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");

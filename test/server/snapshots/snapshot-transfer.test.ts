@@ -131,7 +131,7 @@ test("a snapshot part that is lost in a partition is resent soon", async () => {
   assert.deepEqual(timeouts, [2000, 2000, 4000, 8000, 8000, 8000, 8000, 8000, 8000, 8000]);
 });
 
-test("an empty server accepts a snapshot if it is new, but not if it is a voter that lost its disk", async () => {
+test("an empty server accepts a snapshot as a non-voter, but refuses it as a voter that lost its disk", async () => {
   const blobs = new MemoryBlobs();
   const received: number[] = [];
   const receiver = new SnapshotReceiver({

@@ -28,7 +28,7 @@ async function encodeLargeRows(timers, count) {
   for await (const chunk of encodeSnapshot(timers, POINT, view)) count(chunk.length);
 }
 
-test("each event loop turn encodes a limited number of bytes, even for large non-KV rows", async () => {
+test("snapshot: each event loop turn encodes a limited number of bytes, even for large non-KV rows", async () => {
   const turns = await bytesByTurn(encodeLargeRows);
   assert.ok(turns.reduce((sum, bytes) => sum + bytes) > 500 * 4096);
   assert.ok(Math.max(...turns) <= TURN_BYTES_MAX, String(turns));
@@ -40,14 +40,14 @@ test("concurrent snapshots share the event loop turns", async () => {
   assert.ok(Math.max(...turns.slice(1)) <= TURN_BYTES_MAX, String(turns));
 });
 
-test("each event loop turn decodes a limited number of bytes", async () => {
+test("snapshot: each event loop turn decodes a limited number of bytes", async () => {
   const turns = await bytesByTurn((timers, count) =>
     pushInTurns({ push: ({ length }) => count(length) }, new Uint8Array(1024 * 1024), pacer(timers)),
   );
   assert.deepEqual(turns.filter(Boolean), Array(4).fill(256 * 1024));
 });
 
-test("a snapshot yields to waiting connections, but is not starved by a flood of them", async () => {
+test("taking a snapshot yields to waiting connections, but still finishes under a flood of them", async () => {
   const turnsUntilResumed = async (waiting) => {
     let [now, accepted, isResumed] = [0, 0, false];
     const timers = new Timers({ now: () => now, wakeAt: () => {}, accepted: () => accepted });

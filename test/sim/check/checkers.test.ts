@@ -282,7 +282,7 @@ test("the simulator accepts an old stale read, unless it is older than that serv
   fails(sim, /prefix of stale reads/, reads);
 });
 
-test("the simulator requires a restarted server to show everything committed before the restart", () => {
+test("the simulator detects a restarted server whose stale reads lack data committed before the restart", () => {
   const [a, b] = [new FakeServer().with(null), new FakeServer().with(null)];
   const reference = new Reference();
   const reads = new Reads(reference);
@@ -357,7 +357,7 @@ test("the simulator detects each kind of wrong answer to a blocking query", () =
   judge(2, first, 1020, change, "")();
 });
 
-test("the simulator detects a watcher's falling index, outdated read and busy loop", () => {
+test("the simulator detects a watcher whose index falls, whose read is outdated or that loops without waiting", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   a.with(set("watch/a", "2"));

@@ -150,7 +150,7 @@ test("the simulator detects a double vote, a vote for an outdated log and a vote
   assert.throws(() => say({ from: c, to: a, message: vote(2) }), /no vote after a lost disk/);
 });
 
-test("the simulator judges a delayed vote by the log at the time it was granted", () => {
+test("the simulator accepts a delayed vote if the voter has since moved on to a new term or leader", () => {
   for (const late of [{ term: 3 }, { leader: "c" }]) {
     const { a, b, sim, say } = world();
     new Promises().step(sim);
@@ -178,7 +178,7 @@ test("the simulator detects a leadership transfer to a server that lacks entries
   say({ from: a, to: b, message: { type: "timeout-now", term: 1 } });
 });
 
-test("the simulator accepts a commit only for an entry of the leader's term on a majority's disks", () => {
+test("the simulator detects a commit of an entry that is from an earlier term or is not durable on a majority", () => {
   for (const [log, stored, what] of [
     [[1, 2], [1, 2], null],
     [[1, 2], [1], /durable on a majority/],
@@ -204,7 +204,7 @@ test("the simulator detects a lease that is used while another server leads", ()
   assert.throws(() => claims.step(sim), /lease/);
 });
 
-test("the simulator detects a membership change before the term's first commit", () => {
+test("the simulator detects a leader that changes the membership before it has committed in its term", () => {
   const { a, sim } = world();
   const claims = new Claims(new Reference());
   Object.assign(a, { role: "leader", term: 2, log: [1, 2, 2], commitIndex: 1 });

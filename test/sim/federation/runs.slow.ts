@@ -49,7 +49,7 @@ test("simulator: link faults need several datacenters, and local faults name the
   }
 });
 
-test("simulator: a datacenter or link counts as healthy from the end of its last fault", () => {
+test("simulator: a datacenter or link counts as healthy once its last fault has ended", () => {
   const events = new EventQueue();
   const weather = new Weather(events);
   events.now = 10;

@@ -143,7 +143,7 @@ for (const [what, happens, fault] of FAULTS)
     );
   });
 
-test("the write load's checker rejects a half-applied transaction, but not a whole or absent one", async () => {
+test("the write load's checker rejects a half-applied transaction, and accepts one that is whole or absent", async () => {
   for (const keep of [0, 1, 2]) {
     // With this seed, the first write is a transaction. It gets no reply.
     const writer = new Writer("w0", seedOfTransaction());

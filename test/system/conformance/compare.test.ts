@@ -64,7 +64,7 @@ test("the comparison with Consul finds every difference", () => {
   for (const [want, got, seen] of table) assert.deepEqual(differences(want, got), seen);
 });
 
-test("the comparison with Consul can drop a path or all keys under it, but no list item", () => {
+test("the comparison with Consul can ignore fields by path, but cannot ignore a list item", () => {
   const value = { a: { x: 1, y: 2 }, b: { x: 3 }, list: [{ x: 1 }, { x: 2 }] };
   remove(value, ["*", "x"]);
   remove(value, ["list", "*", "x"]);
@@ -87,7 +87,7 @@ test("a conformance step's command line is split into plain and quoted words", (
   assert.deepEqual(wordsOf(`kv put "a b" 'c d' "e \\"f\\"" g=h ""`), ["kv", "put", "a b", "c d", 'e "f"', "g=h", ""]);
 });
 
-test("the list of accepted differences from Consul yields each named step once", () => {
+test("the list of accepted differences from Consul is parsed by step, and a duplicate step is an error", () => {
   const text =
     '- `kv: put / 1. GET /v1/kv/a`: because\n- **bold**: prose\n- `kv`: no step\n- `cli: x / 2. $ kv get ""`: quotes\n';
   assert.deepEqual(

@@ -48,7 +48,7 @@ describe("conformance", { concurrency: Math.max(2, availableParallelism()) }, ()
 });
 
 for (const runtime of runtimes) {
-  test(`conformance: on ${runtime}, at most 3 in 100 steps are accepted differences`, () => {
+  test(`conformance: on ${runtime}, at most 3% of the steps are listed as accepted differences`, () => {
     const all = outcomes.filter((outcome) => outcome.runtime === runtime);
     const differing = all.filter(
       ({ area, id, differences }) => differences.length > 0 && accepted.has(`${area}: ${id}`),
@@ -58,7 +58,7 @@ for (const runtime of runtimes) {
   });
 }
 
-test("conformance: every accepted difference really differs", () => {
+test("conformance: every step that is listed as an accepted difference still differs from Consul", () => {
   const names = new Set(areas.map(({ name }) => name));
   const listed = [...accepted.keys()].filter((step) => names.has(step.slice(0, step.indexOf(":"))));
   const needless = listed.filter(

@@ -11,7 +11,7 @@ before(async () => {
 });
 after(() => agent.stop());
 
-test("every blocking route returns an index of at least 1, even with 404", async () => {
+test("every blocking route returns an index of at least 1, even in a 404 reply", async () => {
   const notFound: string[] = [];
   for (const path of blockingPaths) {
     const reply = await agent.fetch("GET", path);
@@ -109,7 +109,7 @@ for (const [wait, ms] of [
   ["", 300_000],
   ["20m", 600_000],
 ] as const) {
-  test(`a query blocks for its wait, plus at most a sixteenth: ${wait === "" ? "the default" : wait}`, async () => {
+  test(`a blocking query overruns its wait by at most a sixteenth: ${wait === "" ? "the default" : wait}`, async () => {
     const index = await indexOf(agent, "/v1/kv/w4");
     const held: number[] = [];
     for (let i = 0; i < 12; i++) {

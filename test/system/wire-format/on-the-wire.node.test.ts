@@ -55,7 +55,7 @@ for (const runtime of RUNTIMES) {
       assert.equal(answer.header("X-Consul-Default-ACL-Policy"), "allow");
     });
 
-    test("a query that times out returns the same index, at most a sixteenth after its wait", async () => {
+    test("a blocking query that times out returns the same index, and overruns its wait by at most a sixteenth", async () => {
       const before = index(await send("GET", "/v1/kv/absent"));
       const from = performance.now();
       const answer = await send("GET", `/v1/kv/absent?index=${before}&wait=800ms`);

@@ -97,7 +97,7 @@ test("migrate check reports what moves and what does not", async () => {
   assert.deepEqual([denied.code, /management token/.test(denied.err)], [1, true]);
 });
 
-test("migrate check compares the settings that change answers, and mentions the history", async () => {
+test("migrate check reports the settings that differ from Consul's and would change answers", async () => {
   const DebugConfig = {
     Datacenter: "dc1",
     ConnectEnabled: true,
@@ -160,7 +160,7 @@ const consulFiles = () => new Map(Object.entries(recorded.dataDir).map(([path, c
 const pathOf = (service: string) =>
   Object.keys(recorded.dataDir).find((path) => recorded.dataDir[path]!.includes(`{"ID":"${service}"`))!;
 
-test("taking over from Consul imports services, checks, statuses and tokens, then only its changes", async (t) => {
+test("-take-over imports Consul's services, checks, statuses and tokens, and later only what changed in Consul", async (t) => {
   const dir = temporaryDir();
   t.after(dir.remove);
   for (const [path, content] of consulFiles().set("services/unfinished.tmp", utf8("{"))) {

@@ -47,7 +47,7 @@ test("MessagePack handles the values at the limits of each encoding", () => {
   assert.throws(() => new Unpacker(Uint8Array.of(0xdd, 255, 255, 255, 255)).value(), /ends too early/);
 });
 
-test("a recorded Consul snapshot keeps its rows when it is written again, with or without a base", async () => {
+test("converting a recorded Consul snapshot to our rows and back keeps every row", async () => {
   const first = await readConsulSnapshotFile(recordedFile);
   for (const base of [first, undefined]) {
     const { file, leftOut, oldestConsul } = await writeConsulSnapshotFile(sourceOf(first), { wallMs: 0, base });
@@ -60,7 +60,7 @@ test("a recorded Consul snapshot keeps its rows when it is written again, with o
   }
 });
 
-test("autopilot's Enterprise settings need level 3, and are reported below it", async () => {
+test("autopilot's Enterprise settings in a Consul snapshot are imported at level 3, and reported as left out below it", async () => {
   const convert = async (RedundancyZoneTag: string, level: number) => {
     const record = { MinQuorum: 3, RedundancyZoneTag, DisableUpgradeMigration: false, UpgradeVersionTag: "" };
     const { rows, leftOut } = await readConsulState(stateOf([[TYPE.Autopilot, record]]), undefined, level);
@@ -72,7 +72,7 @@ test("autopilot's Enterprise settings need level 3, and are reported below it", 
   assert.deepEqual(await convert("zone", 2), [1, undefined, ["values of Autopilot.RedundancyZoneTag"]]);
 });
 
-test("data that cannot be restored is reported, and whole records are kept for a return to Consul", async () => {
+test("Consul records that cannot be imported are reported, and are kept for a move back to Consul", async () => {
   const state = await read(
     [TYPE.Peering, "opaque"],
     [77, {}],
@@ -109,7 +109,7 @@ test("data that cannot be restored is reported, and whole records are kept for a
   assert.deepEqual((await readConsulState((await writeConsulState(sourceOf(state), state)).state)).foreign, foreign);
 });
 
-test("a snapshot for an old Consul has nothing that would crash it, and widens no intention", async () => {
+test("a snapshot for an old Consul leaves out records that would crash it, and makes no intention more permissive", async () => {
   const state = await read(
     [TYPE.ACLRole, { ID: "r", NodeIdentities: [{ NodeName: "n", Datacenter: "dc1" }] }],
     entry("mesh", {}),
@@ -130,7 +130,7 @@ test("a snapshot for an old Consul has nothing that would crash it, and widens n
   assert.deepEqual([only.SourceName, only.Action, others], ["a", "deny", []]);
 });
 
-test("fields of recent versions are converted in both directions", async () => {
+test("fields that recent Consul versions added are converted in both directions", async () => {
   const TemplatedPolicies = [{ TemplateName: "builtin/service", TemplateVariables: { Name: "web" } }];
   const state = await read(
     [TYPE.ACLRole, { ID: "r", TemplatedPolicies }],

@@ -199,7 +199,7 @@ test("live migration: ignore skips only the named checks, and force skips all of
   assert.equal((await w.step("switch?force")).json().Obstacles.length, 2);
 });
 
-test("intentions that would stop working block a migration's switch, but a derived gateway does not", async (t) => {
+test("a migration refuses to switch if intentions would stop working, but ignores bound-api-gateway entries", async (t) => {
   const w = await World.start(t, { hasMesh: false });
   const indexes = { CreateIndex: 900, ModifyIndex: 900 };
   const checksWith = async (Kind: string) => {
@@ -220,7 +220,7 @@ test("intentions that would stop working block a migration's switch, but a deriv
   await w.refused("switch", /connect.enabled is false here/);
 });
 
-test("a migration sends Consul named ports first, and only the default port if it refuses them", async () => {
+test("a migration sends named ports to Consul, and falls back to the default port if Consul refuses them", async () => {
   const Ports = [{ Name: "http", Port: 81, Default: true }];
   const sent: unknown[] = [];
   const registration = { node: { Node: "n" }, service: { Service: "web", Port: 81, Ports }, checks: [] };

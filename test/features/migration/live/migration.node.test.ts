@@ -13,7 +13,7 @@ import { ROOT, World } from "./world.ts";
 const indexOf = (reply: TestReply): number => Number(reply.header("x-consul-index"));
 const AGENT = { Node: "old", Address: "10.9.0.1", Check: { CheckID: "serfHealth", Name: "serf", Status: "passing" } };
 
-test("live migration: the copy is read-only, expires nothing, and stops before a mass deletion", async (t) => {
+test("live migration: the copy of Consul's data is read-only, expires nothing, and refuses a mass deletion", async (t) => {
   const w = await World.start(t, { steps: [] });
   const { cluster, consul, client } = w;
   await w.refused("switch", /needs the phase front/);
@@ -260,7 +260,7 @@ test("a datacenter without ACLs refuses to copy a Consul datacenter that has ACL
   await w.refused("copy?force", /acl.enabled is false here and true in Consul/);
 });
 
-test("a migration does not drop the policy for listing keys", async (t) => {
+test("a migration refuses to copy if Consul has enable_key_list_policy on and Proconsul has it off", async (t) => {
   const w = await World.start(t, { acl: true, steps: [] });
   const self = (await w.ok(w.consul, "GET", "/v1/agent/self")).json();
   self.DebugConfig.ACLEnableKeyListPolicy = true;

@@ -44,7 +44,7 @@ test("the archive and the journal record a migration in both directions", async 
   await t.test("the archive refuses an index that existed only in Consul", async () => {
     await assert.rejects(replay(archive, { at: { index: inConsul } }), /not in the archive/);
   });
-  await t.test("a backup of a migration's copy is labelled as a copy", async () => {
+  await t.test("`backup verify` warns if the backup holds only a migration's copy of Consul's data", async () => {
     const io = new FakeIo(["backup", "verify", `-at=${copied}`, "s3://bucket"]);
     assert.equal(await runCli(Object.assign(io, { archive: async () => storage.access() })), 0);
     assert.match(io.err, /only a copy of Consul/);

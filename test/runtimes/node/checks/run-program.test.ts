@@ -53,7 +53,7 @@ test("a program's long output is cut to its last bytes, and its total length is 
   );
 });
 
-test("standard input and environment reach the program", async () => {
+test("running a program: standard input and environment reach the program", async () => {
   const { output } = await sh('cat; echo " $CONSUL_INDEX $HOME"', { stdin: utf8("[1]"), env: { CONSUL_INDEX: "42" } });
   assert.equal(text(output), `[1] 42 ${process.env["HOME"] ?? ""}\n`);
 });

@@ -118,27 +118,31 @@ test("data directory lock: only one of many contenders takes over a dead holder'
   }
 });
 
-test("data directory lock: a contender backs off if it was overtaken twice while creating its file", SLOW, async () => {
-  await inDir(async (dir) => {
-    await (await acquireDataDir(dir)).release();
-    const link = fs.promises.link;
-    let holder: DataDirLock | null = null;
-    fs.promises.link = async (...args) => {
-      fs.promises.link = link;
-      // Meanwhile the next lock number is taken and released, and the holder after it deletes that file.
+test(
+  "data directory lock: a process gives up if others took the lock twice while it was creating its file",
+  SLOW,
+  async () => {
+    await inDir(async (dir) => {
       await (await acquireDataDir(dir)).release();
-      holder = await acquireDataDir(dir);
-      await link(...args);
-    };
-    try {
-      await assertRefused("conflict", /agent.lock.3 says/, acquireDataDir(dir));
-    } finally {
-      fs.promises.link = link;
-    }
-    assert.deepEqual(lockFiles(dir), ["agent.lock.3"]);
-    await (holder as DataDirLock | null)?.release();
-  });
-});
+      const link = fs.promises.link;
+      let holder: DataDirLock | null = null;
+      fs.promises.link = async (...args) => {
+        fs.promises.link = link;
+        // Meanwhile the next lock number is taken and released, and the holder after it deletes that file.
+        await (await acquireDataDir(dir)).release();
+        holder = await acquireDataDir(dir);
+        await link(...args);
+      };
+      try {
+        await assertRefused("conflict", /agent.lock.3 says/, acquireDataDir(dir));
+      } finally {
+        fs.promises.link = link;
+      }
+      assert.deepEqual(lockFiles(dir), ["agent.lock.3"]);
+      await (holder as DataDirLock | null)?.release();
+    });
+  },
+);
 
 test("the data directory's lock never has two holders, however fast it is taken and released", SLOW, async () => {
   await inDir(async (dir) => {
@@ -202,23 +206,27 @@ test("data directory lock: a holder in another container keeps the lock while it
   });
 });
 
-test("data directory lock: a silent holder in another container loses the lock", SLOW, async () => {
-  await inDir(async (dir) => {
-    await acquireDataDir(dir, { touchMs: 1_000_000 });
-    const path = plant(dir, { namespace: "another container", pid: process.pid });
-    const past = new Date(Date.now() - 60_000);
-    fs.utimesSync(path, past, past);
-    await (await acquireDataDir(dir, { silentMs: 50_000 })).release();
-  });
-  await inDir(async (dir) => {
-    // If the holder's clock is ahead of ours, only waiting shows whether it is alive.
-    await acquireDataDir(dir, { touchMs: 1_000_000 });
-    const path = plant(dir, { namespace: "another container", pid: process.pid });
-    const future = new Date(Date.now() + 3_600_000);
-    fs.utimesSync(path, future, future);
-    await (await acquireDataDir(dir, { silentMs: 300 })).release();
-  });
-});
+test(
+  "data directory lock: a holder in another container loses the lock if it stops touching its file",
+  SLOW,
+  async () => {
+    await inDir(async (dir) => {
+      await acquireDataDir(dir, { touchMs: 1_000_000 });
+      const path = plant(dir, { namespace: "another container", pid: process.pid });
+      const past = new Date(Date.now() - 60_000);
+      fs.utimesSync(path, past, past);
+      await (await acquireDataDir(dir, { silentMs: 50_000 })).release();
+    });
+    await inDir(async (dir) => {
+      // If the holder's clock is ahead of ours, only waiting shows whether it is alive.
+      await acquireDataDir(dir, { touchMs: 1_000_000 });
+      const path = plant(dir, { namespace: "another container", pid: process.pid });
+      const future = new Date(Date.now() + 3_600_000);
+      fs.utimesSync(path, future, future);
+      await (await acquireDataDir(dir, { silentMs: 300 })).release();
+    });
+  },
+);
 
 test("data directory lock: an empty lock file is taken over after a wait", SLOW, async () => {
   await inDir(async (dir) => {

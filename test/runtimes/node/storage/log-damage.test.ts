@@ -154,7 +154,7 @@ test("damaged Raft log: a truncated torn write leaves nothing to confuse the nex
   }
 });
 
-test("damaged Raft log: a record from a different history of the same log is detected", SLOW, async () => {
+test("damaged Raft log: a record from a diverged copy of the same log is detected", SLOW, async () => {
   // Two diverging copies of one disk, with the same salt and offsets but different content.
   const options = { segmentBytes: 8192, allocateBytes: 4096 };
   const one = new FaultDisk();

@@ -145,7 +145,7 @@ test("power cut: a second power cut during the repair loses nothing more", SLOW,
   assert.ok(seconds > 300, `${seconds} second cuts`);
 });
 
-test("power cut: data that is loaded after a process was killed is made durable", SLOW, async () => {
+test("power cut: data that a restart loads after a kill survives a later power cut", SLOW, async () => {
   // The server acts upon what it loaded, so it counts as acknowledged, whether the killed process had synced it or not.
   for (const { seed, options } of RUNS) {
     const killed: FaultDisk[] = [];

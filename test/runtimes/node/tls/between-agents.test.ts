@@ -57,14 +57,14 @@ async function withStreams(tls: NodeTls, address: string): Promise<{ peers: Stre
   return { peers };
 }
 
-test("servers exchange large calls, as requests and over streams", async () => {
+test("TLS between agents: servers exchange large calls, as requests and over streams", async () => {
   const tls = holder({ ...server.files, ...STRICT });
   const address = await serve(tls);
   await call(tls, address, SNAPSHOT, undefined, 3_000_000);
   await call(await withStreams(tls, address), address, RAFT, undefined, 900_000);
 });
 
-test("without verify settings, agents use TLS where they can and plain text otherwise", async () => {
+test("TLS between agents: without verify settings, agents use TLS where they can and plain text otherwise", async () => {
   const tls = holder(server.files);
   await call(plain, await serve(tls), FORWARD);
   await call(tls, await serve(null), FORWARD);
@@ -73,7 +73,7 @@ test("without verify settings, agents use TLS where they can and plain text othe
   await call(tls, await serve(holder({ ca_file: ours.file }), LAN), LAN);
 });
 
-test("verify_incoming refuses plain text and missing, foreign or expired certificates", async () => {
+test("TLS between agents: verify_incoming refuses plain text and missing, foreign or expired certificates", async () => {
   const address = await serve(holder({ ...server.files, verify_incoming: true }));
   await refused(call(plain, address, FORWARD), /did not use TLS/);
   await refused(call(holder({ ca_file: ours.file }), address, FORWARD), /no certificate/);
@@ -82,7 +82,7 @@ test("verify_incoming refuses plain text and missing, foreign or expired certifi
   await call(holder(client.files), address, FORWARD);
 });
 
-test("verify_outgoing refuses a server with a foreign or expired certificate", async () => {
+test("TLS between agents: verify_outgoing refuses a server with a foreign or expired certificate", async () => {
   for (const { files } of [await other.issue("a"), await ours.issue("a", { notAfterMs: Date.now() - DAY_MS })])
     await refused(
       call(holder({ ...client.files, verify_outgoing: true }), await serve(holder(files)), FORWARD),
@@ -90,7 +90,7 @@ test("verify_outgoing refuses a server with a foreign or expired certificate", a
     );
 });
 
-test("a version 1 certificate that only names our authority as its issuer is refused", async () => {
+test("TLS between agents: a version 1 certificate that only names our authority as its issuer is refused", async () => {
   const openssl = (line: string, ...more: string[]) =>
     execFileSync("openssl", [...line.split(" "), ...more], { cwd: dir, stdio: "ignore" });
   const { key_file } = server.files;
@@ -132,7 +132,7 @@ test("CVE-2021-37219: clients and other datacenters cannot make servers' calls, 
   }
 });
 
-test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI, and is never a server's", async () => {
+test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI, and cannot pose as a server", async () => {
   const tls = holder({ ...server.files, ...STRICT });
   const address = await serve(tls);
   const [agent, service] = [
@@ -157,7 +157,7 @@ test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI,
   }
 });
 
-test("enrolment is the only RPC call without a certificate, needs TLS, and must be allowed", async () => {
+test("a certificate enrolment is the only RPC call that needs no certificate, and only over TLS if allowed", async () => {
   const settings = { ...server.files, ...STRICT };
   const address = await serve(holder(settings, { auto_encrypt: { allow_tls: true } }));
   const newcomer = holder({ ca_file: ours.file });
@@ -172,7 +172,7 @@ test("enrolment is the only RPC call without a certificate, needs TLS, and must 
   await call(newcomer, address, FORWARD);
 });
 
-test("a reload applies verify settings to connections that are already open", async () => {
+test("TLS between agents: a reload applies verify settings to connections that are already open", async () => {
   const tls = holder(server.files);
   const [address, plainAddress] = [await serve(tls), await serve(null)];
   const anonymous = await withStreams(holder({ ca_file: ours.file }), address);

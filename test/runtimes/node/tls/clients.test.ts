@@ -114,7 +114,7 @@ test("HTTP/2: an interrupted upload is not mistaken for a complete one", async (
   }
 });
 
-test("connections count against the limit from before the handshake until they close", async () => {
+test("HTTPS listener: connections count against the limit from before the handshake until they close", async () => {
   const port = await serve(holder(server.files), { connectionsPerClientMax: 1 });
   const silent = connectTcp(port, "127.0.0.1");
   await once(silent, "connect");
@@ -136,20 +136,24 @@ test("connections count against the limit from before the handshake until they c
     );
 });
 
-test("stalled handshakes, stalled requests and idle connections are closed", { timeout: 20_000 }, async () => {
-  const impatient = await serve(holder(server.files, { limits: { https_handshake_timeout: "50ms" } }));
-  const port = await serve(holder(server.files), { headersTimeoutMs: 100, idleTimeoutMs: 100, readTimeoutMs: 100 });
-  const [hello, headers] = [connectTcp(impatient, "127.0.0.1"), open(port)];
-  hello.write(Uint8Array.of(0x16, 3, 1));
-  headers.write("GET / HTTP/1.1\r\nHo");
-  const body = open(port);
-  body.write("PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\n");
-  await Promise.all(
-    [hello, headers, body, connectTcp(impatient, "127.0.0.1"), open(port, { ALPNProtocols: ["h2"] })].map(closed),
-  );
-});
+test(
+  "HTTPS listener: stalled handshakes, stalled requests and idle connections are closed",
+  { timeout: 20_000 },
+  async () => {
+    const impatient = await serve(holder(server.files, { limits: { https_handshake_timeout: "50ms" } }));
+    const port = await serve(holder(server.files), { headersTimeoutMs: 100, idleTimeoutMs: 100, readTimeoutMs: 100 });
+    const [hello, headers] = [connectTcp(impatient, "127.0.0.1"), open(port)];
+    hello.write(Uint8Array.of(0x16, 3, 1));
+    headers.write("GET / HTTP/1.1\r\nHo");
+    const body = open(port);
+    body.write("PUT / HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n\r\n");
+    await Promise.all(
+      [hello, headers, body, connectTcp(impatient, "127.0.0.1"), open(port, { ALPNProtocols: ["h2"] })].map(closed),
+    );
+  },
+);
 
-test("verify_incoming requires a valid client certificate", async () => {
+test("HTTPS listener: verify_incoming requires a valid client certificate", async () => {
   const port = await serve(holder({ ...server.files, verify_incoming: true }));
   const expired = await ours.issue("a", { notAfterMs: Date.now() - DAY_MS });
   for (const wrong of [{}, await other.issue("a"), expired]) assert.equal(await exchange(open(port, wrong)), "");
@@ -178,7 +182,7 @@ test("TLS versions, cipher suites and curves are enforced, or refused where the 
   assert.equal(await using("AES128-GCM-SHA256"), "");
 });
 
-test("a reload changes the certificate for new connections and keeps open ones", async () => {
+test("HTTPS listener: a reload changes the certificate for new connections and keeps open ones", async () => {
   const tls = holder(server.files);
   const port = await serve(tls);
   const [socket, session] = [open(port), openHttp2(port)];

@@ -123,7 +123,7 @@ const ACCEPTED: Record<string, () => [own: Made, trusted: Made]> = {
   "a certificate that is marked as a CA": () => [make("agent", b, NAMES, CA), root],
 };
 for (const [what, made] of Object.entries(ACCEPTED))
-  test(`${what} works between agents, on the API and for every client`, async () => {
+  test(`TLS: ${what} works between agents, on the API and for every client`, async () => {
     const [own, trusted] = made();
     await callAgent(own, own, trusted);
     await callApi(own, own, trusted);
@@ -143,7 +143,7 @@ const REFUSED: Record<string, () => Made> = {
   "anyExtendedKeyUsage against name constraints": () => under(make("C", a, CA, "nameConstraints=permitted;DNS:x.test")),
 };
 for (const [what, made] of Object.entries(REFUSED))
-  test(`${what} is refused`, async () => {
+  test(`TLS: ${what} is refused`, async () => {
     const bad = made();
     await assert.rejects(callAgent(bad, plain, a), /certificate/);
     await assert.rejects(callAgent(plain, bad, a), /certificate/);
@@ -151,7 +151,7 @@ for (const [what, made] of Object.entries(REFUSED))
     assert.deepEqual(await clientsThatTrust(bad, a), []);
   });
 
-test("a server name must match, and may be an IP address", async () => {
+test("TLS: a server name must match, and may be an IP address", async () => {
   // A storage has no server name of its own.
   for (const own of [plain, any]) {
     assert.deepEqual(await clientsThatTrust(own, a, "192.0.2.7"), ALL);
@@ -161,7 +161,7 @@ test("a server name must match, and may be an IP address", async () => {
   assert.deepEqual(await clientsThatTrust(make("agent", a, "subjectAltName=DNS:localhost"), a, ""), []);
 });
 
-test("a warning names a certificate that this runtime would refuse", async () => {
+test("TLS: a warning names a certificate that this runtime would refuse", async () => {
   const warnings = async (own: Made) => (await certificateWarnings(agent(own, a).state)).join();
   const constrained = under(make("C", a, CA, "nameConstraints=permitted;DNS:consul,permitted;DNS:localhost"));
   assert.match(await warnings(constrained), /refuses cert_file \S+chain for a server/);
@@ -231,7 +231,7 @@ test("the TLS verifier checks the signature and the time of every link, and the 
     assert.equal(inHours(36, links(...[0, 1, 2].map((at) => (at === short ? ["-days 1"] : [])))), false);
 });
 
-test("Deno refuses a re-encoded genuine certificate, since it would skip key and constraint checks", () => {
+test("Deno refuses a valid certificate in an unusual DER encoding, because it would skip checks on it", () => {
   const recoded = (der: Buffer): Buffer[] => [
     Buffer.concat([der, Buffer.alloc(2)]),
     Buffer.concat([Buffer.from([0x30, 0x83, 0]), der.subarray(2)]),

@@ -127,7 +127,7 @@ if ("Deno" in globalThis)
     assert.deepEqual(received, []);
   });
 
-test("a chain with an intermediate authority is accepted", async () => {
+test("outgoing TLS: a chain with an intermediate authority is accepted", async () => {
   const middleKey = genuine.files.key_file;
   const middle = sign("middle", middleKey, "twin", twinKey, "basicConstraints=critical,CA:TRUE");
   const leaf = sign("leaf", serverKey, "middle", middleKey, "subjectAltName=IP:127.0.0.1");
@@ -135,7 +135,7 @@ test("a chain with an intermediate authority is accepted", async () => {
   assert.equal((await cliFetch({ ca: read("twin") })(local(port))).status, 200);
 });
 
-test("an IP address behind a proxy needs a certificate for that address", async () => {
+test("outgoing TLS: an IP address behind a proxy needs a certificate for that address", async () => {
   const through = async ({ cert, key }: typeof genuine) => {
     const probe = httpProbeBy(await proxyTo((await serve(cert, key)).port));
     return probe.request({ ...GET, url: "https://192.0.2.1/", tlsServerName: "", caCert: ours.pem });
@@ -144,7 +144,7 @@ test("an IP address behind a proxy needs a certificate for that address", async 
   assert.equal((await through(await ours.issue("web", { ipAddresses: ["192.0.2.1"] }))).status, 200);
 });
 
-test("a redirect to another server is followed, and that server is verified", async () => {
+test("outgoing TLS: a redirect to another server is followed, and that server is verified", async () => {
   const { port, received } = await serve(forged, server.key);
   const moved = `HTTP/1.1 307 Moved\r\nLocation: https://localhost:${port}/\r\nContent-Length: 0\r\n\r\n`;
   const first = await listen(createTcpServer((socket) => socket.once("data", () => socket.end(moved))));
