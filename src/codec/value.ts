@@ -484,7 +484,8 @@ export class Decoder {
     if (length === 0) return "";
     const from = this.#take(length);
     const bytes = this.#bytes;
-    const slot = (bytes[from]! * 7 + bytes[from + length - 1]! * 3 + bytes[from + (length >> 1)]! + length * 31) & 255;
+    const sample = bytes[from]! | (bytes[from + (length >> 1)]! << 8) | (bytes[from + length - 1]! << 16);
+    const slot = Math.imul(sample | (length << 24), 0x9e3779b1) >>> (32 - KEY_SLOT_BITS);
     const known = knownKeys[slot];
     if (known !== undefined && known.bytes.length === length) {
       let i = 0;
@@ -569,7 +570,10 @@ export class Decoder {
   }
 }
 
-const knownKeys: ({ bytes: Uint8Array; text: string } | undefined)[] = Array.from({ length: 256 });
+/** Enough that the field names of one record rarely share a slot, where they would evict each other every time. */
+const KEY_SLOT_BITS = 12;
+
+const knownKeys: ({ bytes: Uint8Array; text: string } | undefined)[] = Array.from({ length: 1 << KEY_SLOT_BITS });
 
 function decodeText(bytes: Uint8Array, from: number, to: number): string {
   try {
