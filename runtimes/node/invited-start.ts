@@ -5,6 +5,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/config-types.ts";
+import { mayBootstrap, NO_BOOTSTRAP } from "../../src/config/tls-config.ts";
 import { CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../src/features/setup/files.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { print } from "./log-output.ts";
@@ -49,6 +50,7 @@ export async function invitedConfigDir(config: AgentConfig, given: string | unde
   // A shell or a compose file sets it so if the variable that it copies is missing.
   if (given.trim() === "")
     throw refusal(`${VARIABLE} is empty. Set it to the output of "proconsul invite create", or unset it`);
+  if (mayBootstrap(config)) throw refusal(NO_BOOTSTRAP);
   await join({ ...config, dataDir }, configDir, given);
   return configDir;
 }

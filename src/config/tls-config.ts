@@ -1,6 +1,13 @@
 // Checks the TLS settings against each other, and says whether any is in use.
 import type { AgentConfig, TlsListener } from "./config-types.ts";
 
+/** Why `mayBootstrap` is refused. The second group would have the real one's keys, and give anybody its first token. */
+export const NO_BOOTSTRAP: string =
+  'bootstrap and bootstrap_expect could start a second group beside the one that "proconsul init" founds: remove them';
+
+/** True if an empty server with this configuration may start a group. */
+export const mayBootstrap = (config: AgentConfig): boolean => config.bootstrap || config.bootstrapExpect > 0;
+
 const hasAuthority = ({ caFile, caPath }: TlsListener): boolean => caFile !== "" || caPath !== "";
 
 /** True if calls between agents can use TLS. */
@@ -45,6 +52,7 @@ export function tlsRules(config: AgentConfig, errors: string[], warnings: string
     errors.push(
       'tls.managed needs ca_file, verify_server_hostname, ACLs and a data directory: keep the file of "init"',
     );
+  if (tls.isManaged && mayBootstrap(config)) errors.push(NO_BOOTSTRAP);
   if (tls.isManaged && tls.enrols)
     errors.push("tls.managed cannot be used with auto_encrypt.tls or auto_config.enabled");
   if (tls.verifyGossip) verifying("tls.internal_rpc.verify_gossip", rpc, true);
