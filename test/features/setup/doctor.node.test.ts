@@ -1,4 +1,4 @@
-// `doctor` against agents in this process. Each finding is provoked, and then mended.
+// `doctor` against agents in this process, with each threshold. remedies.slow.ts runs its remedies in real processes.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { cipher } from "../../../runtimes/node/cipher.ts";
@@ -123,7 +123,10 @@ test("doctor: without rights nothing passes", async (t) => {
   const { running } = await single(t, { settings: ACLS });
   const { code, out } = await cli(running, "doctor", "");
   assert.equal(code, 1);
-  assert.match(out, /COULD NOT CHECK ports, .*agent:read[^]*Findings: 0\. Could not check: 12\. Passed: 0\./);
+  assert.match(
+    out,
+    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: 12\. Passed: 0\./,
+  );
 });
 
 test("doctor: a certificate near its end is found, but not one that renews itself in time", async (t) => {
@@ -188,8 +191,10 @@ test("doctor: a backup that is unproven or failing is found", async (t) => {
   storage.before = () => Promise.reject(new Error("no route to the bucket"));
   await agent.fetch("PUT", "/v1/kv/a", "1");
   await agent.advance(120_000);
-  finding(await examine(running), "backup", /failing: .*no route to the bucket/);
+  const [verify = ""] = finding(await examine(running), "backup", /failing: .*no route to the bucket/).Commands;
   storage.before = () => {};
+  const verified = await cli(running, verify, ROOT, { archive: async () => storage.access(), wall: () => START_MS });
+  assert.equal(verified.code, 0, verified.err);
   await agent.advance(120_000);
   passes(await examine(running), "backup");
 });
@@ -262,6 +267,9 @@ test("doctor: a witness counts, servers from init grow by invitation, and a Work
   const group = { FailureTolerance: 0, Servers: voters("a") };
   const { Commands } = finding(judge(await factsOf(t, { Managed: true }, { group })), "failure-tolerance", /only one/);
   assert.deepEqual(Commands, ["proconsul invite create -server -uses=2", "proconsul init -join=-"]);
+  const growing = { ...group, Servers: [...voters("a"), { ...voters("b")[0]!, Voter: false }] };
+  const { Remedy } = finding(judge(await factsOf(t, {}, { group: growing })), "failure-tolerance", /only one/);
+  assert.match(Remedy, /without a vote so far: b\. /);
   const worker = judge(await factsOf(t, { OnWorkers: true, Exposure: null }, { group }));
   assert.deepEqual(worker.Findings, []);
   assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "clocks"]);

@@ -36,6 +36,8 @@ export class Machine {
   log = "";
   /** Added to the wall clock of its processes. */
   aheadMs = 0;
+  /** Words before each of its commands, such as a shell that lowers a limit. */
+  wrapper: string[] = [];
   #agent: ChildProcess | null = null;
 
   private constructor(name: string, runtime: RuntimeName) {
@@ -65,7 +67,7 @@ export class Machine {
   }
 
   #spawn(words: readonly string[], env: Record<string, string>): ChildProcess {
-    const [program, ...first] = runtimeCommand(this.runtime);
+    const [program, ...first] = [...this.wrapper, ...runtimeCommand(this.runtime)];
     const clock = this.aheadMs === 0 ? [] : [`--${this.runtime === "node" ? "import" : "preload"}=${MOVED_CLOCK}`];
     const more = { CONSUL_HTTP_ADDR: `127.0.0.1:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
     return spawn(program, [...first, ...clock, toolFile(), ...words], { cwd: this.dir, env: childEnvironment(more) });

@@ -55,7 +55,9 @@ export const dnsToken = ({ Tokens }: AgentFacts): Verdict =>
   token("dns", Tokens.DNS, "DNS finds no services", "-templated-policy=builtin/dns");
 
 /** Certificates and authorities near their end. */
-export function certificates({ Certificates, TimeMs, Managed }: AgentFacts): Verdict {
+export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter, Domain }: AgentFacts): Verdict {
+  const domain = Domain === "consul" ? "" : ` -domain=${forShell(Domain)}`;
+  const issue = `proconsul tls cert create ${Server ? "-server" : "-client"} -dc=${forShell(Datacenter)}${domain}`;
   return Certificates.flatMap(({ Kind, File, ExpiresMs }): Finding[] => {
     const days = (ExpiresMs - TimeMs) / DAY_MS;
     const renews = File === "";
@@ -75,9 +77,9 @@ export function certificates({ Certificates, TimeMs, Managed }: AgentFacts): Ver
         Severity,
         Problem: `The ${isAuthority ? "authority" : "certificate"} in ${File} ${ends}.`,
         Remedy: isAuthority
-          ? "Create a new authority, add it to every agent's ca_file, and reload. Then replace the certificates."
-          : "Create a new one (with -client for a client agent), put it in the place of the old files, and reload.",
-        Commands: [isAuthority ? "proconsul tls ca create" : "proconsul tls cert create -server", "proconsul reload"],
+          ? "Create a new authority in an empty folder, and add it to every agent's ca_file. Then give each agent a certificate from it, and reload after each step."
+          : "Create a new one in the authority's folder, put it and its key in the place of the old files, and reload.",
+        Commands: [...(isAuthority ? [`proconsul tls ca create${domain}`] : []), issue, "proconsul reload"],
       },
     ];
   });
@@ -91,7 +93,8 @@ export function openFiles({ OpenFilesMax }: AgentFacts): Verdict {
     {
       Severity: "warning",
       Problem: `The agent may open only ${OpenFilesMax} files, and each connection takes one.`,
-      Remedy: "Under systemd, set LimitNOFILE=65536. Otherwise run this in the shell that starts the agent.",
+      Remedy:
+        "Under systemd, set LimitNOFILE=65536. Otherwise run this as root, and start the agent from that shell. Only root may raise a hard limit.",
       Commands: ["ulimit -n 65536"],
     },
   ];

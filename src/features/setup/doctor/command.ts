@@ -42,6 +42,8 @@ function print(call: Invocation, { Findings, Unchecked, Passed }: Report): void 
     call.printRow(`COULD NOT CHECK ${checks.join(", ")}: ${reason}`);
     call.print("");
   }
+  if (Unchecked.some(({ Reason }) => Reason.includes("anonymous token")))
+    call.print('Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE. "init" left a token on the first server.\n');
   const unchecked = new Set(Unchecked.map(({ Check }) => Check)).size;
   if (Findings.length + unchecked === 0) call.print(`All is well: ${Passed.length} checks passed.`);
   else call.print(`Findings: ${Findings.length}. Could not check: ${unchecked}. Passed: ${Passed.length}.`);

@@ -23,7 +23,13 @@ function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: nu
     : judge(voters, group.FailureTolerance);
 }
 
-function addServers({ agent }: Facts, voters: Voters, count: number): Pick<Finding, "Remedy" | "Commands"> {
+function addServers({ agent, group }: Facts, voters: Voters, count: number): Pick<Finding, "Remedy" | "Commands"> {
+  const waiting = group instanceof Unknown ? [] : group.Servers.filter(({ Voter }) => !Voter);
+  if (waiting.length > 0)
+    return {
+      Remedy: `Joined, but without a vote so far: ${some(waiting.map(({ Name, Address }) => Name || Address))}. A healthy server gets it after ten seconds, so ask again. This shows their health.`,
+      Commands: ["proconsul operator autopilot state"],
+    };
   const what = count === 1 ? "one server" : `${count} servers`;
   if (!(agent instanceof Unknown) && agent.Managed)
     return {
@@ -51,7 +57,7 @@ export const failureTolerance = (facts: Facts): Verdict =>
           Commands: [RESTART],
         },
       ];
-    const has = voters.length === 1 ? "only one server" : `only ${voters.length} voting servers`;
+    const has = voters.length === 1 ? "only one voting server" : `only ${voters.length} voting servers`;
     const Problem = `The datacenter has ${has}, so one failure stops it.`;
     return [{ Severity: "warning", Problem, ...addServers(facts, voters, Math.max(1, SERVERS_MIN - voters.length)) }];
   });
@@ -112,7 +118,7 @@ export function backups({ agent, backup }: Facts): Verdict {
       return [{ Severity: "warning", Problem, Remedy, Commands: ["npx wrangler deploy"] }];
     }
     const Remedy =
-      'Give every server the same key and backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" }, and restart them one at a time. Keep a copy of the key elsewhere.';
+      'Create one key, and keep a copy elsewhere. Put it on every server, for the agent\'s user alone to read. Set backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" } there, and restart them one at a time.';
     return [{ Severity: "warning", Problem, Remedy, Commands: ["proconsul keygen > backup.key", RESTART] }];
   }
   if (!backup.Healthy)

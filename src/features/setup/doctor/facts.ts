@@ -29,6 +29,9 @@ export interface Fill {
 export interface AgentFacts {
   Node: string;
   Datacenter: string;
+  /** As in certificates' names, without a final dot. */
+  Domain: string;
+  Server: boolean;
   /** The agent's clock, in epoch milliseconds. */
   TimeMs: number;
   /** `init` set this agent up. */

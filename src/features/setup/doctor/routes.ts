@@ -76,6 +76,8 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     return {
       Node: config.nodeName,
       Datacenter: config.datacenter,
+      Domain: config.domain.replace(/\.$/, ""),
+      Server: config.server,
       TimeMs: platform.wall(),
       Managed: config.tls.isManaged,
       OnWorkers: isWorker || config.anchor !== "",
