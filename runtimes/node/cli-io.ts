@@ -34,6 +34,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     stderr: (text) => write(process.stderr, text),
     drain,
     stdin: readStdin,
+    prompt: async (question) => (process.stdin.isTTY ? askLine(question) : null),
     confirm,
     writeFile: writeWhole,
     makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
@@ -141,10 +142,15 @@ async function readStdin(): Promise<Uint8Array> {
   return new Uint8Array(Buffer.concat(chunks));
 }
 
-async function confirm(question: string): Promise<boolean> {
-  process.stderr.write(`${question} [y/N] `);
+async function askLine(question: string): Promise<string> {
+  process.stderr.write(`${question} `);
   let typed = "";
   for await (const chunk of process.stdin) if ((typed += String(chunk)).includes("\n")) break;
+  return typed;
+}
+
+async function confirm(question: string): Promise<boolean> {
+  const typed = await askLine(`${question} [y/N]`);
   if (!process.stdin.isTTY) process.stderr.write("\n");
   return /^y(?:es)?\s*(?:\n|$)/i.test(typed);
 }

@@ -33,6 +33,8 @@ export interface CliIo {
   drain?(): Promise<void>;
   /** Reads standard input to the end. */
   stdin(): Promise<Uint8Array>;
+  /** Asks for one line. It returns null, and reads nothing, unless standard input is a terminal. */
+  prompt?(question: string): Promise<string | null>;
   /** Asks a yes-or-no question. The end of the input counts as no. */
   confirm?(question: string): Promise<boolean>;
 

@@ -62,9 +62,7 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
         `${INVITATION_VARIABLE} is set, but without -join, init founds a new datacenter. To join, run ` +
           `"printenv ${INVITATION_VARIABLE} | proconsul init -join=-". Otherwise unset the variable.`,
       );
-    const invitation = flags.has("join")
-      ? parseInvitation(fileText(await call.readOperand(flags.string("join"))))
-      : null;
+    const invitation = flags.has("join") ? parseInvitation(await invitationText(call)) : null;
     const host = await io.installer();
     const configDir = host.absolute(flags.string("config-dir") || CONFIG_DIR);
     const config = configOf(call, host);
@@ -80,7 +78,9 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     } else call.print(`Joined ${datacenter} as ${isServer ? "server" : "client agent"} ${config.nodeName}.`);
     const isPackaged = configDir === CONFIG_DIR && config.dataDir === DATA_DIR;
     const start = `proconsul agent -config-dir=${forShell(configDir)}`;
-    call.print(`Start the agent:\n  ${isPackaged ? `systemctl enable --now proconsul   # or: ${start}` : start}`);
+    call.print(`Start the agent:\n  ${isPackaged ? "systemctl enable --now proconsul" : start}`);
+    // An agent that root starts leaves files that the service's user cannot read.
+    if (isPackaged) call.print(`Without systemd, run this as the user who owns ${DATA_DIR}:\n  ${start}`);
     if (invitation !== null) return 0;
     const { http } = config.ports;
     const address = http === HTTP_PORT || http <= 0 ? "" : ` CONSUL_HTTP_ADDR=127.0.0.1:${http}`;
@@ -90,6 +90,12 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     return 0;
   },
 };
+
+async function invitationText(call: Invocation): Promise<string> {
+  const given = call.flags.string("join");
+  const pasted = given === "-" ? await call.io.prompt?.("Paste the invitation:") : null;
+  return pasted ?? fileText(await call.readOperand(given));
+}
 
 /** What an agent with these flags would make of this machine. @throws CliError */
 function configOf({ flags }: Invocation, host: Installer): AgentConfig {
