@@ -2,14 +2,13 @@
 // (https://developer.hashicorp.com/consul/api-docs/catalog). A registration that matches the stored rows is a no-op.
 // Rows are built and compared field by field, because a loop over util/catalog-fields.ts makes apply slower.
 
-import type { HealthCheck, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
+import type { HealthCheck, Node, NodeService, Unindexed } from "../types/records.ts";
 import { flag, list, nullable, text } from "../util/shape-check.ts";
 import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
 import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import { coordinatesRemove } from "./coordinate.ts";
 import { sameData } from "./deep-equal.ts";
 import { fold, isKeyPart, keyOf } from "./row-key.ts";
-import { casMatches } from "./kv.ts";
 import { checkForm } from "./tables/checks.ts";
 import { nodeForm } from "./tables/nodes.ts";
 import { serviceForm } from "./tables/services.ts";
@@ -95,12 +94,6 @@ function sameNode(existing: Node, input: Unindexed<Node>): boolean {
     sameData(existing.TaggedAddresses, input.TaggedAddresses) &&
     sameData(existing.Meta, input.Meta)
   );
-}
-
-/** Like `ensureNode`, but returns false unless the node's ModifyIndex is `index` (0: the node must not exist). */
-export function nodeCas(tx: Transaction, input: Unindexed<Node>, index: Uint64): boolean | Refusal {
-  if (!casMatches(tx.tables.nodes.get(input.Node), index)) return false;
-  return ensureNode(tx, input) ?? true;
 }
 
 /** Removes a node with its services, checks and coordinates, and queues its sessions for invalidation. */
@@ -191,12 +184,6 @@ function makeService(
   };
 }
 
-/** Like `ensureService`, but returns false unless the ModifyIndex is `index` (0: the service must not exist). */
-export function serviceCas(tx: Transaction, input: Unindexed<NodeService>, index: Uint64): boolean | Refusal {
-  if (!casMatches(tx.tables.services.get(input.Node, input.ID), index)) return false;
-  return ensureService(tx, input) ?? true;
-}
-
 /** Removes an instance with its checks. */
 export function serviceDelete(tx: Transaction, node: string, id: string): void {
   const service = tx.tables.services.get(node, id);
@@ -262,12 +249,6 @@ function sameCheck(a: HealthCheck, b: HealthCheck): boolean {
     sameData(a.ServiceTags, b.ServiceTags) &&
     sameData(a.Definition, b.Definition)
   );
-}
-
-/** Like `ensureCheck`, but returns false unless the ModifyIndex is `index` (0: the check must not exist). */
-export function checkCas(tx: Transaction, input: Unindexed<HealthCheck>, index: Uint64): boolean | Refusal {
-  if (!casMatches(tx.tables.checks.get(input.Node, input.CheckID), index)) return false;
-  return ensureCheck(tx, input) ?? true;
 }
 
 /** Removes a check and queues the sessions bound to it for invalidation. */

@@ -2,22 +2,13 @@
 // (https://developer.hashicorp.com/consul/api-docs/txn). After a failure the remaining operations still run, so that
 // every error is reported. Then everything is rolled back.
 
-import type { HealthCheck, KVEntry, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
+import type { HealthCheck, Indexed, KVEntry, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
 import { list, oneOf, text, uint64 } from "../util/shape-check.ts";
-import {
-  checkCas,
-  checkDelete,
-  ensureCheck,
-  ensureNode,
-  ensureService,
-  nodeCas,
-  nodeDelete,
-  serviceCas,
-  serviceDelete,
-} from "./catalog.ts";
+import { checkDelete, ensureCheck, ensureNode, ensureService, nodeDelete, serviceDelete } from "./catalog.ts";
 import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
 import { prefixEnd } from "./row-key.ts";
 import {
+  casMatches,
   KV_WRITE_FIELDS,
   kvCas,
   kvDelete,
@@ -162,11 +153,11 @@ function run(tx: Transaction, operation: TxnOperation): Outcome {
     case "kv":
       return runKV(tx, operation);
     case "node":
-      return runNode(tx, operation);
+      return runCatalog(operation, nodeTarget(tx, operation.node));
     case "service":
-      return runService(tx, operation);
+      return runCatalog(operation, serviceTarget(tx, operation.service));
     case "check":
-      return runCheck(tx, operation);
+      return runCatalog(operation, checkTarget(tx, operation.check));
     default:
       return "no operation specified";
   }
@@ -236,85 +227,74 @@ function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
   }
 }
 
-/** The result of a catalog write: false means that its index is stale. */
-function done(outcome: boolean | Refusal | null, stale: string, result: () => TxnResult): Outcome {
-  if (outcome === false) return stale;
-  return typeof outcome === "object" && outcome !== null ? outcome.message : [result()];
+/** The node, service or check that an operation names. */
+interface CatalogTarget {
+  /** The field of its result. */
+  readonly field: "Node" | "Service" | "Check";
+  /** As error messages name it. */
+  readonly name: string;
+  /** The row whose ModifyIndex a condition compares. */
+  readonly current: Indexed | undefined;
+  /** Reads the row as it is now. */
+  get(): Indexed | undefined;
+  set(): Refusal | null;
+  delete(): void;
 }
 
-function runNode(tx: Transaction, operation: Operation<"node">): Outcome {
-  const { node, index } = operation;
-  const get = () => (node.ID === "" ? tx.tables.nodes.get(node.Node) : tx.tables.nodes.byId(node.ID));
-  const result = (): TxnResult => ({ Node: get()! });
-  switch (operation.verb) {
+function runCatalog({ kind, verb, index }: Operation<"node" | "service" | "check">, target: CatalogTarget): Outcome {
+  const { name, current } = target;
+  const results = (): TxnResult[] => [{ [target.field]: target.get() } as TxnResult];
+  if (verb === "cas" && !casMatches(current, index)) return `failed to set ${name}, index is stale`;
+  if (verb === "delete-cas" && current?.ModifyIndex !== index) return `failed to delete ${name}, index is stale`;
+  switch (verb) {
     case "get":
-      return get() === undefined ? `node ${quote(node.Node)} doesn't exist` : [result()];
+      return target.get() === undefined ? `${name} doesn't exist` : results();
     case "set":
-      return done(ensureNode(tx, node), "", result);
     case "cas":
-      return done(nodeCas(tx, node, index), `failed to set node ${quote(node.Node)}, index is stale`, result);
+      return target.set()?.message ?? results();
     case "delete":
-      nodeDelete(tx, node.Node);
-      return [];
     case "delete-cas":
-      if (tx.tables.nodes.get(node.Node)?.ModifyIndex !== index) {
-        return `failed to delete node ${quote(node.Node)}, index is stale`;
-      }
-      nodeDelete(tx, node.Node);
+      target.delete();
       return [];
     default:
-      return `unknown node operation: ${String(operation.verb)}`;
+      return `unknown ${kind} operation: ${String(verb)}`;
   }
 }
 
-function runService(tx: Transaction, operation: Operation<"service">): Outcome {
-  const { index } = operation;
-  const service =
-    operation.service.ID === "" ? { ...operation.service, ID: operation.service.Service } : operation.service;
-  const name = `service ${quote(service.ID)} on node ${quote(service.Node)}`;
-  const get = () => tx.tables.services.get(service.Node, service.ID);
-  const result = (): TxnResult => ({ Service: get()! });
-  switch (operation.verb) {
-    case "get":
-      return get() === undefined ? `${name} doesn't exist` : [result()];
-    case "set":
-      return done(ensureService(tx, service), "", result);
-    case "cas":
-      return done(serviceCas(tx, service, index), `failed to set ${name}, index is stale`, result);
-    case "delete":
-      serviceDelete(tx, service.Node, service.ID);
-      return [];
-    case "delete-cas":
-      if (get()?.ModifyIndex !== index) return `failed to delete ${name}, index is stale`;
-      serviceDelete(tx, service.Node, service.ID);
-      return [];
-    default:
-      return `unknown service operation: ${String(operation.verb)}`;
-  }
+function nodeTarget(tx: Transaction, node: Unindexed<Node>): CatalogTarget {
+  const { nodes } = tx.tables;
+  return {
+    field: "Node",
+    name: `node ${quote(node.Node)}`,
+    current: nodes.get(node.Node),
+    get: () => (node.ID === "" ? nodes.get(node.Node) : nodes.byId(node.ID)),
+    set: () => ensureNode(tx, node),
+    delete: () => nodeDelete(tx, node.Node),
+  };
 }
 
-function runCheck(tx: Transaction, operation: Operation<"check">): Outcome {
-  const { index } = operation;
-  const check =
-    operation.check.CheckID === "" ? { ...operation.check, CheckID: operation.check.Name } : operation.check;
-  const name = `check ${quote(check.CheckID)} on node ${quote(check.Node)}`;
-  const get = () => tx.tables.checks.get(check.Node, check.CheckID);
-  const result = (): TxnResult => ({ Check: get()! });
-  switch (operation.verb) {
-    case "get":
-      return get() === undefined ? `${name} doesn't exist` : [result()];
-    case "set":
-      return done(ensureCheck(tx, check), "", result);
-    case "cas":
-      return done(checkCas(tx, check, index), `failed to set ${name}, index is stale`, result);
-    case "delete":
-      checkDelete(tx, check.Node, check.CheckID);
-      return [];
-    case "delete-cas":
-      if (get()?.ModifyIndex !== index) return `failed to delete ${name}, index is stale`;
-      checkDelete(tx, check.Node, check.CheckID);
-      return [];
-    default:
-      return `unknown check operation: ${String(operation.verb)}`;
-  }
+function serviceTarget(tx: Transaction, service: Unindexed<NodeService>): CatalogTarget {
+  const id = service.ID || service.Service;
+  const get = () => tx.tables.services.get(service.Node, id);
+  return {
+    field: "Service",
+    name: `service ${quote(id)} on node ${quote(service.Node)}`,
+    current: get(),
+    get,
+    set: () => ensureService(tx, service.ID === id ? service : { ...service, ID: id }),
+    delete: () => serviceDelete(tx, service.Node, id),
+  };
+}
+
+function checkTarget(tx: Transaction, check: Unindexed<HealthCheck>): CatalogTarget {
+  const id = check.CheckID || check.Name;
+  const get = () => tx.tables.checks.get(check.Node, id);
+  return {
+    field: "Check",
+    name: `check ${quote(id)} on node ${quote(check.Node)}`,
+    current: get(),
+    get,
+    set: () => ensureCheck(tx, check),
+    delete: () => checkDelete(tx, check.Node, id),
+  };
 }
