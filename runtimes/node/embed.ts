@@ -5,7 +5,7 @@ import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { joinLists } from "../../src/config/cloud-join.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
 import type { RunningAgent } from "../../src/index.ts";
-import { OperationalError } from "../../src/types/error.ts";
+import { invalid, OperationalError } from "../../src/types/error.ts";
 import { deferred } from "../../src/util/deferred.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
 import { AgentInstance, type Runtime } from "./agent-instance.ts";
@@ -51,7 +51,6 @@ const source = (name: string, settings: object): ConfigSource => ({
   format: "json",
   text: JSON.stringify(settings),
 });
-const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);
 
 /** Starts an agent. A lone server is ready for any request when the promise resolves. @throws OperationalError */
 export async function embed(options: EmbedOptions, runtime: Runtime): Promise<EmbeddedAgent> {

@@ -1,6 +1,6 @@
 // Validates the identities and templated policies of a token or a role, and brings them into their stored form.
 import type { AclGrants, AclNodeIdentity, AclServiceIdentity, AclTemplatedPolicy } from "../types/acl.ts";
-import { OperationalError } from "../types/error.ts";
+import { refused } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import { IDENTITY_NAME_HINT, isIdentityName } from "./name-rules.ts";
 import { POLICY_TEMPLATES, templateProblem } from "./templates.ts";
@@ -73,5 +73,3 @@ function limitedTo(datacenters: string[]): { Datacenters?: string[] } {
 function distinct<T>(items: readonly T[]): T[] {
   return [...new Map(items.map((item) => [JSON.stringify(item), item])).values()];
 }
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);

@@ -8,7 +8,7 @@ import type { NodeServices, Read, ServiceInstance } from "../state/read-results.
 import type { StateStore } from "../state/store.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
 import { INSTANCES_TOPIC } from "../state/tables/services.ts";
-import { OperationalError } from "../types/error.ts";
+import { refused } from "../types/error.ts";
 import type { Node, NodeService } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { userMap } from "../util/user-map.ts";
@@ -64,8 +64,6 @@ export function checkService(id: string, name: string, address: string): void {
   if (name === "") throw refused("Must provide service name (Service.Service) when service ID is provided");
   if (address === "0.0.0.0" || address === "::" || address === "[::]") throw refused("Invalid service address");
 }
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
 /** Removes a node, a service or a check. Succeeds even if it does not exist. */
 export const catalogDeregister: CommandEndpoint<CatalogDeregister, true> = {

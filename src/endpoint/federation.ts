@@ -2,12 +2,10 @@
 // Consul does not support). See
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#primary_datacenter
 import { toRead, toWrite } from "../acl/rights.ts";
-import { OperationalError } from "../types/error.ts";
+import { OperationalError, refused } from "../types/error.ts";
 import type { Federation, Primary } from "../types/records.ts";
 import { anyToken, type CommandEndpoint, everything, noToken, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { FederationStatus } from "./federation-view.ts";
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
 /** Why making this datacenter the primary would lose global tokens, or "" if it would not. */
 export function missingTokens({ datacenter, acl }: FederationStatus): string {

@@ -2,15 +2,13 @@
 // health are not in the store. They are read through command endpoints, because those run on the leader.
 import { toRead, toWrite } from "../acl/rights.ts";
 import type { Usage } from "../state/read-results.ts";
-import { OperationalError } from "../types/error.ts";
+import { refused } from "../types/error.ts";
 import type { AutopilotConfig, Uint64, Unindexed, UserMap } from "../types/records.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";
 import { quote } from "../util/quote.ts";
 import { toUserMap } from "../util/user-map.ts";
 import { type CommandEndpoint, everything, type Prepared, type QueryEndpoint } from "./endpoint.ts";
 import type { GroupHealth, ServerHealth } from "./server-group.ts";
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
 /** Identifies a server by `id` or `address`. Exactly one is set. */
 export interface RaftPeer {

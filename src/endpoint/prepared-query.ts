@@ -2,7 +2,7 @@
 import type { InstanceHealth, Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { COORDINATES_TOPIC } from "../state/topic.ts";
-import { OperationalError } from "../types/error.ts";
+import { OperationalError, refused } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { parseDuration } from "../util/duration.ts";
@@ -14,8 +14,6 @@ import { checkTemplate, renderTemplate } from "./prepared-query-template.ts";
 import { redactEach, seesInstance, visibleAmong, withFields } from "./acl-filter.ts";
 
 export type QueryDraft = Omit<PreparedQuery, "CreateIndex" | "ModifyIndex">;
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
 /** Creates a query and returns its ID. */
 export const queryCreate: CommandEndpoint<QueryDraft, string> = {

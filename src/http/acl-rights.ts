@@ -5,7 +5,7 @@ import { hasNames, RESOURCES } from "../acl/policy.ts";
 import type { Need } from "../acl/rights.ts";
 import { rightsCheck, rightsExplain } from "../agent/actions/token-permissions.ts";
 import { aclsDisabled } from "../endpoint/acl/server-view.ts";
-import { OperationalError } from "../types/error.ts";
+import { invalid } from "../types/error.ts";
 import { type Decoded, list, object, string } from "../util/decode-json.ts";
 import { quote } from "../util/quote.ts";
 import type { Context } from "./handler-context.ts";
@@ -84,5 +84,3 @@ function needOf({ Resource, Segment, Access }: Question): Need {
   if (access === "write-prefix" && resource === "key") return { resource, name, access: "write", scope: "prefix" };
   throw invalid(`Invalid access level for ${resource} resource: ${Access}`);
 }
-
-const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);

@@ -4,12 +4,13 @@
 // A one-way link makes the copy equal to the source. A two-way link chooses between versions by their stamps. Locks are
 // never replicated.
 import { kvChanges, kvRange } from "../endpoint/kv-feed.ts";
-import { sameBytes, sameData } from "../state/deep-equal.ts";
+import { sameData } from "../state/deep-equal.ts";
 import { linkKey } from "../state/federation.ts";
 import type { Feed } from "../state/kv-feed.ts";
 import type { KVReplicate, KVVersion } from "../state/kv-replicate.ts";
 import type { StateStore } from "../state/store.ts";
 import type { KVRule, ReplicationLink } from "../types/records.ts";
+import { equal } from "../util/bytes.ts";
 import type { Kind, Plan, Problem } from "./replicated-kind.ts";
 import type { Question, QuestionAnswer } from "./remote-queries.ts";
 
@@ -203,5 +204,5 @@ export class KVKind implements Kind<Question, QuestionAnswer, KVReplicate> {
 function isHere(state: StateStore, key: string, { Value, Flags }: KVVersion): boolean {
   const entry = state.kvGet(key).value;
   if (entry === null || Value === null) return entry === null && Value === null;
-  return entry.Flags === Flags && sameBytes(entry.Value, Value);
+  return entry.Flags === Flags && equal(entry.Value, Value);
 }

@@ -5,7 +5,7 @@
 import type { HealthCheck, Node, NodeService, Unindexed } from "../types/records.ts";
 import { flag, list, nullable, text } from "../util/shape-check.ts";
 import { doomBound, nodeConcerns, writeCheck } from "./check.ts";
-import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
+import { type CommandDescriptor, type Refusal, refuse } from "./command-descriptor.ts";
 import { coordinatesRemove } from "./coordinate.ts";
 import { sameData } from "./deep-equal.ts";
 import { fold, isKeyPart, keyOf } from "./row-key.ts";
@@ -17,10 +17,6 @@ import { withVirtualIp } from "./virtual-ip.ts";
 
 /** The check that the leader maintains for each member. It reserves the node's name unless it is critical. */
 const SERF_HEALTH = "serfHealth";
-
-function refuse(message: string): Refusal {
-  return { code: "refused", message };
-}
 
 function refuseNul(what: string): Refusal {
   return { code: "invalid-request", message: `Invalid ${what}: a name must not contain a NUL character` };

@@ -30,6 +30,9 @@ export interface Refusal {
   message: string;
 }
 
+/** A refusal for which Consul returns 500. */
+export const refuse = (message: string): Refusal => ({ code: "refused", message });
+
 /** Tells a refusal from a result. No result may have a field named `code`. */
 export function isRefusal(outcome: unknown): outcome is Refusal {
   return typeof outcome === "object" && outcome !== null && "code" in outcome;

@@ -1,11 +1,13 @@
 // Deep equality of plain data, used to detect writes that change nothing.
 
+import { equal } from "../util/bytes.ts";
+
 /** Compares primitives, arrays, objects and byte arrays deeply. An undefined field counts as absent. */
 export function sameData(a: unknown, b: unknown): boolean {
   if (a === b) return true;
   if (typeof a !== "object" || typeof b !== "object" || a === null || b === null) return false;
   if (a instanceof Uint8Array || b instanceof Uint8Array) {
-    return a instanceof Uint8Array && b instanceof Uint8Array && sameBytes(a, b);
+    return a instanceof Uint8Array && b instanceof Uint8Array && equal(a, b);
   }
   if (Array.isArray(a) || Array.isArray(b)) {
     if (!Array.isArray(a) || !Array.isArray(b) || a.length !== b.length) return false;
@@ -35,11 +37,4 @@ function sameFields(a: Record<string, unknown>, b: Record<string, unknown>, skip
 
 function isIndex(name: string): boolean {
   return name === "CreateIndex" || name === "ModifyIndex";
-}
-
-/** Equality of bytes. */
-export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a.length !== b.length) return false;
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false;
-  return true;
 }

@@ -2,9 +2,9 @@
 // their stamps. Locks are not replicated: a key that a local session holds stays locked.
 
 import type { Federation, KVRule, ReplicationLink, Uint64, UserMap } from "../types/records.ts";
+import { equal } from "../util/bytes.ts";
 import { bytes, integer, list, map, nullable, number, record, text, uint64 } from "../util/shape-check.ts";
 import type { CommandDescriptor } from "./command-descriptor.ts";
-import { sameBytes } from "./deep-equal.ts";
 import { linkKey } from "./federation.ts";
 import { beats, hasSeen, mergeSeen, type Version, versionOf, writeStamp } from "./kv-version-stamp.ts";
 import { kvDelete, kvSet } from "./kv.ts";
@@ -138,7 +138,7 @@ function touch(tx: Transaction, key: string): void {
 function matchesStored(tx: Transaction, { Key, Value, Flags }: KVVersion): boolean {
   const entry = tx.tables.kv.entries.get(Key);
   if (entry === undefined || Value === null) return entry === undefined && Value === null;
-  return entry.Flags === Flags && sameBytes(entry.Value, Value);
+  return entry.Flags === Flags && equal(entry.Value, Value);
 }
 
 /**

@@ -6,8 +6,8 @@
 // lower than any real clock reading.
 
 import type { KVEntry, KVStamp, UserMap } from "../types/records.ts";
+import { equal } from "../util/bytes.ts";
 import { toUserMap } from "../util/user-map.ts";
-import { sameBytes } from "./deep-equal.ts";
 import type { Tables } from "./tables.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
@@ -83,5 +83,5 @@ export function stampWrites(tx: Transaction, atMs: number): void {
 
 function isSame(a: KVEntry | null, b: KVEntry | null): boolean {
   if (a === null || b === null) return a === b;
-  return a.Flags === b.Flags && sameBytes(a.Value, b.Value);
+  return a.Flags === b.Flags && equal(a.Value, b.Value);
 }

@@ -2,16 +2,13 @@
 // matches the stored entry is a no-op and keeps its ModifyIndex.
 
 import type { KVEntry, Uint64 } from "../types/records.ts";
+import { equal } from "../util/bytes.ts";
 import { bytes, type Fields, type Form, integer, optional, record, text, uint64 } from "../util/shape-check.ts";
-import { type CommandDescriptor, isRefusal, type Refusal } from "./command-descriptor.ts";
-import { sameBytes } from "./deep-equal.ts";
+import { type CommandDescriptor, isRefusal, type Refusal, refuse } from "./command-descriptor.ts";
 import { fold, prefixEnd } from "./row-key.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
 /** A refusal of a KV verb. */
-function refuse(message: string): Refusal {
-  return { code: "refused", message };
-}
 
 function makeEntry(
   key: string,
@@ -49,7 +46,7 @@ function put(
     before.Flags === flags &&
     before.LockIndex === lockIndex &&
     before.Session === session &&
-    sameBytes(before.Value, value)
+    equal(before.Value, value)
   ) {
     return before;
   }

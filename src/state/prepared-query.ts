@@ -3,7 +3,7 @@
 
 import type { PreparedQuery, Unindexed } from "../types/records.ts";
 import { text } from "../util/shape-check.ts";
-import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
+import { type CommandDescriptor, refuse } from "./command-descriptor.ts";
 import { sameRecord } from "./deep-equal.ts";
 import { fold, isKeyPart } from "./row-key.ts";
 import { isTemplate, queryForm } from "./tables/queries.ts";
@@ -69,7 +69,3 @@ export const queryDeleteCommand: CommandDescriptor<{ type: "query.delete"; id: s
     return true;
   },
 };
-
-function refuse(message: string): Refusal {
-  return { code: "refused", message };
-}

@@ -56,3 +56,10 @@ export class OperationalError extends Error {
     this.isAnswer = options.isAnswer === true;
   }
 }
+
+/** A client error for which Consul returns 500. */
+export const refused = (message: string): OperationalError => new OperationalError("refused", message);
+
+/** A malformed request. */
+export const invalid = (message: string, cause?: unknown): OperationalError =>
+  new OperationalError("invalid-request", message, { cause });

@@ -1,17 +1,12 @@
 // Decodes health check definitions from files and requests.
 // https://developer.hashicorp.com/consul/docs/reference/service/health-check
+import { invalid } from "../../types/error.ts";
 import { bool, duration, int, list, map, mapped, object, optional, string } from "../../util/decode-json.ts";
 import type { Decoded, Decoder } from "../../util/decode-json.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 import type { CheckStatus, UserMap } from "../../types/records.ts";
-import {
-  decodeDefinition,
-  DefinitionError,
-  type DefinitionOptions,
-  invalid,
-  strictFields,
-} from "./definition-decoder.ts";
+import { decodeDefinition, DefinitionError, type DefinitionOptions, strictFields } from "./definition-decoder.ts";
 import { fileDuration } from "../file-duration.ts";
 
 /** The kind of check, or "" if the definition specifies none. */

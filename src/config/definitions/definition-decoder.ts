@@ -1,6 +1,6 @@
 // Helpers shared by the service, check and proxy decoders: both spellings of field names, and Consul's error formats.
 import { decode, DecodeError, type Decoder, list, madeOf } from "../../util/decode-json.ts";
-import { OperationalError } from "../../types/error.ts";
+import { invalid, OperationalError } from "../../types/error.ts";
 
 /** Where a definition comes from: a request body, or a file read by the agent or by `services register`. */
 export interface DefinitionOptions {
@@ -73,11 +73,6 @@ export function enterpriseSuffix(message: string): string {
   const field = /unknown field "(namespace|partition)"$/i.exec(message)?.[1]?.toLowerCase();
   if (field === undefined) return "";
   return ` - ${field === "namespace" ? "Namespaces" : "Partitions"} are a Consul Enterprise feature`;
-}
-
-/** The error for an invalid definition. */
-export function invalid(message: string, cause?: unknown): OperationalError {
-  return new OperationalError("invalid-request", message, cause === undefined ? {} : { cause });
 }
 
 /** Joins several errors in Consul's multi-error format. */

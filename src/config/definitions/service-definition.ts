@@ -16,17 +16,10 @@ import {
 } from "../../util/decode-json.ts";
 import { isUnspecified, parseIp } from "../../util/ip-address.ts";
 import { utf8 } from "../../util/bytes.ts";
-import { OperationalError } from "../../types/error.ts";
+import { invalid, OperationalError } from "../../types/error.ts";
 import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
 import { acceptStatus, type CheckDefinition, checkError, checkFault, checkFields } from "./check-definition.ts";
-import {
-  blocks,
-  decodeDefinition,
-  type DefinitionOptions,
-  faultList,
-  invalid,
-  strictFields,
-} from "./definition-decoder.ts";
+import { blocks, decodeDefinition, type DefinitionOptions, faultList, strictFields } from "./definition-decoder.ts";
 import { serviceMetadataFault } from "../metadata-rules.ts";
 import {
   gatewayProxyFaults,

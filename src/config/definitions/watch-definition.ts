@@ -1,9 +1,10 @@
 // Definitions of watches: the parameters that `watches` in a file and `consul watch` take.
 // https://developer.hashicorp.com/consul/docs/automate/watch
+import { invalid } from "../../types/error.ts";
 import { bool, type Decoded, list, map, object, string, withDefault } from "../../util/decode-json.ts";
 import { nsPerMs } from "../../util/duration.ts";
 import type { UserMap } from "../../types/records.ts";
-import { decodeDefinition, invalid, strictFields } from "./definition-decoder.ts";
+import { decodeDefinition, strictFields } from "./definition-decoder.ts";
 import { fileDuration } from "../file-duration.ts";
 
 export type WatchType =

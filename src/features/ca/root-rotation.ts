@@ -2,7 +2,7 @@
 import type { CaSettings } from "../../config/ca-settings.ts";
 import type { Platform } from "../../platform.ts";
 import type { CaRecord, StoredRoot } from "../../types/ca.ts";
-import { OperationalError } from "../../types/error.ts";
+import { refused } from "../../types/error.ts";
 import { hex } from "../../util/bytes.ts";
 import { trustDomain } from "./endpoints.ts";
 import { type Authority, loadPki, type Terms } from "./pki/index.ts";
@@ -99,5 +99,3 @@ export function pruned(ca: CaRecord, wallMs: number): CaRecord {
     Active: Retired.at(-1) === ca.Retired.at(-1) ? ca.Active : { ...ca.Active, CrossSigned: "" },
   };
 }
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);

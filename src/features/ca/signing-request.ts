@@ -1,7 +1,7 @@
 // Requests for leaf certificates: how an agent makes one, and which names the authority accepts in it.
 // https://github.com/spiffe/spiffe/blob/main/standards/X509-SVID.md
 import type { AgentConfig } from "../../config/config-types.ts";
-import { OperationalError } from "../../types/error.ts";
+import { invalid } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import type { Random } from "../../util/random.ts";
 import { loadPki, type Names, type Subject } from "./pki/index.ts";
@@ -35,8 +35,6 @@ export interface Issued {
 const HOLDER_NAME = /^\w[\w.-]{0,255}$/;
 const DNS_NAME = /^(?:\*\.)?[\w-]+(?:\.[\w-]+)*$/;
 const CSR_LENGTH_MAX = 16 * 1024;
-
-const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);
 
 /** @throws OperationalError `invalid-request` if the holder cannot have a SPIFFE ID. */
 export function checkHolder({ kind, name }: Holder): void {

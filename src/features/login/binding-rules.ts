@@ -8,7 +8,7 @@ import { type FieldSet, fieldSet, list, map, object, string } from "../../filter
 import { compileFilter } from "../../filter/filter.ts";
 import { parseExpression } from "../../filter/parser.ts";
 import type { AclBindingRule, AclGrants, AclLink, AclToken } from "../../types/acl.ts";
-import { OperationalError } from "../../types/error.ts";
+import { OperationalError, refused } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 import { toUserMap } from "../../util/user-map.ts";
@@ -163,5 +163,3 @@ function withContext<T>(context: string, run: () => T): T {
     throw error instanceof OperationalError ? refused(`${context}: ${error.message}`) : error;
   }
 }
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);

@@ -2,6 +2,7 @@
 // Only this file turns a gossip member into a catalog node (Consul: leader reconciliation, `serfHealth`).
 import type { CatalogRegister } from "../../state/catalog.ts";
 import type { Command } from "../../state/command.ts";
+import { sameData } from "../../state/deep-equal.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { UserMap } from "../../types/records.ts";
 
@@ -89,7 +90,7 @@ function isCurrent(member: Member, state: StateStore): boolean {
   if (health === null || health.Status !== "passing" || health.Output !== ALIVE_OUTPUT) return false;
   if (member.server === null) return true;
   const service = found.Services.find(({ ID }) => ID === CONSUL_SERVICE);
-  return service !== undefined && service.Port === member.server.port && sameMap(service.Meta, member.server.meta);
+  return service !== undefined && service.Port === member.server.port && sameData(service.Meta, member.server.meta);
 }
 
 function registration(member: Member, state: StateStore, status: "passing" | "critical"): CatalogRegister {
@@ -147,9 +148,4 @@ function registration(member: Member, state: StateStore, status: "passing" | "cr
     ],
     skipNodeUpdate: false,
   };
-}
-
-function sameMap(a: UserMap | null, b: UserMap): boolean {
-  const keys = Object.keys(b);
-  return a !== null && Object.keys(a).length === keys.length && keys.every((key) => a[key] === b[key]);
 }

@@ -3,9 +3,10 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { hexToBytes } from "@noble/hashes/utils.js";
 import * as x509 from "@peculiar/asn1-x509";
+import { invalid } from "../../../types/error.ts";
 import { equal } from "../../../util/bytes.ts";
 import { parseCertificate, readCertificate } from "./certificate.ts";
-import { fromDer, fromPem, invalid, toDer, toInteger, toPem } from "./encoding.ts";
+import { fromDer, fromPem, toDer, toInteger, toPem } from "./encoding.ts";
 import type { SigningKey } from "./key.ts";
 import { openKey } from "./key.ts";
 import { schemeOf, sign } from "./signature.ts";

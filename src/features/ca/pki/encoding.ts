@@ -1,16 +1,11 @@
 // PEM text (RFC 7468) and DER bytes, with errors that name the bad input but never quote it, since it may be a key.
 import { AsnConvert } from "@peculiar/asn1-schema";
-import { OperationalError } from "../../../types/error.ts";
+import { invalid } from "../../../types/error.ts";
 import { decodeBase64, encodeBase64 } from "../../../util/base64.ts";
 import { concat } from "../../../util/bytes.ts";
 
 /** Bytes that Web Crypto accepts. */
 export type Bytes = Uint8Array<ArrayBuffer>;
-
-/** The error for unusable input. */
-export function invalid(message: string, cause?: unknown): OperationalError {
-  return new OperationalError("invalid-request", message, { cause });
-}
 
 /** Formats one PEM block, with a final newline. */
 export function toPem(label: string, der: Uint8Array): string {

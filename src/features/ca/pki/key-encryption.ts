@@ -2,8 +2,8 @@
 // 5869).
 import { hkdf } from "@noble/hashes/hkdf.js";
 import { sha256 } from "@noble/hashes/sha2.js";
+import { invalid } from "../../../types/error.ts";
 import { concat, utf8 } from "../../../util/bytes.ts";
-import { invalid } from "./encoding.ts";
 import { subtle } from "./key.ts";
 import type { KeyExchange } from "./types.ts";
 

@@ -11,7 +11,8 @@ import {
 import { PrivateKey, PrivateKeyInfo } from "@peculiar/asn1-pkcs8";
 import { AlgorithmIdentifier, SubjectPublicKeyInfo } from "@peculiar/asn1-x509";
 import { RSAPublicKey, id_rsaEncryption } from "@peculiar/asn1-rsa";
-import { fromDer, fromPem, invalid, toDer, toPem, trimZeros } from "./encoding.ts";
+import { invalid } from "../../../types/error.ts";
+import { fromDer, fromPem, toDer, toPem, trimZeros } from "./encoding.ts";
 import type { KeyKind } from "./types.ts";
 
 const CURVE_BITS = new Map<string | undefined, number>([

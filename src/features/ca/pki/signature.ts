@@ -4,10 +4,11 @@ import { ECDSASigValue, id_ecdsaWithSHA256, id_ecdsaWithSHA384, id_ecdsaWithSHA5
 import { id_sha256WithRSAEncryption, id_sha384WithRSAEncryption, id_sha512WithRSAEncryption } from "@peculiar/asn1-rsa";
 import type { SubjectPublicKeyInfo } from "@peculiar/asn1-x509";
 import { AlgorithmIdentifier } from "@peculiar/asn1-x509";
+import { invalid } from "../../../types/error.ts";
 import { assert } from "../../../util/assert.ts";
 import { concat } from "../../../util/bytes.ts";
 import type { Bytes } from "./encoding.ts";
-import { fromDer, invalid, toDer, toInteger, trimZeros } from "./encoding.ts";
+import { fromDer, toDer, toInteger, trimZeros } from "./encoding.ts";
 import type { KeyAlgorithm, SigningKey } from "./key.ts";
 import { algorithmOf, curveBits, subtle } from "./key.ts";
 

@@ -1,7 +1,8 @@
 // Certificate signing requests (PKCS #10, RFC 2986).
 import { Attributes, CertificationRequest, CertificationRequestInfo } from "@peculiar/asn1-csr";
 import { Attribute, Extensions } from "@peculiar/asn1-x509";
-import { fromDer, fromPem, invalid, toDer, toPem } from "./encoding.ts";
+import { invalid } from "../../../types/error.ts";
+import { fromDer, fromPem, toDer, toPem } from "./encoding.ts";
 import { openKey } from "./key.ts";
 import { schemeOf, sign, verify } from "./signature.ts";
 import { alternativeNames, distinguishedName, readSubject } from "./subject.ts";

@@ -13,9 +13,10 @@ import {
   RelativeDistinguishedName,
   SubjectAlternativeName,
 } from "@peculiar/asn1-x509";
+import { invalid } from "../../../types/error.ts";
 import { formatIp, parseIp } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";
-import { fromDer, invalid, toDer, toPem } from "./encoding.ts";
+import { fromDer, toDer, toPem } from "./encoding.ts";
 import { kindOf } from "./key.ts";
 import type { Names, Subject } from "./types.ts";
 

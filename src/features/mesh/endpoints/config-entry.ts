@@ -12,7 +12,7 @@ import { compileFilter } from "../../../filter/filter.ts";
 import type { CommandResult } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CONFIG_ENTRY_KINDS, type ConfigEntryKind, isConfigEntryKind } from "../../../types/config-entry-kinds.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { OperationalError, refused } from "../../../types/error.ts";
 import type { ConfigEntry, ConfigEntryInput, Uint64 } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
@@ -24,8 +24,6 @@ import { checkChange } from "../config-entry/cross-entry-rules.ts";
 import type { EntryFields } from "../config-entry/rule-helpers.ts";
 import { checkEntry, completeEntry } from "../config-entry/kind-rules.ts";
 import { serviceDefaultsFields } from "./filter-fields.ts";
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
 const readers = new Map(CONFIG_ENTRY_KINDS.map((kind) => [kind, fieldReader(configEntryFields[kind])] as const));
 

@@ -5,7 +5,7 @@ import type { CommandEndpoint, PrepareContext, Prepared } from "../../../endpoin
 import type { ForPrimary } from "../../../endpoint/federation.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import type { StateStore } from "../../../state/store.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { OperationalError, refused } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import { isUuid } from "../../../util/bytes.ts";
@@ -22,8 +22,6 @@ export interface IntentionDraft extends ServicePair {
   /** Set if the intention is addressed by ID. The receiving agent generates new IDs, so a retry uses the same ID. */
   byId: { id: string; isNew: boolean } | null;
 }
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
 
 const writeNeeds = (state: StateStore, destination: string): Need[] =>
   storedEntryNeeds(state, INTENTIONS, destination, "write");

@@ -9,7 +9,7 @@ import {
 } from "../../../endpoint/endpoint.ts";
 import { joined } from "../../../state/read-results.ts";
 import type { ManualVirtualIps, VirtualIpAssign } from "../../../state/virtual-ip.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { refused } from "../../../types/error.ts";
 import { formatIp, networkContains, parseCidr, parseIp } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";
 
@@ -54,5 +54,3 @@ export const virtualIpSet: CommandEndpoint<Omit<VirtualIpAssign, "type">, Manual
     };
   },
 };
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);

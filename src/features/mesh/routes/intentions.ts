@@ -7,7 +7,7 @@ import { jsonEncoding } from "../../../http/json-encoding.ts";
 import { jsonReply, type Reply, textReply, TRUE } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { ANY_AGE } from "../../../rpc/answer.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { invalid, OperationalError, refused } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import { isUuid, uuid } from "../../../util/bytes.ts";
 import {
@@ -122,9 +122,6 @@ export const intentionRoutes: readonly RouteRow[] = [
     handle: withMesh(authorizeConnection, meshSettingsOrLast),
   },
 ];
-
-const refused = (message: string): OperationalError => new OperationalError("refused", message);
-const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);
 
 function required(c: Context, name: string): string {
   const value = c.query.get(name);

@@ -1,12 +1,13 @@
 // Converts and compares the rows of the two sides. They differ only in the servers and in the check of moved machines.
 import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
-import { sameBytes, sameData } from "../../../state/deep-equal.ts";
+import { sameData } from "../../../state/deep-equal.ts";
 import { COPIED_TABLES, type CopiedRow } from "../../../state/source-of-truth-fence.ts";
 import { fold } from "../../../state/row-key.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES } from "../../../state/schema.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { HealthCheck, KVEntry, Node, Session } from "../../../types/records.ts";
+import { equal } from "../../../util/bytes.ts";
 import type { RowSet } from "../consul/row-set.ts";
 
 /** Replaces `serfHealth` in Consul, whose leader removes a node that has that check but is not in its pool. */
@@ -184,7 +185,7 @@ const sameEntry = (a: KVEntry, b: KVEntry): boolean =>
   a.LockIndex === b.LockIndex &&
   a.Flags === b.Flags &&
   a.Session === b.Session &&
-  sameBytes(a.Value, b.Value);
+  equal(a.Value, b.Value);
 
 /** The keys that are locked. */
 export const lockedKeys = ({ kv }: Rows): string[] =>

@@ -1,8 +1,9 @@
 // Finds what clients have written to Consul since the switch. Consul's own changes and the leader's do not count.
 import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
-import { sameBytes, sameData } from "../../../state/deep-equal.ts";
+import { sameData } from "../../../state/deep-equal.ts";
 import { fold, keyOf } from "../../../state/row-key.ts";
 import type { ConfigEntry, Indexed, KVEntry, Node, Session, UserMap } from "../../../types/records.ts";
+import { equal } from "../../../util/bytes.ts";
 import type { ConsulState } from "../consul/snapshot-to-rows.ts";
 import { liveAgents, MOVED_CHECK, nodeNames, on, type Rows, rowsOf, SERVER_SERVICE } from "./compare-rows.ts";
 import type { Task } from "./leader-task.ts";
@@ -118,7 +119,7 @@ function lockedKeys({ theirs, ours, since }: Sides, locked: ReadonlySet<string>)
   const isExpiry = (own: KVEntry, holder: string, entry: KVEntry | undefined): boolean =>
     entry === undefined
       ? deleting.has(holder)
-      : entry.LockIndex === own.LockIndex && entry.Flags === own.Flags && sameBytes(entry.Value, own.Value);
+      : entry.LockIndex === own.LockIndex && entry.Flags === own.Flags && equal(entry.Value, own.Value);
   return ours.kv.flatMap((own) => {
     if (own.Session === undefined || own.ModifyIndex > since) return [];
     const entry = found.get(own.Key);
