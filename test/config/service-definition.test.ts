@@ -3,7 +3,6 @@ import { test } from "node:test";
 import {
   decodeCheckDefinition,
   decodeServiceDefinition,
-  dnsWarnings,
   serviceChecks,
 } from "../../src/config/definitions/service-definition.ts";
 import { proxyRecord } from "../../src/config/definitions/proxy-definition.ts";
@@ -414,13 +413,6 @@ test("the IDs and names of a service's checks match Consul's", () => {
     ["own", "n"],
     ["service:w-1:3", "Service 'web' check"],
   ]);
-});
-
-test("names that DNS cannot resolve cause a warning", () => {
-  const warn = (body: object): number => dnsWarnings(decodeServiceDefinition({ Name: "web", ...body }, http)).length;
-  assert.equal(warn({}), 0);
-  assert.equal(warn({ Name: "a.b", Tags: ["v1.2", "ok", "x".repeat(64)] }), 3);
-  assert.equal(warn({ Ports: [{ Name: "a_b", Port: 1, Default: true }] }), 1);
 });
 
 test("a proxy's record omits empty fields, as in the catalog", () => {

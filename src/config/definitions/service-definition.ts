@@ -15,7 +15,6 @@ import {
   string,
 } from "../../util/decode-json.ts";
 import { isUnspecified, parseIp } from "../../util/ip-address.ts";
-import { utf8 } from "../../util/bytes.ts";
 import { invalid, OperationalError } from "../../types/error.ts";
 import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
 import { acceptStatus, type CheckDefinition, checkError, checkFault, checkFields } from "./check-definition.ts";
@@ -336,22 +335,4 @@ export function serviceChecks(service: ServiceDefinition): NamedCheck[] {
       check,
     };
   });
-}
-
-const labelBytesMax = 63;
-
-/** True if Consul can serve the name as a DNS label. */
-function isDnsLabel(name: string): boolean {
-  return !/[^A-Za-z0-9\\-]/.test(name) && utf8(name).length <= labelBytesMax;
-}
-
-/** Returns a log warning for each name or tag that is not discoverable through DNS. */
-export function dnsWarnings(service: ServiceDefinition): string[] {
-  const warn = (what: string, name: string): string =>
-    `${what} ${quote(name)} will not be discoverable via DNS: only letters, digits and dashes, up to 63 bytes, are valid`;
-  const warnings: string[] = [];
-  if (!isDnsLabel(service.name)) warnings.push(warn("Service name", service.name));
-  for (const { Name } of service.ports) if (!isDnsLabel(Name)) warnings.push(warn("Service port name", Name));
-  for (const tag of service.tags) if (!isDnsLabel(tag)) warnings.push(warn("Service tag", tag));
-  return warnings;
 }
