@@ -17,13 +17,13 @@ import { parseLogLevel } from "../config/log-level.ts";
 import { aclsDisabled } from "../endpoint/acl/server-view.ts";
 import { memberFields } from "../filter/record-fields.ts";
 import { OperationalError } from "../types/error.ts";
-import { utf8 } from "../util/bytes.ts";
 import { object, string } from "../util/decode-json.ts";
 import { CONSUL_VERSION, VERSION } from "../version.ts";
 import { setMaintenance } from "./agent-services.ts";
 import type { Context } from "./handler-context.ts";
 import { filteredRows } from "./agent-filter.ts";
-import { endlessReply, type Reply } from "./reply.ts";
+import { lineStream } from "./line-stream.ts";
+import type { Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 export const agentRoutes: readonly RouteRow[] = [
@@ -151,27 +151,7 @@ async function monitor(c: Context): Promise<Reply> {
   const level = parseLogLevel(name);
   if (level === null) throw new OperationalError("invalid-request", `Unknown log level: ${name}`);
   const format = c.query.has("logjson") ? formatJson : formatText;
-  let off: () => void = () => {};
-  let forget = off;
-  const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
-    {
-      start(controller) {
-        off = logs.follow(level, (event, wallMs) => {
-          // Drop lines for a slow reader, so that it cannot exhaust the agent's memory.
-          if ((controller.desiredSize ?? 0) > 0)
-            controller.enqueue(utf8(`${format(event, wallMs)}\n`) as Uint8Array<ArrayBuffer>);
-        });
-        forget = c.follow(agentLog, null, () => {
-          off();
-          controller.close();
-        });
-      },
-      cancel() {
-        off();
-        forget();
-      },
-    },
-    { highWaterMark: MONITOR_LINES_MAX },
+  return lineStream(c, agentLog, { type: "text/plain; charset=utf-8", linesMax: MONITOR_LINES_MAX }, (send) =>
+    logs.follow(level, (event, wallMs) => send(() => format(event, wallMs))),
   );
-  return endlessReply(["Content-Type", "text/plain; charset=utf-8"], body);
 }

@@ -1,10 +1,10 @@
 // /v1/agent/metrics: https://developer.hashicorp.com/consul/api-docs/agent#view-metrics.
 import { agentMetrics } from "../agent/actions/self.ts";
 import { metricsSummary, PROMETHEUS_TYPE, prometheusText } from "../agent/telemetry/metrics-format.ts";
-import { utf8 } from "../util/bytes.ts";
 import { stringifyJson } from "../util/json.ts";
 import type { Context } from "./handler-context.ts";
-import { endlessReply, JSON_TYPE, reply, type Reply } from "./reply.ts";
+import { lineStream } from "./line-stream.ts";
+import { JSON_TYPE, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 /** The metrics routes. */
@@ -43,26 +43,7 @@ const INTERVALS_MAX = 6;
 
 async function stream(c: Context): Promise<Reply> {
   const metrics = await c.act(agentMetrics, null);
-  let off: () => void = () => {};
-  let forget = off;
-  const body = new ReadableStream<Uint8Array<ArrayBuffer>>(
-    {
-      start(controller) {
-        off = metrics.follow((interval) => {
-          if ((controller.desiredSize ?? 0) <= 0) return;
-          controller.enqueue(utf8(`${stringifyJson(metricsSummary(metrics, interval))}\n`) as Uint8Array<ArrayBuffer>);
-        });
-        forget = c.follow(agentMetrics, null, () => {
-          off();
-          controller.close();
-        });
-      },
-      cancel() {
-        off();
-        forget();
-      },
-    },
-    { highWaterMark: INTERVALS_MAX },
+  return lineStream(c, agentMetrics, { type: JSON_TYPE, linesMax: INTERVALS_MAX }, (send) =>
+    metrics.follow((interval) => send(() => stringifyJson(metricsSummary(metrics, interval)))),
   );
-  return endlessReply(["Content-Type", JSON_TYPE], body);
 }
