@@ -1,12 +1,12 @@
-// Derives a gossip pool's settings from the agent's configuration: identity, timings and admission rules.
+// Derives a gossip pool's settings from the agent's configuration: its identity, timings and limits.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/gossip
 import type { AgentConfig, GossipPoolConfig, RetryJoin } from "../../config/config-types.ts";
 import { GOSSIP_LIMITS, LAN_TIMINGS, WAN_TIMINGS } from "../../gossip/options.ts";
-import type { GossipOptions, GossipTimings, MergeRule } from "../../gossip/types.ts";
+import type { GossipOptions, GossipTimings } from "../../gossip/types.ts";
 import { assert } from "../../util/assert.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
-import { CLUSTER_TAG } from "./cluster-id.ts";
-import { DATACENTER_ADVICE, type PoolKind } from "./datacenter-label.ts";
+import type { PoolKind } from "./datacenter-label.ts";
+import { lanRules, SERVER_TAG, WAN_RULES } from "./join-refusals.ts";
 import { MEMBER_VERSIONS, memberTags, RECONNECT_TIMEOUT_TAG } from "./member-tags.ts";
 
 /** The pool settings that come from the configuration. */
@@ -24,8 +24,6 @@ export interface PoolSettings {
 /** Share of the probe interval reserved for indirect probes if the configured timeout leaves none, as with `-dev`. */
 const HELPERS_SHARE = 0.5;
 
-/** Leaves use servers as anchors, since servers are long-lived. */
-const SERVER_TAG = { tag: "role", value: "consul" };
 const SERF_PORT = 8301;
 
 /** Limit on an event's name, payload and filters. Events do not have to fit in a datagram. */
@@ -50,6 +48,7 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
       limits: { ...GOSSIP_LIMITS, userEventBytes: EVENT_BYTES_MAX },
       mergeRules: kind === "lan" ? lanRules(datacenter) : WAN_RULES,
       allowedNetworks: pool.allowedCidrs.length > 0 ? pool.allowedCidrs : null,
+      // Leaves use servers as anchors, since servers are long-lived.
       anchorTag: kind === "lan" ? SERVER_TAG : null,
       reconnectTimeoutTag: kind === "lan" ? RECONNECT_TIMEOUT_TAG : null,
       coordinates: !config.disableCoordinates,
@@ -73,39 +72,3 @@ function timingsOf(pool: GossipPoolConfig, kind: PoolKind): GossipTimings {
     reconnectTimeoutMs: pool.reconnectTimeoutMs,
   };
 }
-
-/** Stops two clusters with the same datacenter name from merging. */
-const CLUSTER_RULE: MergeRule = {
-  type: "agree",
-  tag: CLUSTER_TAG,
-  within: "dc",
-  by: SERVER_TAG,
-  message:
-    "Member '{name}' is in a different cluster from '{other}', though both call their datacenter '{within}': rename one of the " +
-    "datacenters or, if they should be one cluster, start the new servers with empty data directories and without -bootstrap; on a client, " +
-    "correct the address that it joins (it forgets its old cluster when it has seen no server for two minutes)",
-};
-
-function lanRules(datacenter: string): MergeRule[] {
-  return [
-    {
-      type: "one-of",
-      tag: "dc",
-      values: [datacenter],
-      message: `Member '{name}' part of wrong datacenter '{value}'; this one is '${datacenter}'. ${DATACENTER_ADVICE}`,
-    },
-    CLUSTER_RULE,
-    {
-      type: "one-of",
-      tag: "segment",
-      values: [""],
-      message: "Member '{name}' is in network segment '{value}'; segments are not supported",
-    },
-    { type: "unique", tag: "id", message: "Member '{name}' has conflicting node ID '{value}' with member '{other}'" },
-  ];
-}
-
-const WAN_RULES: readonly MergeRule[] = [
-  { type: "one-of", tag: "role", values: ["consul"], message: "Member '{name}' is not a server" },
-  CLUSTER_RULE,
-];

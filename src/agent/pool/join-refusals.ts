@@ -1,0 +1,45 @@
+// The rules by which a pool refuses a member: another datacenter, another cluster, a segment or a duplicate node ID.
+import type { MergeRule } from "../../gossip/types.ts";
+import { CLUSTER_TAG } from "./cluster-id.ts";
+import { DATACENTER_ADVICE } from "./datacenter-label.ts";
+
+/** The tag that marks a server. */
+export const SERVER_TAG = { tag: "role", value: "consul" } as const;
+
+/** Stops two clusters with the same datacenter name from merging. */
+const CLUSTER_RULE: MergeRule = {
+  type: "agree",
+  tag: CLUSTER_TAG,
+  within: "dc",
+  by: SERVER_TAG,
+  message:
+    "Member '{name}' is in a different cluster from '{other}', though both call their datacenter '{within}': rename one of the " +
+    "datacenters or, if they should be one cluster, start the new servers with empty data directories and without -bootstrap; on a client, " +
+    "correct the address that it joins (it forgets its old cluster when it has seen no server for two minutes)",
+};
+
+/** The rules of the LAN pool. */
+export function lanRules(datacenter: string): MergeRule[] {
+  return [
+    {
+      type: "one-of",
+      tag: "dc",
+      values: [datacenter],
+      message: `Member '{name}' part of wrong datacenter '{value}'; this one is '${datacenter}'. ${DATACENTER_ADVICE}`,
+    },
+    CLUSTER_RULE,
+    {
+      type: "one-of",
+      tag: "segment",
+      values: [""],
+      message: "Member '{name}' is in network segment '{value}'; segments are not supported",
+    },
+    { type: "unique", tag: "id", message: "Member '{name}' has conflicting node ID '{value}' with member '{other}'" },
+  ];
+}
+
+/** The rules of the WAN pool. */
+export const WAN_RULES: readonly MergeRule[] = [
+  { type: "one-of", tag: "role", values: ["consul"], message: "Member '{name}' is not a server" },
+  CLUSTER_RULE,
+];
