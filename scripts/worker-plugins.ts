@@ -11,7 +11,7 @@ const AT_START = [
   "src/features/history/server.ts",
 ];
 /** The modules that only this object imports dynamically. */
-const OF_OBJECT = /^src\/.*\.ts$|\/datacenter\/(?:datacenter-object|archive)\.ts$/;
+const OF_OBJECT = /^src\/.*\.ts$|\/datacenter\/(?:datacenter-object|backup-archive)\.ts$/;
 
 /** Without this there are over a hundred chunks, and the lists of imports between them cost 12 KiB. */
 export const afterStart: Plugin = loadedAfter(AT_START, OF_OBJECT);

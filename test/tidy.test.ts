@@ -59,7 +59,7 @@ const AGENT_ORDER: readonly string[] = [
   "http-exchange.ts",
   "unsupported-settings.ts",
   "agent-options.ts",
-  "part.ts",
+  "agent-part.ts",
 ];
 /** Files whose types refer to each other. This figure only goes down. */
 const IN_TYPE_CYCLES_MAX = 8;

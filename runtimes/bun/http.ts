@@ -1,10 +1,10 @@
-// The HTTP listener on `Bun.serve`, which is more than twice as fast as Bun's node:http. See web-answers.ts for its
+// The HTTP listener on `Bun.serve`, which is more than twice as fast as Bun's node:http. See web-listener.ts for its
 // limitations. Bun itself closes a connection whose headers are incomplete after about ten seconds.
 import http from "node:http";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
 import { listenError } from "../node/open-port.ts";
-import { WebAnswers } from "../web-answers.ts";
+import { WebAnswers } from "../web-listener.ts";
 
 interface BunServer {
   readonly port: number;

@@ -10,7 +10,7 @@ import { checkRefusal } from "./datacenter/check-refusal.ts";
 import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checker-protocol.ts";
 import { SqlLogStore } from "./storage/log-store.ts";
 import type { ObjectNamespace, ObjectStorage } from "./object-state.ts";
-import { noPeers, toObject } from "./datacenter/peers.ts";
+import { noPeers, toObject } from "./datacenter/datacenter-calls.ts";
 import { probes } from "./checker/probes.ts";
 import { writeMeta } from "./storage/schema.ts";
 import { SqlTables } from "./storage/tables.ts";

@@ -4,7 +4,7 @@ import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts"
 import { listenHttpOnSockets, listenNodeHttp, needsSockets } from "../node/http.ts";
 import { listenError } from "../node/open-port.ts";
 import { toResponse, textReply } from "../../src/http/reply.ts";
-import { WebAnswers } from "../web-answers.ts";
+import { WebAnswers } from "../web-listener.ts";
 import { serveOn } from "../deno-serve.ts";
 
 interface RequestInfo {

@@ -7,9 +7,9 @@ import type { AgentConfig, ConfigResult, ListenAddress } from "../../src/config/
 import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
-import { exposureWarning, lonelyAdvice, remoteExecWarning } from "../../src/config/start-advice.ts";
+import { exposureWarning, lonelyAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
-import { FILES, secretSettings } from "../../src/features/setup/files.ts";
+import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import { createAgent, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogStore, Peers } from "../../src/platform.ts";

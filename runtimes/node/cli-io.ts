@@ -45,7 +45,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
     browse,
     ownPackage: async () => (await import("./own-package.ts")).ownPackage(),
-    installer: async () => (await import("./installer.ts")).nodeInstaller(),
+    installer: async () => (await import("./init-installer.ts")).nodeInstaller(),
     machine: async () => (await import("./config-files.ts")).machineInfo(),
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),
     now: () => performance.now(),

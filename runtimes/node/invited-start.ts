@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/config-types.ts";
 import { mayBootstrap, NO_BOOTSTRAP } from "../../src/config/tls-config.ts";
-import { CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../src/features/setup/files.ts";
+import { CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../src/features/setup/init-files.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { print } from "./log-output.ts";
 
@@ -106,7 +106,7 @@ async function join(config: AgentConfig, configDir: string, given: string): Prom
   const [{ initialize }, { parseInvitation }, { nodeInstaller }] = await Promise.all([
     import("../../src/features/setup/init/initialize.ts"),
     import("../../src/features/setup/invitation-text.ts"),
-    import("./installer.ts"),
+    import("./init-installer.ts"),
   ]);
   const clock = {
     now: () => performance.now(),

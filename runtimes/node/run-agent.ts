@@ -1,7 +1,7 @@
 // The `agent` command on Node, Bun and Deno: flags, the banner, signals and the exit code.
 import type { AgentConfig } from "../../src/config/agent-config.ts";
 import { agentUsage, parseAgentFlags } from "../../src/config/agent-flags.ts";
-import { refusalAdvice } from "../../src/config/start-advice.ts";
+import { refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
 import type { RunningAgent } from "../../src/index.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { OperationalError } from "../../src/types/error.ts";

@@ -23,7 +23,7 @@ import { Events } from "./recent-user-events.ts";
 import type { Encryption } from "./keys/encryption.ts";
 import { Keyring } from "./keys/keyring.ts";
 import { LocalAgent } from "./local/local-agent.ts";
-import type { Part } from "./part.ts";
+import type { Part } from "./agent-part.ts";
 import { PeerNetwork } from "./peer-network.ts";
 import { answerGossip, joinedPools } from "./pool-events.ts";
 import type { LanPools } from "./pool/choose-lan-pool.ts";

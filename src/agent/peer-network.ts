@@ -12,7 +12,7 @@ import type { Route } from "../rpc/route.ts";
 import type { AgentBasics } from "./agent-options.ts";
 import { Encryption } from "./keys/encryption.ts";
 import { memberHandler, memberPeers } from "./keys/member-calls.ts";
-import type { Part } from "./part.ts";
+import type { Part } from "./agent-part.ts";
 import { serverAddress } from "./pool/member-address.ts";
 import type { Logger } from "./telemetry/logger.ts";
 import { gatewayPeers } from "./wan/gateway-tokens.ts";

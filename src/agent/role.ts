@@ -2,7 +2,7 @@
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
 import type { Upstream } from "../rpc/route-dependencies.ts";
 import type { Server } from "../server/server.ts";
-import type { Part } from "./part.ts";
+import type { Part } from "./agent-part.ts";
 import type { Wan } from "./wan/wan.ts";
 
 /** How long an agent keeps answering pending requests after it has handed over or left. */

@@ -1,8 +1,8 @@
 // Endpoints for following the key-value store. Replication pages through a prefix, then reads the changes since an
 // index. A watch follows one key or a prefix. Only the watch is exposed over HTTP, as the events of /v1/watch/kv.
 import { type Need, type Rights, toList, toRead } from "../acl/rights.ts";
-import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-feed.ts";
-import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/kv-since.ts";
+import type { ChangesArgs, Feed, RangeArgs } from "../state/kv-replication-feed.ts";
+import { byIndex, type KVChange, type KVSince, type SinceArgs } from "../state/kv-changes-since.ts";
 import type { Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { sorted, type Work } from "../util/interruptible-work.ts";

@@ -9,7 +9,7 @@ import {
   localServiceList,
   localServiceRegister,
 } from "../agent/actions/services.ts";
-import { healthStatusCode, worstHealth } from "../agent/local/local-view.ts";
+import { healthStatusCode, worstHealth } from "../agent/local/local-api-replies.ts";
 import { decodeServiceDefinition } from "../config/definitions/service-definition.ts";
 import { nodeServiceFields } from "../filter/record-fields.ts";
 import { READ_NOW } from "../rpc/request.ts";

@@ -1,6 +1,6 @@
 // The seam between the core and its optional features. The core never imports one: see src/features/DESIGN.md.
 import type { Agent } from "../agent/agent.ts";
-import type { Part } from "../agent/part.ts";
+import type { Part } from "../agent/agent-part.ts";
 import type { AgentConfig } from "../config/config-types.ts";
 import type { AnyEndpoint } from "../rpc/request.ts";
 import type { GuardedFeature } from "./gateway-guard.ts";

@@ -3,7 +3,7 @@
 import type { FetchLimit } from "../config/config-types.ts";
 import type { Timer, Timers } from "../host/timers.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "./answer.ts";
-import { KeptAnswer, type Question } from "./kept-answer.ts";
+import { KeptAnswer, type Question } from "./answer-cache-entry.ts";
 
 /** Entries unused for this long are evicted. It outlasts a weekend outage (Consul: 72 h). */
 const UNUSED_MS = 72 * 3_600_000;

@@ -9,7 +9,7 @@ import { PING_PATH } from "./forward-request.ts";
 import { DatacenterServers, type KnownServer } from "./datacenter-servers.ts";
 import { isNotCaughtUp, noPath } from "./errors.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
-import { type Delivery, retry, type RetryLink, unlessLost } from "./retry.ts";
+import { type Delivery, retry, type RetryLink, unlessLost } from "./retry-loop.ts";
 
 /** Another datacenter and its servers. */
 export interface KnownDatacenter {

@@ -5,7 +5,7 @@ import { backoffMs } from "../util/backoff.ts";
 import type { Authority, Upstream } from "./route-dependencies.ts";
 import { isNotCaughtUp, noLeader, noServers } from "./errors.ts";
 import type { Peer } from "./peer-door.ts";
-import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry.ts";
+import { type Delivery, NO_SERVER, type RetryLink, unlessLost } from "./retry-loop.ts";
 
 /** The first and the longest pause between attempts. */
 const BACKOFF_MIN_MS = 10;

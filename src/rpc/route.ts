@@ -16,7 +16,7 @@ import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./forward-request.ts";
 import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./acl-gate.ts";
-import { isSilence, type Question } from "./kept-answer.ts";
+import { isSilence, type Question } from "./answer-cache-entry.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import type { RequestLimits } from "./rate-limits.ts";
 import {
@@ -28,7 +28,7 @@ import {
   type QueryRequest,
   type Source,
 } from "./request.ts";
-import { retry } from "./retry.ts";
+import { retry } from "./retry-loop.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
 import { WriteBatcher } from "./write-batcher.ts";
 

@@ -9,7 +9,7 @@ import { fenceMove } from "../state/source-of-truth-fence.ts";
 import { StateStore } from "../state/store.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
-import type { ServerPart } from "./part.ts";
+import type { ServerPart } from "./server-part.ts";
 import type { Recorder } from "./recorder.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import {

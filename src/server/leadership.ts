@@ -3,7 +3,7 @@
 import type { Raft } from "../raft/raft.ts";
 import type { Role } from "../raft/types.ts";
 import { ChangeSignal } from "../rpc/change-signal.ts";
-import type { ServerPart } from "./part.ts";
+import type { ServerPart } from "./server-part.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
 

@@ -9,7 +9,7 @@ import type { RaftMetrics } from "./consensus/raft-metrics.ts";
 import type { RaftTransport } from "./consensus/raft-transport.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
 import type { ServerLeadership } from "./leadership.ts";
-import type { ServerPart } from "./part.ts";
+import type { ServerPart } from "./server-part.ts";
 import type { ServerOptions } from "./server-options.ts";
 
 /** What the log is connected to. */

@@ -20,7 +20,7 @@ import type { AppliedStore, OwnWrite } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
-import type { Federation } from "./federation/federation.ts";
+import type { Federation } from "./federation/primary-and-replicators.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
 import type { ServerInstruments } from "./server-metrics.ts";

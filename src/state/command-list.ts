@@ -8,7 +8,7 @@ export { coordinateCommand } from "./coordinate.ts";
 export { federationSetCommand, replicateCommand } from "./federation.ts";
 export { migrationCopyCommand, migrationSetCommand } from "./source-of-truth-fence.ts";
 export { invitationCreateCommand, invitationDeleteCommand, invitationUseCommand } from "./invitation.ts";
-export { kvForgetCommand, kvReplicateCommand } from "./kv-replicate.ts";
+export { kvForgetCommand, kvReplicateCommand } from "./kv-replication-apply.ts";
 export {
   kvCasCommand,
   kvDeleteCasCommand,

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AgentConfig } from "../../src/config/config-types.ts";
 import { exposureOf } from "../../src/config/exposed-ports.ts";
-import { exposureWarning } from "../../src/config/start-advice.ts";
+import { exposureWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { testConfig } from "../support/agent.ts";
 
 const DENY = '-hcl=acl { enabled = true, default_policy = "deny" }';

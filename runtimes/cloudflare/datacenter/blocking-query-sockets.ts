@@ -7,7 +7,7 @@ import type { ObjectSocket } from "../object-state.ts";
 import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
-import { leaseOf, rightsOf, whileRightsLast } from "./askers.ts";
+import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
 
 /** The state of a query, stored in its socket's attachment. */
 interface KeptPoll extends SocketClient {

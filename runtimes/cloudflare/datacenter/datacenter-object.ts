@@ -21,15 +21,15 @@ import { checkerRegionsOf, type Environment } from "../worker-variables.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { withTextHeaders } from "../text-headers.ts";
 import { configOf, sizeNote } from "./agent-settings.ts";
-import { lacksRequiredToken } from "./askers.ts";
+import { lacksRequiredToken } from "./asker-rights.ts";
 import { anchorOf } from "./leaf-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
-import { serveCall } from "./peers.ts";
+import { serveCall } from "./datacenter-calls.ts";
 import { replicaSockets, resetReplicas } from "./replica-sockets.ts";
 import { PURPOSES } from "./socket-kinds.ts";
 import { addressOf } from "./socket-request.ts";
 import { ObjectSockets, type SocketPurpose } from "./sockets.ts";
-import { TokenDns } from "./token-dns.ts";
+import { TokenDns } from "./dns-per-token.ts";
 
 /** The timer stays armed this long after the last request, since work may continue after the reply. */
 const IDLE_MS = 1000;
@@ -198,7 +198,8 @@ export class DatacenterObject {
     const settings = configOf(this.#environment, datacenter);
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
-    platform.openArchive = async (backup) => (await import("./archive.ts")).bucketArchive(this.#environment, backup);
+    platform.openArchive = async (backup) =>
+      (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup);
     const note = sizeNote(this.#environment);
     if (note !== "") console.log(`[WARN] ${note}: a deployment may fail`);
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));

@@ -18,7 +18,7 @@ import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
-import { lacksRequiredToken, leaseOf, rightsOf, whileRightsLast } from "./askers.ts";
+import { lacksRequiredToken, leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
 
 /** The largest answer that a replica caches. */
 const ANSWER_BYTES_MAX = 1024 * 1024;

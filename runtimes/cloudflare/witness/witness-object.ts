@@ -7,7 +7,7 @@ import { SqlBlobs } from "../storage/blobs.ts";
 import { startRefusal } from "../failed-start.ts";
 import { SqlLogStore } from "../storage/log-store.ts";
 import type { ObjectState } from "../object-state.ts";
-import { readCallBody } from "../datacenter/peers.ts";
+import { readCallBody } from "../datacenter/datacenter-calls.ts";
 import { createTables, forgetAll, writeMeta } from "../storage/schema.ts";
 import { addressOf } from "../datacenter/socket-request.ts";
 import { witnessPathOf } from "../worker/witness-route.ts";

@@ -5,7 +5,7 @@ import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import type { Agent } from "../agent.ts";
-import { agentChecks } from "../local/local-view.ts";
+import { agentChecks } from "../local/local-api-replies.ts";
 import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { checkIdNeeds, tokenToStore } from "./registration-permissions.ts";
 import { localServiceNeeds } from "./services.ts";

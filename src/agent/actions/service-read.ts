@@ -3,7 +3,7 @@ import type { QueryOptions } from "../../rpc/answer.ts";
 import { onAbort } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
-import { hashedAgentService } from "../local/local-view.ts";
+import { hashedAgentService } from "../local/local-api-replies.ts";
 import { untilChanged } from "./local-blocking-reads.ts";
 
 /** Returns the service once its hash differs from `hash`, or the wait is over. @throws OperationalError `not-found` */

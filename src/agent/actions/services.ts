@@ -5,7 +5,12 @@ import { anyToken } from "../../endpoint/endpoint.ts";
 import { seesService } from "../../endpoint/acl-filter.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
 import type { Agent } from "../agent.ts";
-import { agentServices, type hashedAgentService, serviceHealth, serviceHealthByName } from "../local/local-view.ts";
+import {
+  agentServices,
+  type hashedAgentService,
+  serviceHealth,
+  serviceHealthByName,
+} from "../local/local-api-replies.ts";
 import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-permissions.ts";
 import { readLocalService } from "./service-read.ts";

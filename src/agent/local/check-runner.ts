@@ -9,7 +9,7 @@ import { MachineHost } from "../../host/machine-host.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import { follow } from "../../rpc/follow.ts";
+import { follow } from "../../rpc/follow-query.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";

@@ -16,9 +16,9 @@ import type { AgentTokens, TokenKind } from "../agent-tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
-import { aliasQuery, aliasRights, catalogClient } from "./local-catalog.ts";
+import { aliasQuery, aliasRights, catalogClient } from "./catalog-access.ts";
 import { type LocalService, LocalState } from "./local-state.ts";
-import { type Subject, undoable } from "./local-undo.ts";
+import { type Subject, undoable } from "./rollback-registration.ts";
 import { LocalPersistence } from "./persistence.ts";
 import {
   checkRegistration,

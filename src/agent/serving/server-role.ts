@@ -7,7 +7,7 @@ import type { Origin } from "../../rpc/request.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
 import type { Member } from "../../server/leader/reconcile.ts";
 import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
-import type { ServerPart } from "../../server/part.ts";
+import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import { discardStagedSnapshots } from "../../server/snapshots/staged-snapshot.ts";

@@ -4,7 +4,7 @@ import type { Agent } from "../../agent/agent.ts";
 import { serversOf } from "../../agent/pool/known-servers.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { AgentTls } from "../../platform.ts";
-import { follow } from "../../rpc/follow.ts";
+import { follow } from "../../rpc/follow-query.ts";
 import type { PeerClient } from "../../rpc/peer-door.ts";
 import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";

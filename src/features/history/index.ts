@@ -6,7 +6,7 @@ import { lazy } from "../../util/lazy.ts";
 import { checkAtGateway } from "./routes/row-selection.ts";
 
 const loadServer = lazy(() => import("./server.ts"));
-const loadAt = lazy(() => import("./routes/at.ts"));
+const loadAt = lazy(() => import("./routes/at-parameter.ts"));
 
 /** The route that merges watches takes the query of each one inside `of`. */
 const asksForPast = ({ path }: RouteRow, query: QueryString): boolean =>

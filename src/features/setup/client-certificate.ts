@@ -1,15 +1,15 @@
 // The feature on a client agent. It renews with its node's token, so it can do so after its certificate has expired.
 import type { Agent } from "../../agent/agent.ts";
-import type { Part } from "../../agent/part.ts";
+import type { Part } from "../../agent/agent-part.ts";
 import { OperationalError } from "../../types/error.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { list, number, record, text } from "../../util/shape-check.ts";
 import { askInTurn, configuredServers } from "../ca/enrolment-call.ts";
 import { loadPki } from "../ca/pki/index.ts";
-import { isValid, type SignedCertificate } from "./authority.ts";
-import { askToRenew, requestFor } from "./calls.ts";
-import { FILES, type KeptCertificate, readOwn } from "./files.ts";
-import { renewing } from "./renewing.ts";
+import { isValid, type SignedCertificate } from "./agent-ca.ts";
+import { askToRenew, requestFor } from "./join-and-renew-calls.ts";
+import { FILES, type KeptCertificate, readOwn } from "./init-files.ts";
+import { renewing } from "./certificate-renewal.ts";
 
 const SERVERS_KEPT_MAX = 16;
 

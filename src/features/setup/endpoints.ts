@@ -7,7 +7,7 @@ import { noInvitation } from "../../state/invitation.ts";
 import { fold } from "../../state/row-key.ts";
 import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { Invitation, InvitationTerms } from "../../types/invitation.ts";
-import type { Join, JoinTokens } from "./calls.ts";
+import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
 
 /** What `invite create` asks for. */
 export interface InvitationRequest extends InvitationTerms {

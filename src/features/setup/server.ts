@@ -1,15 +1,15 @@
 // The feature on a server. A client agent never loads this.
 import type { Agent } from "../../agent/agent.ts";
-import type { Part } from "../../agent/part.ts";
+import type { Part } from "../../agent/agent-part.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
-import { AgentAuthority } from "./authority.ts";
-import { callIn } from "./calls.ts";
+import { AgentAuthority } from "./agent-ca.ts";
+import { callIn } from "./join-and-renew-calls.ts";
 import { inviters } from "./endpoints.ts";
-import { FILES, readOwn } from "./files.ts";
-import { founding } from "./founding.ts";
-import { ServerInviter } from "./inviter.ts";
-import { Reception } from "./reception.ts";
-import { renewing } from "./renewing.ts";
+import { FILES, readOwn } from "./init-files.ts";
+import { founding } from "./first-server-bootstrap.ts";
+import { ServerInviter } from "./issue-invitations.ts";
+import { Reception } from "./answer-join-and-renew.ts";
+import { renewing } from "./certificate-renewal.ts";
 
 /** @throws OperationalError if the authority's file is missing or damaged. */
 export async function attachServer(agent: Agent): Promise<Part> {

@@ -9,7 +9,7 @@ import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { uuid } from "../../util/bytes.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 
 /** The longest that a new leader holds requests while it sets up ACLs. Reached only if a server is outdated or down. */

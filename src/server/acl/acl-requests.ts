@@ -10,7 +10,7 @@ import type { Author, Command, CommandResult } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
-import type { Federation } from "../federation/federation.ts";
+import type { Federation } from "../federation/primary-and-replicators.ts";
 import type { ServerOptions } from "../server-options.ts";
 
 const RESET_FILE = "acl-bootstrap-reset";

@@ -5,7 +5,7 @@ import { isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import type { StateStore } from "../../state/store.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { careSettings, healthThresholds } from "./autopilot-settings.ts";
 import { nextChange } from "./autopilot.ts";

@@ -7,7 +7,7 @@ import { type Change, releasedLocks } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Sample } from "../../util/metric-instruments.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
 import { TombstoneReaper } from "./tombstone-reaper.ts";

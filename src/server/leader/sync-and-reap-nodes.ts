@@ -5,7 +5,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { Command } from "../../state/command.ts";
 import type { Sample } from "../../util/metric-instruments.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import type { Server } from "../server.ts";
 import { absentMembers, type Member, reconcileMember } from "./reconcile.ts";

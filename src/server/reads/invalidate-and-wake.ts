@@ -1,6 +1,6 @@
 // Keeps a server's cached answers and waiting queries in line with its store and its leadership.
 import type { Change } from "../../state/change.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import { Blocking, type BlockingHost } from "./blocking-queries.ts";
 
 /** The part that wakes queries and drops answers. */

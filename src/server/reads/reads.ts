@@ -8,7 +8,7 @@ import type { PeerDoor } from "../../rpc/peer-door.ts";
 import { afterHold, type QueryRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Consensus } from "../consensus/consensus.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import { confirmAfterWait } from "./blocking-queries.ts";
 import { CatchUp } from "./catch-up.ts";
 import { FollowerReads, type FollowerReadsHost } from "./follower-reads.ts";

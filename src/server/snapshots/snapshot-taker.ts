@@ -5,7 +5,7 @@ import type { Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { OperationalError } from "../../types/error.ts";
 import type { AppliedStore } from "../applied-store.ts";
-import type { ServerPart } from "../part.ts";
+import type { ServerPart } from "../server-part.ts";
 import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";

@@ -1,7 +1,7 @@
 // The store's reads of the federation state, replication links and version stamps.
 
 import type { Federation, KVRule, ReplicationLink } from "../../types/records.ts";
-import type { KVVersion } from "../kv-replicate.ts";
+import type { KVVersion } from "../kv-replication-apply.ts";
 import { hasSeen, versionOf } from "../kv-version-stamp.ts";
 import type { Read } from "../read-results.ts";
 import { FEDERATION_TOPIC } from "../tables/federation.ts";

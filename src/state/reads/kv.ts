@@ -2,8 +2,8 @@
 
 import type { KVEntry } from "../../types/records.ts";
 import { prefixEnd } from "../row-key.ts";
-import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-feed.ts";
-import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "../kv-since.ts";
+import { type ChangesArgs, changesSince, type Feed, rangeAfter, type RangeArgs } from "../kv-replication-feed.ts";
+import { byIndex, changesAfter, type KVChange, type KVSince, type SinceArgs, sinceWith } from "../kv-changes-since.ts";
 import type { OrderedMapSnapshot } from "../ordered-map.ts";
 import type { Read } from "../read-results.ts";
 import { StoredMap } from "../stored-map.ts";

@@ -10,7 +10,7 @@ import {
   serviceHealth,
   serviceHealthByName,
   worstHealth,
-} from "../../../src/agent/local/local-view.ts";
+} from "../../../src/agent/local/local-api-replies.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { changesOf, check, service } from "./local-fixture.ts";
 

@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { CheckRunner } from "../../../src/agent/local/check-runner.ts";
 import { LocalState } from "../../../src/agent/local/local-state.ts";
-import { agentChecks, agentServices } from "../../../src/agent/local/local-view.ts";
+import { agentChecks, agentServices } from "../../../src/agent/local/local-api-replies.ts";
 import { LocalPersistence } from "../../../src/agent/local/persistence.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { OperationalError } from "../../../src/types/error.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createClient } from "../../../src/client/admin.ts";
 import { txnRead } from "../../../src/endpoint/txn.ts";
 import { journalPage } from "../../../src/features/history/endpoints/journal-stream.ts";
-import { pastReadOf } from "../../../src/features/history/endpoints/past.ts";
+import { pastReadOf } from "../../../src/features/history/endpoints/past-queries.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { as, manage, ROOT, statusOf, withServer } from "../../agent/acl/fixture.ts";
 import type { TestAgent } from "../../support/agent.ts";

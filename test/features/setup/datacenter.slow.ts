@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { loadPki } from "../../../src/features/ca/pki/index.ts";
-import { AgentAuthority } from "../../../src/features/setup/authority.ts";
+import { AgentAuthority } from "../../../src/features/setup/agent-ca.ts";
 import { formatInvitation, parseInvitation } from "../../../src/features/setup/invitation-text.ts";
 import { founder, Machine } from "./machines.ts";
 

@@ -1,10 +1,10 @@
 // A client agent's renewal, with real certificates and agents in memory.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
-import { AgentAuthority, newAuthority } from "../../../src/features/setup/authority.ts";
-import { askToRenew, requestFor } from "../../../src/features/setup/calls.ts";
+import { AgentAuthority, newAuthority } from "../../../src/features/setup/agent-ca.ts";
+import { askToRenew, requestFor } from "../../../src/features/setup/join-and-renew-calls.ts";
 import { loadPki } from "../../../src/features/ca/pki/index.ts";
-import { FILES } from "../../../src/features/setup/files.ts";
+import { FILES } from "../../../src/features/setup/init-files.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import type { AgentTls, Peers } from "../../../src/platform.ts";
 import { ENROLL_PATH } from "../../../src/rpc/tls-policy.ts";

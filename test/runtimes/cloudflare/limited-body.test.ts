@@ -1,7 +1,7 @@
 // The size limit of calls between agents.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readCallBody } from "../../../runtimes/cloudflare/datacenter/peers.ts";
+import { readCallBody } from "../../../runtimes/cloudflare/datacenter/datacenter-calls.ts";
 
 test("Worker: a call without Content-Length is read only up to the limit", async () => {
   const mebibyte = new Uint8Array(1024 * 1024);

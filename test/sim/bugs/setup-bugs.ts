@@ -45,21 +45,21 @@ export const SETUP_BUGS: readonly Bug[] = [
   bug(
     "renewed-only-when-expired",
     "an agent waits until its certificate has expired",
-    `${FEATURE}/authority.ts`,
+    `${FEATURE}/agent-ca.ts`,
     "nowMs >= (notBeforeMs + notAfterMs) / 2",
     "nowMs >= notAfterMs",
   ),
   bug(
     "renewal-needs-a-certificate",
     "a client agent whose certificate has expired cannot ask for a new one",
-    `${FEATURE}/renewing.ts`,
+    `${FEATURE}/certificate-renewal.ts`,
     "      use(await next());",
     "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      use(await next());",
   ),
   bug(
     "certificate-never-presented",
     "a client agent that started with a wrong clock does not use its certificate once the clock is set",
-    `${FEATURE}/renewing.ts`,
+    `${FEATURE}/certificate-renewal.ts`,
     "if (!isPresented && isValid(held, platform.wall())) use(held);",
     "",
   ),
@@ -73,7 +73,7 @@ export const SETUP_BUGS: readonly Bug[] = [
   bug(
     "renewal-without-token",
     "a server renews a certificate without looking at the token",
-    `${FEATURE}/reception.ts`,
+    `${FEATURE}/answer-join-and-renew.ts`,
     "    const { route, resolver } = this.#agent;",
     "    if (token) return this.#sign(csr, from);\n    const { route, resolver } = this.#agent;",
   ),

@@ -5,7 +5,7 @@ import type { Timer } from "../../../host/timers.ts";
 import type { ArchivePlace } from "../../../platform.ts";
 import { notLeader } from "../../../rpc/errors.ts";
 import type { PeerDoor } from "../../../rpc/peer-door.ts";
-import type { ServerPart } from "../../../server/part.ts";
+import type { ServerPart } from "../../../server/server-part.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { ArchiveKey } from "../../../types/object-storage.ts";

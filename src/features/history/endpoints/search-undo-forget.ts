@@ -13,7 +13,7 @@ import type { Uint64 } from "../../../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
 import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
 import { kindOf, mayBeVisible, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
-import { keyRange } from "./past.ts";
+import { keyRange } from "./past-queries.ts";
 import { onlySearches, type SearchEndpoint } from "./journal-query.ts";
 
 /** Larger values are withheld from a history. */

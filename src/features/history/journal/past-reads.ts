@@ -18,7 +18,7 @@ import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { filtered, type Work } from "../../../util/interruptible-work.ts";
 import { isGuarded } from "../endpoints/journal-rows.ts";
-import { type PastRead, pastReadOf } from "../endpoints/past.ts";
+import { type PastRead, pastReadOf } from "../endpoints/past-queries.ts";
 import type { SearchEndpoint } from "../endpoints/journal-query.ts";
 import { heldBytesMax, type JournalHost, pause, turnRows } from "./host.ts";
 import type { Journal } from "./journal.ts";

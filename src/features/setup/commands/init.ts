@@ -7,7 +7,7 @@ import { agentFlagSpecs, parseAgentFlags } from "../../../config/agent-flags.ts"
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
 import { forShell } from "../doctor/finding.ts";
-import { FILES, INVITATION_VARIABLE } from "../files.ts";
+import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
 import { parseInvitation } from "../invitation-text.ts";
 
 const CONFIG_DIR = "/etc/proconsul.d";

@@ -2,8 +2,8 @@
 import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { gather } from "./gather.ts";
-import { judge, type Report } from "./judge.ts";
+import { gather } from "./gather-facts.ts";
+import { judge, type Report } from "./build-report.ts";
 
 /** The command. */
 export const doctor: Command = {

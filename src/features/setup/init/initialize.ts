@@ -8,12 +8,12 @@ import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { loadPki } from "../../ca/pki/index.ts";
 import { checkHolder } from "../../ca/signing-request.ts";
-import { AgentAuthority, newAuthority, type SigningHost } from "../authority.ts";
-import { requestFor, type Welcome } from "../calls.ts";
-import { CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../files.ts";
+import { AgentAuthority, newAuthority, type SigningHost } from "../agent-ca.ts";
+import { requestFor, type Welcome } from "../join-and-renew-calls.ts";
+import { CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../init-files.ts";
 import type { InvitationText } from "../invitation-text.ts";
-import { agentFile, type Machine } from "./agent-file.ts";
-import { type JoinClock, pinnedAuthority, welcomeFor } from "./joining.ts";
+import { agentFile, type Machine } from "./write-init-hcl.ts";
+import { type JoinClock, pinnedAuthority, welcomeFor } from "./join-by-invitation.ts";
 
 /** The settings, in the configuration directory. */
 export const AGENT_FILE = "init.hcl";

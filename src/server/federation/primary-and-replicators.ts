@@ -16,7 +16,7 @@ import { newRequest } from "../../rpc/request.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command, CommandValue } from "../../state/command.ts";
 import { sameData } from "../../state/deep-equal.ts";
-import type { KVReplicated } from "../../state/kv-replicate.ts";
+import type { KVReplicated } from "../../state/kv-replication-apply.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntry, KVRule, KVRuleInput, Primary } from "../../types/records.ts";

@@ -6,7 +6,7 @@ import { decodeReply } from "../../rpc/envelope.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { loadPki } from "../ca/pki/index.ts";
-import type { SignedCertificate } from "./authority.ts";
+import type { SignedCertificate } from "./agent-ca.ts";
 
 const MARK = utf8("setup/1\n");
 /** Covers an election. */

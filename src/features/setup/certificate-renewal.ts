@@ -1,9 +1,9 @@
 // Keeps an agent's certificate valid, whoever signs it.
 import type { Agent } from "../../agent/agent.ts";
-import type { Part } from "../../agent/part.ts";
+import type { Part } from "../../agent/agent-part.ts";
 import { backoffMs } from "../../util/backoff.ts";
-import { isDue, isValid } from "./authority.ts";
-import type { HeldCertificate } from "./files.ts";
+import { isDue, isValid } from "./agent-ca.ts";
+import type { HeldCertificate } from "./init-files.ts";
 
 /** The wall clock can jump, so it is read again this often. */
 const CHECK_MS = 60_000;

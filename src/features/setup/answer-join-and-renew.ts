@@ -12,10 +12,10 @@ import { OperationalError } from "../../types/error.ts";
 import { joinHostPort, plainAddress } from "../../util/ip-address.ts";
 import { TokenBucket } from "../../util/token-bucket.ts";
 import { checkHolder } from "../ca/signing-request.ts";
-import type { AgentAuthority, SignedCertificate } from "./authority.ts";
-import type { Join, Renewal, Welcome } from "./calls.ts";
+import type { AgentAuthority, SignedCertificate } from "./agent-ca.ts";
+import type { Join, Renewal, Welcome } from "./join-and-renew-calls.ts";
 import { invitationUse } from "./endpoints.ts";
-import { subjectOf } from "./inviter.ts";
+import { subjectOf } from "./issue-invitations.ts";
 
 const SKEW_MAX_MS = 60_000;
 const REFUSALS_PER_SECOND = 2;

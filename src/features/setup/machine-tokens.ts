@@ -6,8 +6,8 @@ import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
-import type { SigningHost } from "./authority.ts";
-import type { JoinTokens } from "./calls.ts";
+import type { SigningHost } from "./agent-ca.ts";
+import type { JoinTokens } from "./join-and-renew-calls.ts";
 
 /** Whose token it is. `origin` says in its description where it came from. */
 export interface TokenHolder {

@@ -5,7 +5,7 @@ import { serverName } from "../../rpc/tls-policy.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import { hex } from "../../util/bytes.ts";
 import { type Authority, loadPki, type Terms } from "../ca/pki/index.ts";
-import type { HeldCertificate } from "./files.ts";
+import type { HeldCertificate } from "./init-files.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const CERTIFICATE_MS = 30 * DAY_MS;

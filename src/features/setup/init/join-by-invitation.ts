@@ -7,7 +7,7 @@ import { equal } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { toPem } from "../../ca/pki/encoding.ts";
 import { loadPki } from "../../ca/pki/index.ts";
-import { askToJoin, type Join, type Welcome } from "../calls.ts";
+import { askToJoin, type Join, type Welcome } from "../join-and-renew-calls.ts";
 import type { InvitationText } from "../invitation-text.ts";
 
 /** How long to go on while the servers have no leader, or a reply is lost. */

@@ -1,6 +1,6 @@
 // Reads a key or prefix for a watch: either the current entries, or the writes and deletions since an index, in index
-// order. Like kv-feed.ts, it reads the entries' indexes and the tombstones. Each key is reported once, in its current
-// state, however often it changed.
+// order. Like kv-replication-feed.ts, it reads the entries' indexes and the tombstones. Each key is reported once, in
+// its current state, however often it changed.
 
 import type { KVEntry } from "../types/records.ts";
 import { prefixEnd } from "./row-key.ts";

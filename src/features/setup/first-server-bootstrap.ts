@@ -3,9 +3,9 @@
 import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { serverAddress } from "../../agent/pool/member-address.ts";
-import type { ServerPart } from "../../server/part.ts";
-import { FILES } from "./files.ts";
-import { newToken } from "./tokens.ts";
+import type { ServerPart } from "../../server/server-part.ts";
+import { FILES } from "./init-files.ts";
+import { newToken } from "./machine-tokens.ts";
 
 const RETRY_MS = 1000;
 

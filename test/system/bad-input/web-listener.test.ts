@@ -1,7 +1,7 @@
 // Per-client limits on runtimes whose servers expose requests rather than connections.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { WebAnswers } from "../../../runtimes/web-answers.ts";
+import { WebAnswers } from "../../../runtimes/web-listener.ts";
 import { jsonReply, type Reply, reply } from "../../../src/http/reply.ts";
 
 interface Held {

@@ -9,7 +9,7 @@ import { backoffMs } from "../util/backoff.ts";
 import { TokenBucket } from "../util/token-bucket.ts";
 import { answerWeight } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
-import { follow } from "./follow.ts";
+import { follow } from "./follow-query.ts";
 
 /** A cacheable query of one asker. */
 export interface Question<R> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { LocalState } from "../../../src/agent/local/local-state.ts";
-import { undoable } from "../../../src/agent/local/local-undo.ts";
+import { undoable } from "../../../src/agent/local/rollback-registration.ts";
 import { checkRegistration, serviceRegistration } from "../../../src/agent/local/registration.ts";
 import { decodeCheckDefinition, decodeServiceDefinition } from "../../../src/config/definitions/service-definition.ts";
 

@@ -12,7 +12,7 @@ import type { QueryRequest } from "../../../rpc/request.ts";
 import type { Route } from "../../../rpc/route.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { parseMoment } from "../../../util/moment.ts";
-import { pastReadOf } from "../endpoints/past.ts";
+import { pastReadOf } from "../endpoints/past-queries.ts";
 import { notKept } from "../journal/rows.ts";
 import { noPast } from "../no-past.ts";
 import { blockedHistories } from "./row-selection.ts";

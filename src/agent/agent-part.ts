@@ -1,7 +1,7 @@
 // What an agent tells its parts. Its own background work and its features all start and stop in this one way.
 import type { AgentConfig } from "../config/config-types.ts";
 
-/** Parts are called in the order in which they were added. A server has more to tell: see server/part.ts. */
+/** Parts are called in the order in which they were added. A server has more to tell: see server/server-part.ts. */
 export interface Part {
   /** Runs before the agent joins its pool. @throws OperationalError to refuse the start. */
   load?(): Promise<void>;

@@ -5,7 +5,7 @@ import { AgentDns } from "../../../src/agent/dns/agent-dns.ts";
 import { AgentTokens } from "../../../src/agent/agent-tokens.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { answerDns, DNS_SERVICES_MAX } from "../dns-over-https.ts";
-import { rightsOf } from "./askers.ts";
+import { rightsOf } from "./asker-rights.ts";
 
 /** The DNS services of one agent, by token. */
 export class TokenDns {

@@ -13,11 +13,11 @@ import { quote } from "../../util/quote.ts";
 import { flag, integer, record, text } from "../../util/shape-check.ts";
 import { loadPki, type Subject } from "../ca/pki/index.ts";
 import { checkHolder } from "../ca/signing-request.ts";
-import type { AgentAuthority } from "./authority.ts";
-import type { Join, JoinTokens } from "./calls.ts";
+import type { AgentAuthority } from "./agent-ca.ts";
+import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
 import type { Admitted, InvitationRequest, Inviter } from "./endpoints.ts";
 import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
-import { newToken } from "./tokens.ts";
+import { newToken } from "./machine-tokens.ts";
 
 const INVITATION_LEVEL = 3;
 const DAY_MS = 24 * 3_600_000;

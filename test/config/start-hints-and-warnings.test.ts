@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
-import { lonelyAdvice, refusalAdvice } from "../../src/config/start-advice.ts";
+import { lonelyAdvice, refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
 import { built, errorsOf } from "./build.ts";
 
 const interfaces = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {

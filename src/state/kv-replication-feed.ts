@@ -4,7 +4,7 @@
 
 import { linkKey } from "./federation.ts";
 import { prefixEnd } from "./row-key.ts";
-import type { KVVersion } from "./kv-replicate.ts";
+import type { KVVersion } from "./kv-replication-apply.ts";
 import { isStamped, versionOf } from "./kv-version-stamp.ts";
 import type { Tables } from "./tables.ts";
 
