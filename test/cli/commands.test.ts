@@ -1022,7 +1022,7 @@ Servers:
 };
 
 for (const [name, row] of Object.entries(rows))
-  test(`the command ${name} answers as expected`, async () => {
+  test(`the command ${name} sends the right requests and prints the right output`, async () => {
     const { code, out, err, io } = await run(row.line, row.answer, row.prepare);
     assert.equal(code, row.code ?? 0, err);
     if (row.out !== undefined) assert.equal(out, row.out);

@@ -13,7 +13,7 @@ const fetchOf = (agent: TestAgent) => (input: string | URL | Request, init?: Req
   agent.running.fetch(new Request(input, init));
 
 function withAcl(name: string, body: (acl: AclArea, agent: TestAgent) => Promise<void>): void {
-  test(`client acl: ${name}`, async () => {
+  test(`the client's ACL API: ${name}`, async () => {
     const agent = await startTestAgent({
       settings: { acl: { enabled: true, default_policy: "deny" } },
       startMs: NOW * 1000,

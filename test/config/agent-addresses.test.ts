@@ -105,7 +105,8 @@ const readings: readonly [string, Given, Pick, unknown][] = [
 ];
 
 for (const [name, given, pick, wanted] of readings) {
-  test(`agent addresses: ${name}`, () => assert.deepEqual(pick(built(given)), wanted));
+  test(`the agent's addresses are derived from its config in this case: ${name}`, () =>
+    assert.deepEqual(pick(built(given)), wanted));
 }
 
 const refusals: readonly [string, Given, string][] = [

@@ -327,7 +327,8 @@ const settings: readonly [string, Given, Pick, unknown][] = [
 ];
 
 for (const [name, given, pick, wanted] of settings) {
-  test(`agent config: ${name}`, () => assert.deepEqual(pick(built(given)), wanted));
+  test(`the agent config gets the right value in this case: ${name}`, () =>
+    assert.deepEqual(pick(built(given)), wanted));
 }
 
 const refusals: readonly [string, Given, string][] = [

@@ -72,7 +72,7 @@ const readings: readonly [string, string, unknown][] = [
 ];
 
 for (const [name, text, wanted] of readings) {
-  test(`HCL parser: ${name}`, () => assert.deepEqual(read(text), wanted));
+  test(`HCL is parsed correctly in this case: ${name}`, () => assert.deepEqual(read(text), wanted));
 }
 
 const faults: readonly [string, string, string][] = [

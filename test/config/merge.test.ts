@@ -96,7 +96,8 @@ const precedence: readonly [string, Given, string, unknown][] = [
 ];
 
 for (const [name, given, path, wanted] of precedence) {
-  test(`merging config sources: ${name}`, () => assert.deepEqual(valueOf(given, path), wanted));
+  test(`config sources are merged in the right order in this case: ${name}`, () =>
+    assert.deepEqual(valueOf(given, path), wanted));
 }
 
 const moved: readonly [string, string, unknown, string[]][] = [

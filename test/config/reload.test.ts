@@ -35,7 +35,7 @@ const diffs: readonly [string, Record<string, unknown>, Record<string, unknown>,
 ];
 
 for (const [name, before, after, reloadable, restart] of diffs) {
-  test(`comparing configs on reload: ${name}`, () => {
+  test(`a reload finds which config keys changed in this case: ${name}`, () => {
     assert.deepEqual(diffReloadable(config(before), config(after)), { reloadable, restart });
   });
 }

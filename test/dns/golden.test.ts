@@ -43,7 +43,7 @@ const service = serviceFor(source, { nodeTtlSeconds: 5, serviceTtlSeconds: new M
 let asked = 0;
 
 for (const { name: scenario, steps } of area.scenarios) {
-  test(`golden DNS answers: ${scenario}`, () => {
+  test(`DNS answers match those recorded from Consul: ${scenario}`, () => {
     for (const [at, step] of steps.entries()) {
       if (step.dns === undefined) {
         perform(step);

@@ -34,7 +34,7 @@ const orders: readonly [string, Partial<Rule>, readonly string[]][] = [
 ];
 
 for (const [name, parts, expected] of orders) {
-  test(`the order of a query's failover datacenters: ${name}`, () => {
+  test(`a query tries its failover datacenters in the right order in this case: ${name}`, () => {
     assert.deepEqual(failoverOrder(rule(parts), "dc1", KNOWN), expected);
     assert.equal(hasFailover(rule(parts)), Object.keys(parts).length > 0);
   });

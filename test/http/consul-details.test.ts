@@ -20,21 +20,25 @@ withAgent("?pretty ends JSON with one newline, and leaves raw values alone", {},
   }
 });
 
-withAgent("peers, sameness groups and segments never yield other data", {}, async ({ fetch, advance }) => {
-  await advance(2000);
-  for (const [path, status] of Object.entries({
-    "health/service/consul?sg=a": 500,
-    "health/connect/consul?sameness-group=a": 500,
-    "health/service/consul?sg=a&peer=b": 400,
-    "internal/ui/exported-services": 500,
-    "internal/ui/node/n1": 200,
-    "internal/ui/node/n1?peer=b": 404,
-    "coordinate/node/n1?segment=": 200,
-    "coordinate/node/n1?segment=a": 404,
-  }))
-    assert.equal((await fetch("GET", `/v1/${path}`)).status, status, path);
-  assert.deepEqual((await fetch("GET", "/v1/internal/ui/services?peer=b")).json(), []);
-});
+withAgent(
+  "a read for a peer, a sameness group or a segment never returns local data instead",
+  {},
+  async ({ fetch, advance }) => {
+    await advance(2000);
+    for (const [path, status] of Object.entries({
+      "health/service/consul?sg=a": 500,
+      "health/connect/consul?sameness-group=a": 500,
+      "health/service/consul?sg=a&peer=b": 400,
+      "internal/ui/exported-services": 500,
+      "internal/ui/node/n1": 200,
+      "internal/ui/node/n1?peer=b": 404,
+      "coordinate/node/n1?segment=": 200,
+      "coordinate/node/n1?segment=a": 404,
+    }))
+      assert.equal((await fetch("GET", `/v1/${path}`)).status, status, path);
+    assert.deepEqual((await fetch("GET", "/v1/internal/ui/services?peer=b")).json(), []);
+  },
+);
 
 withAgent(
   "null checks disable a session's default check, and the lock delay is shown as given",
@@ -53,15 +57,23 @@ withAgent("a peer name of the wrong type gets a type error", {}, async ({ fetch 
   assert.match(text, /object into field PeerName of type string/);
 });
 
-withAgent("disable_coordinates refuses reads", { settings: { disable_coordinates: true } }, async ({ fetch }) => {
-  for (const path of ["datacenters", "nodes", "node/n1"])
-    assert.equal((await fetch("GET", `/v1/coordinate/${path}`)).status, 401);
-});
+withAgent(
+  "with disable_coordinates, reads of coordinates are refused",
+  { settings: { disable_coordinates: true } },
+  async ({ fetch }) => {
+    for (const path of ["datacenters", "nodes", "node/n1"])
+      assert.equal((await fetch("GET", `/v1/coordinate/${path}`)).status, 401);
+  },
+);
 
-withAgent("translate_wan_addrs marks every reply", { settings: { translate_wan_addrs: true } }, async ({ fetch }) => {
-  for (const path of ["kv/none", "status/leader", "catalog/nodes"])
-    assert.equal((await fetch("GET", `/v1/${path}`)).header("x-consul-translate-addresses"), "true");
-});
+withAgent(
+  "with translate_wan_addrs, every reply has the header that says so",
+  { settings: { translate_wan_addrs: true } },
+  async ({ fetch }) => {
+    for (const path of ["kv/none", "status/leader", "catalog/nodes"])
+      assert.equal((await fetch("GET", `/v1/${path}`)).header("x-consul-translate-addresses"), "true");
+  },
+);
 
 test("the host information includes the disk, memory details and the runtime", () => {
   const { Disk, Memory } = hostFacts() as { Disk: { total: number; free: number }; Memory: { active: number } };

@@ -106,7 +106,7 @@ test("web page: works by keyboard", async () => {
 
 /** Each task starts at the first view. */
 function task(title: string, clicks: number, run: () => Promise<unknown>): void {
-  test(`page task: ${title} (clicks: ${clicks})`, async () => {
+  test(`web page: a user can do this task: ${title} (clicks: ${clicks})`, async () => {
     await onCall.goTo("now");
     await onCall.sees("problems", "h1");
     onCall.clicks = 0;

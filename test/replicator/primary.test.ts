@@ -116,7 +116,7 @@ const TABLE: readonly Row[] = [
 ];
 
 for (const { title, here, known, from, told, does } of TABLE)
-  test(`primary announcement: ${title}`, () => {
+  test(`announcing the primary datacenter: ${title}`, () => {
     const batch = primaryBatch({ datacenter: here, primary: () => known }, from, told);
     const done =
       batch === null

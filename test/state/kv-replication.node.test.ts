@@ -255,7 +255,7 @@ const TABLE: readonly Row[] = [
 const RULE: KVRuleInput = { From: "dc2", Prefix: "s/", ToPrefix: "s/", Mode: "two-way" };
 
 for (const { title, local, incoming, stays, result } of TABLE)
-  test(`merging an incoming version: ${title}`, () => {
+  test(`KV replication merges another datacenter's version of a key: ${title}`, () => {
     const log = new Log();
     log.value({ type: "federation.set", datacenter: "dc1", rules: [RULE] });
     if (local !== null) log.value({ ...kv.set("s/k", local[0] ?? "gone"), atMs: local[0] === null ? 1 : local[1] });

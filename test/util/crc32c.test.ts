@@ -13,7 +13,7 @@ const vectors: [string, Uint8Array, number][] = [
 ];
 
 for (const [name, bytes, expected] of vectors) {
-  test(`crc32c: ${name}`, () => assert.equal(crc32c(bytes), expected));
+  test(`CRC-32C has the known value for ${name}`, () => assert.equal(crc32c(bytes), expected));
 }
 
 test("crc32c: an incremental checksum matches the whole at every split", () => {

@@ -180,7 +180,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
 ];
 
 for (const [situation, change, wanted] of rows) {
-  test(`comparing local state with the catalog: ${situation}`, () => {
+  test(`the catalog sync finds the right differences in this case: ${situation}`, () => {
     const local = newState();
     const catalog = catalogOf(local);
     change(catalog, local);
@@ -272,7 +272,7 @@ const pending: [
   ],
 ];
 for (const [situation, change, nodeInSync, own, wanted] of pending) {
-  test(`catalog sync requests: ${situation}`, () => {
+  test(`the catalog sync sends the right requests in this case: ${situation}`, () => {
     const local = newState();
     change(local);
     assert.deepEqual(pendingRequests(local, identity, nodeInSync, { ...tokens, ...own }).map(shown), wanted);

@@ -274,7 +274,7 @@ const scripts: [string, ExecResult, Partial<ProbeOutcome>][] = [
   ],
 ];
 for (const [what, result, wanted] of scripts) {
-  test(`script check: ${what}`, async () => {
+  test(`a script check gets the right status and output in this case: ${what}`, async () => {
     let asked: [readonly string[], ExecOptions] | null = null;
     const exec = {
       run: async (args: readonly string[], options: ExecOptions): Promise<ExecResult> => {

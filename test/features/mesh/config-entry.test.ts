@@ -137,7 +137,7 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
 ];
 
 for (const { name, given, kept } of forms) {
-  test(`decoding a config entry: ${name}`, () => {
+  test(`a config entry is decoded correctly in this case: ${name}`, () => {
     assert.deepEqual(plain(readConfigEntry(given)), kept);
   });
 }

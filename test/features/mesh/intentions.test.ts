@@ -168,7 +168,7 @@ agentTest(
   { settings: { connect: { enabled: false } } },
 );
 
-agentTest("intentions: the CLI commands work", async (agent) => {
+agentTest("intentions can be managed with the `intention` commands", async (agent) => {
   for (const [line, expected] of [
     ["list", /^2 There are no/],
     ["create -meta a=b web db", /^0 Created: web => db \(allow\)/],

@@ -102,7 +102,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
   });
 
   await t.test(
-    "HTTPS needs only the authority's file and a token, and other ports give a stranger nothing",
+    "HTTPS needs only the CA file and a token, and the agents' ports refuse a caller without a certificate",
     async () => {
       const ca = ["--cacert", join(s1.configDir, "tls/agent-ca.pem")];
       for (const { ports } of all) {
@@ -125,33 +125,36 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
     assert.equal((await c2.api("PUT", "operator/invitation", "")).status, 403);
   });
 
-  await t.test("twenty machines race for three uses while the leader is killed, and exactly three join", async () => {
-    const invitation = await s1.invite(token, "-uses=3");
-    const racers = await Promise.all(Array.from({ length: 20 }, (_, at) => Machine.create(t, `r${at}`, "bun")));
-    const leader = (await s1.api("GET", "status/leader", token)).json;
-    const doomed = [s1, s2, s3].find(({ ports }) => leader.endsWith(`:${ports.server}`))!;
-    const racing = racers.map((machine) => machine.init(invitation));
-    await doomed.until("the first racer has asked", () =>
-      racers.some(({ dataDir }) => existsSync(join(dataDir, "init-unfinished"))),
-    );
-    await doomed.kill();
-    const results = await Promise.all(racing);
-    const joined = racers.filter((_, at) => results[at].code === 0).map(({ name }) => name);
-    assert.equal(joined.length, 3, results.map(({ err }) => err).join(""));
-    for (const { code, err } of results)
-      if (code !== 0) assert.match(err, /^The invitation is expired, used up or unknown/);
-    const { json } = await c1.api("GET", "operator/invitations", token);
-    assert.deepEqual(
-      json
-        .at(-1)
-        .UsedBy.map(({ Node }) => Node)
-        .sort(),
-      joined.sort(),
-    );
-  });
+  await t.test(
+    "exactly three of twenty machines join by a three-use invitation, even while the leader is killed",
+    async () => {
+      const invitation = await s1.invite(token, "-uses=3");
+      const racers = await Promise.all(Array.from({ length: 20 }, (_, at) => Machine.create(t, `r${at}`, "bun")));
+      const leader = (await s1.api("GET", "status/leader", token)).json;
+      const doomed = [s1, s2, s3].find(({ ports }) => leader.endsWith(`:${ports.server}`))!;
+      const racing = racers.map((machine) => machine.init(invitation));
+      await doomed.until("the first racer has asked", () =>
+        racers.some(({ dataDir }) => existsSync(join(dataDir, "init-unfinished"))),
+      );
+      await doomed.kill();
+      const results = await Promise.all(racing);
+      const joined = racers.filter((_, at) => results[at].code === 0).map(({ name }) => name);
+      assert.equal(joined.length, 3, results.map(({ err }) => err).join(""));
+      for (const { code, err } of results)
+        if (code !== 0) assert.match(err, /^The invitation is expired, used up or unknown/);
+      const { json } = await c1.api("GET", "operator/invitations", token);
+      assert.deepEqual(
+        json
+          .at(-1)
+          .UsedBy.map(({ Node }) => Node)
+          .sort(),
+        joined.sort(),
+      );
+    },
+  );
 });
 
-test("init refuses bad input, and changes or spends nothing", async (t) => {
+test("init refuses bad input, changes no file and does not use up the invitation", async (t) => {
   const s1 = await founder(t, "deno");
   const { token } = s1;
   const machine = await Machine.create(t, "c1");

@@ -79,7 +79,7 @@ async function factsOf(t: TestContext, agent: Partial<AgentFacts>, rest: Partial
   return { agent: { ...own, ...agent }, group: unknown, members: unknown, backup: unknown, ...rest };
 }
 
-test("doctor: open ports come first, and the file that init writes closes them", async (t) => {
+test("doctor: exposed ports are reported first, and the config that init writes exposes none", async (t) => {
   const flags = ["-dev", "-client=0.0.0.0", "-bind=10.0.0.1"];
   const { running } = await single(t, { flags });
   const report = await examine(running);
@@ -98,7 +98,7 @@ test("doctor: open ports come first, and the file that init writes closes them",
   assert.deepEqual(exposureOf((built as { config: AgentConfig }).config, true), { API: [], Agents: [] });
 });
 
-test("doctor: a token that is missing, deleted or too weak is mended by the printed commands", async (t) => {
+test("doctor: the printed commands fix a token that is missing, deleted or lacks rights", async (t) => {
   const { running, fetch } = await single(t, { settings: ACLS });
   const mend = async (check: string, problem: RegExp) => {
     const [create = "", set = ""] = finding(await examine(running), check, problem).Commands;
@@ -119,7 +119,7 @@ test("doctor: a token that is missing, deleted or too weak is mended by the prin
   }
 });
 
-test("doctor: without rights nothing passes", async (t) => {
+test('doctor: a token without rights gets "could not check" for every check', async (t) => {
   const { running } = await single(t, { settings: ACLS });
   const { code, out } = await cli(running, "doctor", "");
   assert.equal(code, 1);
@@ -129,7 +129,7 @@ test("doctor: without rights nothing passes", async (t) => {
   );
 });
 
-test("doctor: a certificate near its end is found, but not one that renews itself in time", async (t) => {
+test("doctor: a certificate that expires soon is reported, unless it renews itself in time", async (t) => {
   let held: CertificateExpiry[] = [];
   const tls = { expiries: () => held } as unknown as AgentTls;
   const { running } = await single(t, { platform: { tls } });
@@ -151,7 +151,7 @@ test("doctor: a certificate near its end is found, but not one that renews itsel
   finding(await managed(9), "certificates", /not been renewed/);
 });
 
-test("doctor: few open files, a full disk and a full heap are found, the critical one first", async (t) => {
+test("doctor: a low limit on open files, a full disk and a full heap are reported, the critical one first", async (t) => {
   const host = new Machine();
   const { running } = await single(t, { platform: { host }, config: { dataDir: "/var/my data" } });
   host.files = 1024;
@@ -199,7 +199,7 @@ test("doctor: a backup that is unproven or failing is found", async (t) => {
   passes(await examine(running), "backup");
 });
 
-test("doctor: two servers lack tolerance and are even, until a third joins", async (t) => {
+test("doctor: two servers get warnings about failure tolerance and an even count, until a third joins", async (t) => {
   const { cluster, report } = await several(t, 2);
   const before = await report();
   assert.match(finding(before, "failure-tolerance", /only 2/).Commands.join(), /-server .*-retry-join=10\.0\.0\.\d$/);
@@ -210,7 +210,7 @@ test("doctor: two servers lack tolerance and are even, until a third joins", asy
   assert.deepEqual([checksOf(after.Findings), after.Unchecked], [["backup"], []]);
 });
 
-test("doctor: with a backup all is well, until a server is down or the leader is lost", async (t) => {
+test("doctor: three servers with a backup pass every check, until a server is down or the leader is lost", async (t) => {
   const storage = new MemoryObjects();
   const options = { config: { backup: BACKUP }, archiveOf: () => storage.place(() => START_MS) };
   const { cluster, leader, report } = await several(t, 3, options);
@@ -260,7 +260,7 @@ test("doctor: a slow reply is not taken for a wrong clock", async (t) => {
   assert.ok(checksOf(judge(await factsOf(t, { Clocks })).Unchecked).includes("clocks"));
 });
 
-test("doctor: a witness counts, servers from init grow by invitation, and a Worker's copies are unknown", async (t) => {
+test("doctor: the checks of the server count allow for a witness, for servers set up by init, and for a Worker", async (t) => {
   const voters = (...names: string[]) => names.map((Name) => ({ Name, Address: "", Voter: true, Healthy: true }));
   const witnessed = { FailureTolerance: 1, Servers: voters("a", "b", "witness") };
   passes(judge(await factsOf(t, {}, { group: witnessed })), "server-count");
@@ -275,7 +275,7 @@ test("doctor: a witness counts, servers from init grow by invitation, and a Work
   assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "clocks"]);
 });
 
-test("doctor: at an agent without its route, mixed versions are found among the live members", async () => {
+test("doctor: mixed versions among live members are reported, even by an agent that lacks the doctor route", async () => {
   const ask = async (...members: [build: string, status: number][]) => {
     const listed = members.map(([build, Status], at) => ({ Name: `n${at}`, Status, Tags: { build } }));
     const { code, out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
@@ -288,7 +288,7 @@ test("doctor: at an agent without its route, mixed versions are found among the 
   assert.match(report.Unchecked[0]!.Reason, /Consul, or an older version/);
 });
 
-test("doctor: no agent, a silent one, another program and wrong flags all end with 1", async () => {
+test("doctor: the exit code is 1 for a missing or silent agent, another program on the port, or wrong flags", async () => {
   const refused = await run("doctor", () => Promise.reject(new TypeError("ECONNREFUSED")));
   assert.match(`${refused.code} ${refused.out}${refused.err}`, /^1 Error asking the agent: .*connection refused/);
   const io = new FakeIo(["doctor"], never);

@@ -44,7 +44,7 @@ test("an invitation that is cut anywhere is refused, and the message does not sh
   assert.throws(() => parseInvitation(word.replace("pci1", "pci2")), /newer version/);
 });
 
-test("machines that repeat their calls in any order spend each use once, and keep their tokens", () => {
+test("a machine that repeats its join call uses the invitation only once, and gets the same tokens", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const [log, next] = [invited({ Uses: 3 }), random(seed)];
     const given = new Map();
@@ -62,7 +62,7 @@ test("machines that repeat their calls in any order spend each use once, and kee
   }
 });
 
-test("an unknown secret, a late call and a taken name spend no use", () => {
+test("a join with a wrong secret, an expired invitation or a taken name does not count as a use", () => {
   const log = invited({ Uses: 2 });
   log.value(register("taken"));
   assert.match(log.refusal(useBy(1, 1, { secretHash: "other" })), /unknown/);
@@ -73,7 +73,7 @@ test("an unknown secret, a late call and a taken name spend no use", () => {
   log.value(useBy(2));
 });
 
-test("two invitations cannot both found one datacenter", () => {
+test("two invitations cannot both create the same datacenter", () => {
   const terms = { Server: true, Datacenter: "dc2" };
   const log = invited(terms);
   log.value({ type: "invitation.create", invitation: { ...INVITATION, ...terms, ID: "second", SecretHash: "second" } });

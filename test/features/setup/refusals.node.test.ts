@@ -16,13 +16,13 @@ async function refuses(machine: Machine, words: string[], invitation: string | n
   assert.equal(await machine.exitCode(), 1);
 }
 
-test("setup: with a first server", async (t) => {
+test("setup: the first server and joining machines refuse invalid invitations", async (t) => {
   const s1 = await founder(t, "bun");
   const { token } = s1;
   const invitation = await s1.invite(token);
   const foreign = formatInvitation({ ...parseInvitation(invitation), authorityHash: new Uint8Array(32) });
 
-  await t.test("an agent that would not use PROCONSUL_INVITATION refuses, and spends no use", async (t) => {
+  await t.test("an agent that cannot join by PROCONSUL_INVITATION stops, and leaves it unused", async (t) => {
     const box = await Machine.create(t, "box", "bun");
     const inMemory = box.flags.filter((flag) => !flag.startsWith("-data-dir"));
     await refuses(box, ["-dev", ...inMemory], invitation, /development agent cannot join.*-data-dir instead of -dev/);
@@ -46,7 +46,7 @@ test("setup: with a first server", async (t) => {
     assert.match(box.log, /^==> This agent has already joined, so it does not use PROCONSUL_INVITATION/);
   });
 
-  await t.test("the data directory of init starts only with init.hcl, also in startAgent", async (t) => {
+  await t.test("a data directory that init made is refused without init.hcl, also in startAgent", async (t) => {
     const machine = await Machine.create(t, "c1", "bun");
     const { dataDir, configDir } = machine;
     const own = await s1.invite(token);
@@ -69,7 +69,7 @@ test("setup: with a first server", async (t) => {
     await embedded(own, flags);
   });
 
-  await t.test("an invitation may reach each limit, but not pass it", async () => {
+  await t.test("an invitation is accepted at each of its limits, and refused beyond them", async () => {
     const create = (terms: object) => s1.api("PUT", "operator/invitation", token, terms);
     const limits: [inside: object, past: object, said: RegExp][] = [
       [{ Uses: 1000 }, { Uses: 1001 }, /1 to 1000 uses/],

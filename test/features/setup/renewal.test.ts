@@ -95,7 +95,7 @@ test("setup: a client agent that started with a wrong clock uses its certificate
   assert.equal(await daysLeft(presented[0], wallMs), 29);
 });
 
-test("setup: a token that only down_policy accepts renews nothing", async (t) => {
+test("setup: a certificate is not renewed for a token that is accepted only because of down_policy", async (t) => {
   const settings = { datacenter: "dc2", primary_datacenter: "dc1" };
   const cutOff = await server(t, await newAuthority(host), { down_policy: "allow", tokens: {} }, { settings });
   const token = "99999999-2222-3333-4444-555555555555";

@@ -12,7 +12,7 @@ export const QUICK_ACL_AREAS: readonly string[] = ["acl", "acl-login", "acl-off"
 
 /** Declares a test: exactly the steps that differences.md lists differ from the recording. */
 export function testAclArea(name: string, runtime: RuntimeName): void {
-  test(`conformance: ${name} on ${runtime}`, async () => {
+  test(`conformance: ${name} on ${runtime}: ACL answers match a real Consul's`, async () => {
     const area = await loadArea(name);
     const outcomes = await replayArea(area, toolCommand(runtime));
     const accepted = acceptedDifferences();
