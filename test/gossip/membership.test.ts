@@ -138,7 +138,7 @@ test("gossip: a live member refutes a force-leave", () => {
   assert.deepEqual(told(m1), []);
 });
 
-test("force-leave: a member that is alive across a partition stays when the partition heals", () => {
+test("a partitioned member that was forced to leave returns when the partition heals", () => {
   const network = settled(6);
   const [m0, , m2, , m4] = network.hosts as [Host, Host, Host, Host, Host];
   const [here, there] = [

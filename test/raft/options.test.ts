@@ -64,7 +64,7 @@ const good: RaftOptions = {
   ...RAFT_DEFAULTS,
 };
 
-test("valid options create a Raft machine", () => {
+test("a new Raft machine starts with the state in its options", () => {
   const raft = new Raft(good);
   assert.deepEqual([raft.term, raft.commitIndex, raft.lastIndex, raft.snapshotIndex], [3, 2, 5, 2]);
   assert.deepEqual(raft.configuration, configuration);

@@ -89,7 +89,7 @@ test("Raft: a completed write does not mark replaced entries as durable (etcd: a
   assert.equal(persistence.stableIndex, 3);
 });
 
-test("Raft: a confirmation of an unknown or finished write is rejected", () => {
+test("Raft: a disk write cannot be confirmed twice, or before it starts", () => {
   const { log, persistence, flush } = setUp(0);
   append(log, persistence, 1);
   flush();

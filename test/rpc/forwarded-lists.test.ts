@@ -79,7 +79,7 @@ describe("forwarded lists", () => {
   });
   after(() => cluster.stop());
 
-  test("a list is fetched only as far as the client reads, via a client agent, gateway or relay", async () => {
+  test("a forwarded list is fetched page by page as the client reads it, on every way to a server", async () => {
     for (const path of LISTS) {
       const expected = await read(server!, path);
       for (const node of [client!, farServer!, farClient!]) {

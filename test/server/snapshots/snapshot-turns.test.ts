@@ -34,7 +34,7 @@ test("snapshot: each event loop turn encodes a limited number of bytes, even for
   assert.ok(Math.max(...turns) <= TURN_BYTES_MAX, String(turns));
 });
 
-test("concurrent snapshots share the event loop turns", async () => {
+test("concurrent snapshots together keep to one byte limit per turn", async () => {
   const turns = await bytesByTurn((timers, count) => Promise.all([1, 2, 3].map(() => encodeLargeRows(timers, count))));
   // Each has started at once.
   assert.ok(Math.max(...turns.slice(1)) <= TURN_BYTES_MAX, String(turns));

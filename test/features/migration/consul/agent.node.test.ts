@@ -203,7 +203,7 @@ test("-take-over imports Consul's services, checks, statuses and tokens, and lat
   assert.deepEqual([Object.keys(services).sort(), services.db.Port], [["db", "db-sidecar-proxy", "own"], 84]);
 });
 
-test("a machine that went back to Consul and is taken over again gets exactly Consul's registrations", async (t) => {
+test("migrating an agent again after a rollback replaces its registrations with Consul's", async (t) => {
   const blobs = new MemoryBlobs();
   const after = async (log: string) => {
     await takeOver(consulFiles().set("serf/local.snapshot", utf8(log)), blobs);

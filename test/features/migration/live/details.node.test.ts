@@ -160,7 +160,7 @@ test("live migration: the status says what to do if Consul removes the node of a
   assert.match((await errors()).join(), new RegExp(`consul force-leave -prune ${client.name}"`));
 });
 
-test("live migration: autopilot settings migrate both ways, but Consul's defaults overwrite nothing", async (t) => {
+test("live migration: autopilot settings are copied both ways, unless Consul has only its defaults", async (t) => {
   const w = await World.start(t, { steps: [] });
   const logs = async (node = w.client) => (await w.ok(node, "GET", AUTOPILOT)).json().MaxTrailingLogs;
   await w.ok(w.client, "PUT", AUTOPILOT, { MaxTrailingLogs: 11 });
