@@ -35,6 +35,7 @@ const QUICK: readonly [string, string, RegExp][] = [
   ["session-end-forgotten", "1", /store invariants/],
   ["backlog-skipped", "2", /backups restore what was committed/],
   ["past-takes-back-once", "1", /the past does not change/],
+  ["repeat-spends-a-use", "1", /no use is spent twice/],
   ["vote-not-durable", "1", /before it is durable/],
   ["level-rises-without-asking", "35", /no server stops by itself|no bug reported/],
 ];

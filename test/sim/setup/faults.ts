@@ -48,10 +48,12 @@ export const setupFaults: readonly FaultKind[] = [
     everyMs: 25_000,
     lastsMs: [1000, 40_000],
     begin(world, random) {
-      const agent = pick(random, world.nodes);
+      const agent = (chance(random, 0.3) ? client(world, random) : null) ?? pick(random, world.nodes);
       const machine = world.setup!.machineOf(agent);
       world.fire("clock-wall-wrong");
       machine.wrongClocks += 1;
+      // A wrong clock does the most harm while renewals are due.
+      if (chance(random, 0.4)) world.setup?.skip(16 * DAY_MS);
       const offMs = between(random, -1, 1) * pick(random, [1, 10, 400]) * DAY_MS;
       world.trace(`the clock of ${agent.name} jumps by ${Math.round(offMs / 1000)} s`);
       agent.clock.jumpWall(offMs);
