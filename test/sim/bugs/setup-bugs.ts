@@ -63,6 +63,7 @@ export const SETUP_BUGS: readonly Bug[] = [
     "if (!isPresented && isValid(held, platform.wall())) use(held);",
     "",
   ),
+  // Random faults rarely show it. scenarios/renewal-with-a-clock-behind.json does at once.
   bug(
     "future-certificate-taken",
     "a client agent gives up a valid certificate for one that is not valid by its own clock",
