@@ -1,6 +1,7 @@
 // The journal on disk and on table storage: taking changes back, restarts, restores, bounds, failures and transfers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { decode } from "../../../src/codec/value.ts";
 import { keptRecord } from "../../../src/features/history/journal/kept-records.ts";
 import { PastStore } from "../../../src/features/history/journal/past-store.ts";
 import { PAST_TABLES } from "../../../src/state/noteworthy-changes.ts";
@@ -64,6 +65,14 @@ for (const [where, optionsOf, seed] of [
     }
     await agent.stop();
   });
+
+test("on tables, the journal's mark is stored under the name that 0.2.0 used", async () => {
+  const agent = await startTestAgent(onTables());
+  await put(agent, "a", "1");
+  const mark = decode(agent.agent.platform.tables!.table("mark").get("mark")!) as object;
+  await agent.stop();
+  assert.deepEqual(Object.keys(mark), ["point", "state", "journal"]);
+});
 
 for (const optionsOf of [disk, onTables])
   test(`${optionsOf.name}: turning the journal off deletes its files and leaves a gap`, async () => {
