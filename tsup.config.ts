@@ -1,5 +1,6 @@
 // Builds dist/: the library entry points with their types, and the self-contained `proconsul` command.
 import type { Options } from "tsup";
+import { writeDeclarations } from "./scripts/declarations.ts";
 import { loadedAfter } from "./scripts/loaded-after.ts";
 import { sharedJson } from "./scripts/shared-json.ts";
 
@@ -42,7 +43,7 @@ export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
-const builds: Options[] = [
+const builds = async (): Promise<Options[]> => [
   {
     ...shared,
     entry: libraryEntries,
@@ -50,7 +51,7 @@ const builds: Options[] = [
     // The chunks import each other thousands of times, so their names are short.
     esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]", lineLimit: LINE_CHARS }),
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
-    dts: { banner: '/// <reference lib="esnext.disposable" />' },
+    dts: { entry: await writeDeclarations(libraryEntries), banner: '/// <reference lib="esnext.disposable" />' },
   },
   {
     ...shared,

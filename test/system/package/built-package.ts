@@ -77,16 +77,19 @@ export async function makeRepository(path: string, change: () => void = () => {}
 }
 
 interface Packed {
+  name: string;
   filename: string;
   unpackedSize: number;
   files: { path: string }[];
 }
 
-/** Packs a folder of the project. @param into the folder for the archive */
-async function pack(folder: string, into: string): Promise<Packed & { archive: string }> {
-  const out = await succeed(["npm", "pack", "--json", "--ignore-scripts", "--pack-destination", into, folder], root);
-  const packed = Object.values(JSON.parse(out) as Packed[] | Record<string, Packed>)[0] as Packed;
-  return { ...packed, archive: existing(join(into, packed.filename.replaceAll("/", "-").replace("@", ""))) };
+/** Packs folders of the project, in one run of npm. @param into the folder for the archives */
+async function pack(folders: readonly string[], into: string): Promise<(Packed & { archive: string })[]> {
+  const words = ["npm", "pack", "--json", "--ignore-scripts", "--pack-destination", into, ...folders];
+  return Object.values(JSON.parse(await succeed(words, root)) as Packed[] | Record<string, Packed>).map((packed) => ({
+    ...packed,
+    archive: existing(join(into, packed.filename.replaceAll("/", "-").replace("@", ""))),
+  }));
 }
 
 /** Packs the installed dependencies. @returns their locations by name, in package.json format */
@@ -94,10 +97,8 @@ export async function packDependencies(into: string): Promise<Record<string, str
   const { dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
     dependencies: Record<string, string>;
   };
-  const archives: Record<string, string> = {};
-  for (const name of Object.keys(dependencies))
-    archives[name] = `file:${(await pack(`./node_modules/${name}`, into)).archive}`;
-  return archives;
+  const folders = Object.keys(dependencies).map((name) => `./node_modules/${name}`);
+  return Object.fromEntries((await pack(folders, into)).map(({ name, archive }) => [name, `file:${archive}`]));
 }
 
 /** Builds, packs and installs. @throws Error with the output of the step that failed. */
@@ -109,7 +110,7 @@ export async function installBuiltPackage(): Promise<BuiltPackage> {
     mkdirSync(packs);
     mkdirSync(dir);
     await succeed(["npm", "run", "--silent", "build"], root);
-    const own = await pack(".", packs);
+    const own = (await pack(["."], packs))[0]!;
     const archives = [own.archive, ...Object.values(await packDependencies(packs))];
     writeFileSync(join(dir, "package.json"), JSON.stringify({ private: true, type: "module" }));
     const { code, err } = await runProgram(
