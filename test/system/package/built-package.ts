@@ -92,12 +92,12 @@ async function pack(folders: readonly string[], into: string): Promise<(Packed &
   }));
 }
 
-/** Packs the installed dependencies. @returns their locations by name, in package.json format */
+/** Packs the installed dependencies, and theirs. @returns their locations by name, in package.json format */
 export async function packDependencies(into: string): Promise<Record<string, string>> {
-  const { dependencies } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as {
-    dependencies: Record<string, string>;
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { dev?: boolean }>;
   };
-  const folders = Object.keys(dependencies).map((name) => `./node_modules/${name}`);
+  const folders = Object.entries(packages).flatMap(([path, { dev }]) => (path === "" || dev ? [] : `./${path}`));
   return Object.fromEntries((await pack(folders, into)).map(({ name, archive }) => [name, `file:${archive}`]));
 }
 
