@@ -1,7 +1,6 @@
 // Upgrading a Worker must preserve all data that version 0.1.0 wrote to its objects, and give the same answers. The
 // Worker and its objects run in this process on the recorded tables, with the clock set to the recording time.
 import assert from "node:assert/strict";
-import { after, before, test } from "node:test";
 import { CheckerObject } from "../../../runtimes/cloudflare/checker/checker-object.ts";
 import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datacenter-object.ts";
 import type { ObjectNamespace, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
@@ -9,21 +8,24 @@ import type { Environment } from "../../../runtimes/cloudflare/worker-variables.
 import { WitnessObject } from "../../../runtimes/cloudflare/witness/witness-object.ts";
 import { answer } from "../../../runtimes/cloudflare/worker/worker.ts";
 import type { FakeStorage } from "../../runtimes/cloudflare/fake-storage.ts";
+import { testWith } from "../../support/each-test.ts";
 import { recordedObjects, storageOf } from "./recorded-objects.ts";
 import { type Asked, assertAnswers, VARIABLES } from "./worker-data.ts";
 
 const recording = recordedObjects();
 const { now } = Date;
 const { fetch: network } = globalThis;
-before(() => {
-  const ago = now() - recording.atMs;
-  Date.now = () => now() - ago;
-  // All HTTP checks pass, and no real request is sent.
-  globalThis.fetch = () => Promise.resolve(new Response("well"));
-});
-after(() => {
-  Date.now = now;
-  globalThis.fetch = network;
+const test = testWith({
+  before() {
+    const ago = now() - recording.atMs;
+    Date.now = () => now() - ago;
+    // All HTTP checks pass, and no real request is sent.
+    globalThis.fetch = () => Promise.resolve(new Response("well"));
+  },
+  after() {
+    Date.now = now;
+    globalThis.fetch = network;
+  },
 });
 
 type Storages = ReadonlyMap<string, FakeStorage>;
