@@ -11,7 +11,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { alone, type Batch, batchesOf, needsOwnProcess, topFolder } from "./support/batches.ts";
+import { alone, type Batch, batchesOf, groupsOf, needsOwnProcess } from "./support/batches.ts";
 import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
@@ -54,6 +54,8 @@ const files = readdirSync(join(root, "test"), { recursive: true, encoding: "utf8
 const shared = files.filter((name) => !ONLY_NODE.test(name));
 const scratch = mkdtempSync(join(tmpdir(), "proconsul-test-"));
 process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "proconsul-test-compile-cache");
+// Node reads that file at every start. Only slow tests reach a registry, which may need it.
+if (!flags.slow) delete process.env.NODE_EXTRA_CA_CERTS;
 process.chdir(root);
 
 const batches = batchesOf(shared, scratch, "portable");
@@ -79,12 +81,11 @@ const under = (name: string, title: string, paths: readonly string[]): Job[] =>
 const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone));
 const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name));
 const joinable = onlyNode.filter((name) => !flags.slow && !needsOwnProcess(name));
-// Bun shares modules between files by itself. The tests of the runtimes often wait, so they get a process of their own.
-const forBun = Map.groupBy(shared, (name) => (topFolder(name) === "test/runtimes" ? "test/runtimes" : "the rest"));
 const single = onlyNode.filter((name) => !joinable.includes(name));
 const busy = [
   ...underNode(single.filter((name) => LONGEST.test(name)).map(alone)),
-  ...[...forBun].flatMap(([title, paths]) => under("bun", title, paths)),
+  // Bun shares modules between files by itself.
+  ...[...groupsOf(shared)].flatMap(([title, paths]) => under("bun", title, paths)),
   ...underNode(batchesOf(joinable, scratch, "Node-only")),
   ...batches.flatMap((batch) => [...underNode([batch]), ...under("deno", batch.title, [batch.path])]),
   ...underNode(single.filter((name) => !LONGEST.test(name)).map(alone)),

@@ -1,5 +1,5 @@
-// Joins the test files of each top folder into one module. Otherwise Node and Deno load and compile the sources again for
-// every file, which takes longer than most files' tests.
+// Joins test files into one module. Otherwise Node and Deno load, compile and optimize the sources again for every file,
+// which takes longer than most files' tests.
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -12,8 +12,12 @@ export interface Batch {
 
 export const alone = (file: string): Batch => ({ title: file, path: file });
 
-/** The first folder below test/. */
-export const topFolder = (file: string): string => dirname(file).split("/").slice(0, 2).join("/");
+/** The tests of the runtimes often wait. Those of a live migration replace the gzip streams of their process. */
+const APART = /^test\/(?:runtimes(?=\/)|features\/migration\/live(?=\/.*\.node\.test\.ts$))/;
+
+/** Sorts files by the process that they share, which is named after a folder. */
+export const groupsOf = (files: readonly string[]): Map<string, string[]> =>
+  Map.groupBy(files, (file) => APART.exec(file)?.[0] ?? "test");
 
 /**
  * A file that cannot load fails as a test of its own. No test starts until all files have loaded, because Node runs the
@@ -29,7 +33,7 @@ loaded.resolve();
 
 /** Writes the joined modules into `scratch`. @param kind says in their titles what the files are */
 export function batchesOf(files: readonly string[], scratch: string, kind: string): Batch[] {
-  return [...Map.groupBy(files, topFolder)].map(([folder, group]) => {
+  return [...groupsOf(files)].map(([folder, group]) => {
     if (group.length === 1) return alone(group[0]!);
     const path = join(scratch, `${folder.replaceAll("/", "-")}-${kind}.mjs`);
     writeFileSync(path, joined(group));

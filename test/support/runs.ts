@@ -16,7 +16,15 @@ const PROCESS_LIMIT_MS = 20 * 60_000;
 const TEST_LIMIT_MS = 300_000;
 /** Agents make much short-lived garbage, which a larger young generation collects less often. */
 const YOUNG_GENERATION = "--min-semi-space-size=32";
-const NODE_FLAGS = [YOUNG_GENERATION, `--import=${new URL("untracked-promises.ts", import.meta.url).href}`];
+const OLD_GENERATION = "--initial-old-space-size=512";
+/**
+ * Joined files have a large heap, which V8 would otherwise mark in full after every 64 MB of buffers. Other processes do
+ * without, because these flags keep Node from using the compiled code of its own modules.
+ */
+const LARGE_HEAP = [OLD_GENERATION, "--external-memory-accounted-in-global-limit"];
+const DENO_FLAGS = `--v8-flags=${YOUNG_GENERATION},${OLD_GENERATION}`;
+const PRELOADED = ["quick-imports.ts", "untracked-promises.ts"];
+const NODE_FLAGS = [YOUNG_GENERATION, ...PRELOADED.map((name) => `--import=${new URL(name, import.meta.url).href}`)];
 
 /** The result of running some files. */
 export interface Run {
@@ -26,14 +34,18 @@ export interface Run {
   tookMs: number;
 }
 
-/** Runs one file under Node, in a process of its own. A path is relative to the project's folder. */
+/**
+ * Runs one file under Node, in a process of its own. A path is relative to the project's folder.
+ * @param title names a module that joins several files
+ */
 export async function runUnderNode(file: string, title: string = file): Promise<Run> {
   const report: FileReport = { file: title, passed: 0, skipped: 0, failures: [], names: new Map() };
   const path = resolvePath(root, file);
   const startMs = performance.now();
   let output = "";
   let hasTests = false;
-  for await (const { type, data } of run({ files: [path], execArgv: NODE_FLAGS, timeout: PROCESS_LIMIT_MS })) {
+  const execArgv = title === file ? NODE_FLAGS : [...LARGE_HEAP, ...NODE_FLAGS];
+  for await (const { type, data } of run({ files: [path], execArgv, timeout: PROCESS_LIMIT_MS })) {
     if (type === "test:stdout" || type === "test:stderr") {
       output += data.message;
     } else if (type === "test:diagnostic") {
@@ -63,10 +75,7 @@ export async function runUnderNode(file: string, title: string = file): Promise<
 
 /** The other runtimes' commands that run test files and write a report. */
 export const OTHERS: ReadonlyMap<string, (report: string) => string[]> = new Map([
-  [
-    "deno",
-    (report) => ["deno", "test", "-A", "--no-check", `--v8-flags=${YOUNG_GENERATION}`, `--junit-path=${report}`],
-  ],
+  ["deno", (report) => ["deno", "test", "-A", "--no-check", DENO_FLAGS, `--junit-path=${report}`]],
   [
     "bun",
     (report) => ["bun", "test", `--timeout=${TEST_LIMIT_MS}`, "--reporter=junit", `--reporter-outfile=${report}`],
