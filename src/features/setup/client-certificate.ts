@@ -1,6 +1,7 @@
 // The feature on a client agent. It renews with its node's token, so it can do so after its certificate has expired.
 import type { Agent } from "../../agent/agent.ts";
 import type { Part } from "../../agent/agent-part.ts";
+import { serverTags } from "../../agent/pool/member-tags.ts";
 import { OperationalError } from "../../types/error.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { list, number, record, text } from "../../util/shape-check.ts";
@@ -50,7 +51,11 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
     ...part,
     start() {
       // The pool has no members before the start.
-      known = () => agent.lan.servers.map(({ address }) => address);
+      known = () => [
+        ...agent.lan.servers.map(({ address }) => address),
+        // Once the certificate has expired, gossip fails, and every server seems to have failed.
+        ...agent.lan.pool.members.flatMap((member) => serverTags(member)?.address ?? []),
+      ];
       part.start?.();
     },
   };

@@ -71,6 +71,14 @@ export const SETUP_BUGS: readonly Bug[] = [
     "if (!isValid(signed, platform.wall()))",
     "if (false)",
   ),
+  // It needs an expiry after the servers were replaced, as in scenarios/expired-after-servers-changed.json.
+  bug(
+    "renewal-asks-live-servers",
+    "a client agent whose certificate has expired does not ask the servers that it can no longer gossip with",
+    `${FEATURE}/client-certificate.ts`,
+    "serverTags(member)?.address ?? []",
+    "[]",
+  ),
   bug(
     "renewal-without-token",
     "a server renews a certificate without looking at the token",
