@@ -11,7 +11,7 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { alone, type Batch, batchesOf, groupsOf, needsOwnProcess } from "./support/batches.ts";
+import { alone, type Batch, batchesOf, foldersOf, groupsOf, needsOwnProcess } from "./support/batches.ts";
 import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
@@ -58,7 +58,9 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "proconsul-test-compile-cache"
 if (!flags.slow) delete process.env.NODE_EXTRA_CA_CERTS;
 process.chdir(root);
 
-const batches = batchesOf(shared, scratch, "portable");
+const batches = batchesOf(groupsOf(shared), scratch, "portable");
+// In one process with all other folders, the test of Raft under faults does not end on Deno.
+const forDeno = batchesOf(foldersOf(shared), mkdtempSync(join(scratch, "folders")), "portable");
 const startMs = performance.now();
 await buildForAll(join(scratch, "built"));
 /** The reports by runtime, in display order. A file filter may leave Bun and Deno with nothing to run. */
@@ -86,8 +88,9 @@ const busy = [
   ...underNode(single.filter((name) => LONGEST.test(name)).map(alone)),
   // Bun shares modules between files by itself.
   ...[...groupsOf(shared)].flatMap(([title, paths]) => under("bun", title, paths)),
-  ...underNode(batchesOf(joinable, scratch, "Node-only")),
-  ...batches.flatMap((batch) => [...underNode([batch]), ...under("deno", batch.title, [batch.path])]),
+  ...underNode(batchesOf(groupsOf(joinable), scratch, "Node-only")),
+  ...underNode(batches),
+  ...forDeno.flatMap(({ title, path }) => under("deno", title, [path])),
   ...underNode(single.filter((name) => !LONGEST.test(name)).map(alone)),
 ];
 const processors = Math.min(4, Math.max(2, availableParallelism()));

@@ -19,6 +19,10 @@ const APART = /^test\/(?:runtimes(?=\/)|features\/migration\/live(?=\/.*\.node\.
 export const groupsOf = (files: readonly string[]): Map<string, string[]> =>
   Map.groupBy(files, (file) => APART.exec(file)?.[0] ?? "test");
 
+/** Sorts files by the first folder below test/. */
+export const foldersOf = (files: readonly string[]): Map<string, string[]> =>
+  Map.groupBy(files, (file) => dirname(file).split("/").slice(0, 2).join("/"));
+
 /**
  * A file that cannot load fails as a test of its own. No test starts until all files have loaded, because Node runs the
  * `after` hooks as soon as it has no test left.
@@ -32,8 +36,8 @@ loaded.resolve();
 `;
 
 /** Writes the joined modules into `scratch`. @param kind says in their titles what the files are */
-export function batchesOf(files: readonly string[], scratch: string, kind: string): Batch[] {
-  return [...groupsOf(files)].map(([folder, group]) => {
+export function batchesOf(groups: ReadonlyMap<string, string[]>, scratch: string, kind: string): Batch[] {
+  return [...groups].map(([folder, group]) => {
     if (group.length === 1) return alone(group[0]!);
     const path = join(scratch, `${folder.replaceAll("/", "-")}-${kind}.mjs`);
     writeFileSync(path, joined(group));
