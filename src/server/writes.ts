@@ -97,6 +97,8 @@ export class Writes {
       sample?.add(platform.now() - startedMs);
       return prepared.answer;
     }
+    if (prepared.command.type === "coordinate.update" && this.#host.duties.coordinates.takes(prepared.command, source))
+      return prepared.reply({ ok: true, value: true });
     const command = write === null ? prepared.command : { ...prepared.command, once: write };
     return andThen(this.propose(command, by, startedMs, sample), prepared.reply);
   }

@@ -1,5 +1,5 @@
-// The leader's in-memory state: session timers, lock delays and tombstone reaping. It tracks the store's changes and is
-// cleared when leadership is lost.
+// The leader's in-memory state: session timers, lock delays, tombstone reaping and waiting coordinates. It tracks the
+// store's changes and is cleared when leadership is lost.
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -8,6 +8,7 @@ import type { Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";
+import { CoordinateBatches } from "./coordinate-batches.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
 import { TombstoneReaper } from "./tombstone-reaper.ts";
@@ -20,7 +21,7 @@ export interface LeaderHost {
   readonly server: {
     readonly state: StateStore;
     readonly writes: { propose(command: Command, reason: string, startedMs: number, sample: Sample): unknown };
-    write(command: Command): Promise<unknown>;
+    write(command: Command, reason?: string): Promise<unknown>;
   };
 }
 
@@ -29,6 +30,7 @@ export class LeaderDuties implements ServerPart {
   readonly #host: LeaderHost;
   readonly sessions: SessionTimers;
   readonly lockDelays: LockDelays;
+  readonly coordinates: CoordinateBatches;
   readonly #reaper: TombstoneReaper;
   #leading = false;
 
@@ -47,6 +49,7 @@ export class LeaderDuties implements ServerPart {
       );
     this.sessions = new SessionTimers(host.timers, expire, ends);
     this.lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
+    this.coordinates = new CoordinateBatches(host);
     this.#reaper = new TombstoneReaper({
       times: StoredTimes.of(platform, "tombstone-ages"),
       timers: host.timers,
@@ -78,6 +81,7 @@ export class LeaderDuties implements ServerPart {
     this.#leading = false;
     this.sessions.clear();
     this.lockDelays.clear();
+    this.coordinates.clear();
     this.#reaper.stop();
   }
 
