@@ -50,27 +50,61 @@ test("with disable_coordinates, an agent sends no coordinate", () =>
     assert.deepEqual(agent.agent.server.state.coordinates().value, []);
   }));
 
+/** Runs one agent's sync against a scripted catalog, and returns its requests. */
+async function requestsOf({ clusterSize = 1, forMs = 900_000, seed = 1, hasNode = true, moves = false }) {
+  const time = new VirtualTime();
+  const requests: { name: string; atMs: number }[] = [];
+  const startMs = time.timers.now;
+  const send = async ({ endpoint: { name } }: { endpoint: { name: string } }) => {
+    requests.push({ name, atMs: time.timers.now - startMs });
+    return { shared: { read: { value: name === "coordinate.node" ? [] : hasNode ? {} : null } } };
+  };
+  const sync = new CoordinateSync({
+    route: { query: send, command: send } as unknown as Route,
+    tokens: { agent: "" },
+    timers: time.timers,
+    random: new Random(seed),
+    logger: recordingLogger().logger,
+    nodeName: "n1",
+    coordinate: () => ({ Vec: [], Error: 0, Adjustment: 0, Height: moves ? time.timers.now : 0 }),
+    timings: { syncCoordinateIntervalMinMs: 15_000, syncCoordinateRateTarget: 64 },
+    clusterSize: () => clusterSize,
+  });
+  sync.start();
+  await time.advance(forMs);
+  sync.stop();
+  return requests;
+}
+
 for (const [clusterSize, most] of [
   [900, 60],
   [9600, 6],
 ] as const)
   test(`each of ${clusterSize} agents sends its coordinate at most ${most} times in 15 minutes`, async () => {
-    const time = new VirtualTime();
-    let sent = 0;
-    const answer = { shared: { read: { value: [] } } };
-    const sync = new CoordinateSync({
-      route: { query: async () => answer, command: async () => (sent += 1) } as unknown as Route,
-      tokens: { agent: "" },
-      timers: time.timers,
-      random: new Random(1),
-      logger: recordingLogger().logger,
-      nodeName: "n1",
-      coordinate: () => ({ Vec: [], Error: 0, Adjustment: 0, Height: 0 }),
-      timings: { syncCoordinateIntervalMinMs: 15_000, syncCoordinateRateTarget: 64 },
-      clusterSize: () => clusterSize,
-    });
-    sync.start();
-    await time.advance(900_000);
-    sync.stop();
+    const sent = (await requestsOf({ clusterSize })).filter(({ name }) => name === "coordinate.update").length;
     assert.ok(sent > most / 3 && sent <= most, `${sent} times`);
   });
+
+test("a coordinate that keeps moving is sent without reads, except the first time", async () => {
+  const names = (await requestsOf({ moves: true })).map(({ name }) => name);
+  assert.ok(names.length > 30);
+  assert.deepEqual(new Set(names.slice(2)), new Set(["coordinate.update"]));
+});
+
+test("an agent whose node is not in the catalog looks for it less and less often", async () => {
+  const looks = (await requestsOf({ hasNode: false, forMs: 60_000 })).filter(({ name }) => name === "coordinate.node");
+  assert.deepEqual(
+    looks.map(({ atMs }) => atMs / 1000),
+    [1, 2, 4, 8, 16, 31, 46],
+  );
+});
+
+test("agents of a large cluster that start at once spread their first coordinates", async () => {
+  const seconds = new Set<number>();
+  for (let seed = 0; seed < 40; seed++) {
+    const [first, ...others] = await requestsOf({ clusterSize: 1000, forMs: 17_000, hasNode: false, seed });
+    seconds.add(Math.floor((first?.atMs as number) / 1000));
+    assert.ok(others.length <= 3, "it looks for its node at the cluster's rate");
+  }
+  assert.ok(seconds.size >= 10 && !seconds.has(Number.NaN), [...seconds].join());
+});
