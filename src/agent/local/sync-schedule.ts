@@ -7,6 +7,8 @@ import type { Random } from "../../util/random.ts";
 
 const intervalDefaultMs = 60_000;
 const retryMs = 15_000;
+/** After a failure, the agents of a large cluster come back at about this rate. */
+const retriesPerSecond = 100;
 const serverUpMs = 3000;
 const scaleThreshold = 128;
 
@@ -105,8 +107,10 @@ export class SyncSchedule {
     this.#retrying = this.#syncing === "full" && !ok && !refused;
     this.#syncing = null;
     if (!ok) {
+      // The catalog is wrong until the retry, so that is spread no more than the servers need.
+      const spreadMs = Math.max(retryMs, (this.#nodes / retriesPerSecond) * 1000);
+      const retryAt = now + retryMs + Math.floor(this.#random.float() * spreadMs);
       // Keep an earlier deadline, such as one set by a new server.
-      const retryAt = now + retryMs + this.#stagger(retryMs);
       this.#fullAt = Math.min(this.#fullAt ?? retryAt, retryAt);
     }
   }

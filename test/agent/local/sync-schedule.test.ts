@@ -163,3 +163,21 @@ test("no catalog sync starts during a pause, and pauses nest", () => {
   run.input({ type: "changed" });
   assert.deepEqual(run.taken(), ["500000 partial"]);
 });
+
+for (const [nodes, most] of [
+  [1000, 30_000],
+  [5000, 65_000],
+] as const)
+  test(`after an outage, ${nodes} agents all retry within ${most / 1000} seconds, and under 150 in any second`, () => {
+    const bySecond = new Map<number, number>();
+    for (let seed = 0; seed < nodes; seed += 1) {
+      const run = new Run(seed);
+      run.input({ type: "cluster-size", nodes });
+      run.input({ type: "start" });
+      run.input({ type: "done", ok: false });
+      const at = run.machine.deadline as number;
+      assert.ok(at >= 15_000 && at < most, `${at} ms`);
+      bySecond.set(Math.floor(at / 1000), (bySecond.get(Math.floor(at / 1000)) ?? 0) + 1);
+    }
+    assert.ok(Math.max(...bySecond.values()) < 150, `${Math.max(...bySecond.values())} in one second`);
+  });
