@@ -46,7 +46,7 @@ if (Object.values(networkInterfaces()).some((all) => all?.some(({ internal }) =>
 const POLL_MS = 500;
 /** Longer than `rpc_hold_timeout`, so that the agents' requests fail. */
 const OUTAGE_MS = 10_000;
-/** One agent in this many gets a new service during an outage. */
+/** One agent in this many has another service, which changes during the outages. */
 const STEP = 10;
 /** Real servers have their own cores, so here the client agents give way to them. */
 const CLIENTS_YIELD = count("clients-nice");
@@ -191,7 +191,7 @@ async function measure(title: string, act: () => Promise<string[]>): Promise<voi
   const clientsMs = sum(ofClients.map(({ cpuMs }) => cpuMs));
   show("measured for, s", seconds.toFixed(1));
   show("elections (terms)", after.term - before.term);
-  show("false deaths", failed.difference(killed).size);
+  show("false deaths", [...failed].filter((name) => !killed.has(name)).length);
   show("log entries", after.lastIndex - before.lastIndex);
   show(
     "requests of the agents; failed",
@@ -263,9 +263,17 @@ if (only.includes("idle")) {
   );
 }
 
+// The agents must know the applications' token before an outage, or they would refuse it.
+if (only.includes("leader") || only.includes("servers"))
+  await measure("one agent in ten gets another service", async () => {
+    const sinceMs = performance.now();
+    await untilWhole("calm", await registerLate("calm"), sinceMs);
+    return [];
+  });
+
 if (only.includes("leader")) {
   const [{ at }, spare] = [await leader(), await load("server")];
-  await measure("the leader is killed, and one agent in ten gets a new service", async () => {
+  await measure("the leader is killed, and that service changes", async () => {
     const sinceMs = performance.now();
     await killServer(at);
     const elected = leader().then(() =>
@@ -280,7 +288,7 @@ if (only.includes("leader")) {
 
 if (only.includes("servers")) {
   const next = await loadServers();
-  await measure(`all servers are down for ${OUTAGE_MS / 1000} s, and one agent in ten gets a new service`, async () => {
+  await measure(`all servers are down for ${OUTAGE_MS / 1000} s, and that service changes`, async () => {
     await Promise.all([...servers.keys()].map(killServer));
     const [wanted] = await Promise.all([registerLate("servers"), sleep(OUTAGE_MS)]);
     const sinceMs = performance.now();
