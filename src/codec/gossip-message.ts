@@ -16,12 +16,20 @@ import type {
   GossipEvent,
   Versions,
 } from "../gossip/types.ts";
+import { PARTS_MAX } from "../gossip/digest.ts";
 import { userMap } from "../util/user-map.ts";
 import { CompactReader, CompactWriter } from "./gossip-encoding.ts";
 
 // A value's position in these lists is its wire code. Add new values at the end.
-const REQUESTS: readonly Request["type"][] = ["ping", "indirect-ping", "rumours", "push-pull", "who-holds"];
-const ANSWERS: readonly GossipAnswer["type"][] = ["ack", "nack", "push-pull-answer", "holder", "refused"];
+const REQUESTS: readonly Request["type"][] = ["ping", "indirect-ping", "rumours", "push-pull", "who-holds", "digest"];
+const ANSWERS: readonly GossipAnswer["type"][] = [
+  "ack",
+  "nack",
+  "push-pull-answer",
+  "holder",
+  "refused",
+  "digest-answer",
+];
 const UPDATES: readonly Update["type"][] = ["alive", "suspect", "dead", "join-intent", "leave-intent", "user-event"];
 const STATES: readonly MemberState[] = ["alive", "suspect", "dead", "left"];
 const REASONS: readonly RefusalReason[] = ["malformed", "wrong-target", "vetoed", "protocol", "address", "left"];
@@ -67,6 +75,12 @@ export function encodeRequest(message: Request): Uint8Array<ArrayBuffer> {
       writer.byte(message.join ? 1 : 0);
       writeState(writer, message.state);
       break;
+    case "digest":
+      writer.text(message.target);
+      writer.count(message.salt);
+      writeCounts(writer, message.hashes);
+      writeState(writer, message.state);
+      break;
     case "who-holds":
       writer.text(message.name);
       break;
@@ -103,6 +117,10 @@ export function encodeAnswer(message: GossipAnswer): Uint8Array<ArrayBuffer> {
     case "push-pull-answer":
       writeState(writer, message.state);
       break;
+    case "digest-answer":
+      writeCounts(writer, message.parts);
+      writeState(writer, message.state);
+      break;
     case "holder":
       writer.byte(message.address === null ? 0 : 1);
       if (message.address !== null) writer.text(message.address);
@@ -119,6 +137,11 @@ export function decodeAnswer(bytes: Uint8Array): GossipAnswer | null {
 }
 
 // ---------------------------------------------------------------------------------------------------------- writing
+
+function writeCounts(writer: CompactWriter, counts: readonly number[]): void {
+  writer.count(counts.length);
+  for (const count of counts) writer.count(count);
+}
 
 function writeUpdates(writer: CompactWriter, updates: readonly Update[]): void {
   writer.count(updates.length);
@@ -217,6 +240,10 @@ class GossipReader extends CompactReader {
   bool(): boolean {
     return this.flags(1) === 1;
   }
+
+  counts(): number[] {
+    return Array.from({ length: this.length(1, PARTS_MAX) }, () => this.count());
+  }
 }
 
 function readRequest(reader: GossipReader): Request | null {
@@ -235,6 +262,15 @@ function readRequest(reader: GossipReader): Request | null {
       return { type, from, updates: readUpdates(reader) };
     case "push-pull":
       return { type, from, join: reader.bool(), state: readState(reader) };
+    case "digest":
+      return {
+        type,
+        from,
+        target: reader.name(),
+        salt: reader.count(),
+        hashes: reader.counts(),
+        state: readState(reader),
+      };
     case "who-holds":
       return { type, from, name: reader.name() };
     default:
@@ -256,6 +292,8 @@ function readAnswer(reader: GossipReader): GossipAnswer | null {
       return { type, from, updates: readUpdates(reader) };
     case "push-pull-answer":
       return { type, from, state: readState(reader) };
+    case "digest-answer":
+      return { type, from, parts: reader.counts(), state: readState(reader) };
     case "holder":
       return { type, from, address: reader.bool() ? reader.text(ADDRESS_BYTES_MAX) : null };
     default:

@@ -20,8 +20,8 @@ const FAILURES_MAX = 2;
 
 /** Records contact with one of this member's leaves. */
 export function heardLeaf(core: GossipCore, name: string): void {
-  const member = core.table.get(name);
-  if (member !== undefined && member.outbox !== null) member.heardMs = core.now;
+  const outbox = core.table.get(name)?.outbox ?? null;
+  if (outbox !== null) outbox.heardMs = core.now;
 }
 
 /** Suspects leaves that have gone silent. */
@@ -29,10 +29,10 @@ export function onLeafTimeout(core: GossipCore): void {
   const { probeIntervalMs } = core.timings;
   core.leafCheckAtMs = Infinity;
   const silentMs = core.awareness.scaleMs(SILENT_INTERVALS * Math.max(probeIntervalMs, LEAF_INTERVAL_MS));
-  for (const { outbox, heardMs, state, record, incarnation } of core.table.all.slice()) {
+  for (const { outbox, state, record, incarnation } of core.table.leaves) {
     if (outbox === null) continue;
     core.leafCheckAtMs = core.now + probeIntervalMs;
-    if (state === "alive" && core.now - heardMs > silentMs) {
+    if (state === "alive" && core.now - outbox.heardMs > silentMs) {
       onSuspect(core, { type: "suspect", name: record.name, incarnation, from: core.name });
     }
   }

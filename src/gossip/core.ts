@@ -1,6 +1,7 @@
 // The state of one member, shared by the modules in this folder. `Gossip` (gossip.ts) owns it and is the only entry
 // point. Probing, dissemination, membership and the rest are functions on this state.
 import { Random } from "../util/random.ts";
+import type { Admission } from "./admission.ts";
 import { Awareness } from "./local-health.ts";
 import { CoordinateClient } from "./coordinate.ts";
 import { EventBuffer } from "./event-buffer.ts";
@@ -10,6 +11,7 @@ import { ProbeRing } from "./probe-ring.ts";
 import { retransmitLimit, suspicionTimeoutMs } from "./scaling.ts";
 import type {
   Alive,
+  Digest,
   DropReason,
   GossipAnswer,
   GossipEffect,
@@ -18,6 +20,7 @@ import type {
   MemberEventKind,
   MemberRecord,
   Request,
+  Update,
 } from "./types.ts";
 import type { Anchoring, Conflict, Intent, JoinAttempt, Leaving, Probe } from "./pending-exchanges.ts";
 import { type QueuedUpdate, UpdateQueue } from "./update-queue.ts";
@@ -33,6 +36,10 @@ export type Purpose =
   | { type: "rumours"; member: Member }
   /** A state exchange with a member or, with `join`, with an unknown address. */
   | { type: "push-pull"; address: string; join: JoinAttempt | null }
+  /** A comparison of digests, or the call that follows it. */
+  | { type: "digest"; address: string; digest: Digest }
+  /** Checks that something answers at a failed member's address. */
+  | { type: "reconnect"; address: string }
   /** A leaf's call to its anchor. */
   | { type: "anchor"; anchoring: Anchoring }
   /** A leaf's first call to a candidate anchor. */
@@ -59,6 +66,7 @@ export class GossipCore {
   readonly table: MemberTable = new MemberTable();
   /** This member, as others see it. */
   readonly self: Member;
+  readonly admission: Admission;
   readonly ring: ProbeRing;
   readonly queue: UpdateQueue;
   readonly awareness: Awareness;
@@ -69,6 +77,10 @@ export class GossipCore {
   isStarted = false;
   /** Set while a reply is processed, so that a leaf does not echo updates back to its anchor. */
   isHearing = false;
+  /** Collects the updates to broadcast while a large pool's state is merged. Otherwise null. */
+  merged: Update[] | null = null;
+  /** The shortened push-pull interval after news was left to push-pull. It doubles with each exchange. */
+  catchUpMs: number = Infinity;
   /** The probe in progress. */
   probe: Probe | null = null;
   /** The Lamport clocks for intents and for user events. */
@@ -129,6 +141,8 @@ export class GossipCore {
     this.anchoring = isLeaf(record)
       ? { anchor: null, atMs: Infinity, received: 0, failures: 0, isCalling: false }
       : null;
+    const { mergeRules, allowedNetworks } = options;
+    this.admission = { versions, mergeRules, allowedNetworks, table: this.table };
     this.ring = new ProbeRing(this.table, this.random, this.self);
     this.queue = new UpdateQueue(limits.queueDepth);
     this.awareness = new Awareness(timings.awarenessMaxMultiplier);

@@ -11,12 +11,12 @@ import { GossipCore } from "./core.ts";
 import { forceLeave } from "./join-leave-intents.ts";
 import { onJoin, onJoinAnswer } from "./join.ts";
 import { onLeave, settleLeave } from "./leave.ts";
-import { isReachable, statusOf, viewOf } from "./member-table.ts";
+import { byName, isReachable, statusOf, viewOf } from "./member-table.ts";
 import { changeSelf, onSuspicionTimeout } from "./membership.ts";
 import { isAnswer, isRequest } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
 import { onDirectAnswer, onHelperAnswer, onProbeDeadline, onProbeTimeout } from "./probe.ts";
-import { isMissed, mergeState, onPushPull, onPushPullTimeout } from "./push-pull.ts";
+import { exchangeAll, isMissed, mergeState, onDigest, onPushPull, onPushPullTimeout, pushParts } from "./push-pull.ts";
 import { onIndirectPing, onRelayed } from "./indirect-probe.ts";
 import { pushPullScale } from "./scaling.ts";
 import { tagsSize } from "./update-size.ts";
@@ -187,6 +187,8 @@ export class Gossip {
         return onIndirectPing(core, id, message);
       case "push-pull":
         return onPushPull(core, id, message);
+      case "digest":
+        return onDigest(core, id, message);
       case "who-holds": {
         const member = core.table.get(message.name);
         const address = member !== undefined && isReachable(member) ? member.record.address : null;
@@ -266,6 +268,11 @@ export class Gossip {
         return;
       case "push-pull":
         return this.#pulled(purpose, answer, failure);
+      case "digest":
+        return this.#compared(purpose, answer);
+      case "reconnect":
+        if (answer?.type === "holder") exchangeAll(core, purpose.address);
+        return;
       case "anchor":
         return onAnchorAnswer(core, purpose.anchoring, answer?.type === "ack" ? answer.sequence : null);
       case "re-anchor":
@@ -297,6 +304,13 @@ export class Gossip {
     if (join === null) return;
     if (answer?.type === "refused") onJoinAnswer(core, join, { address, reason: answer.reason, text: answer.text });
     else onJoinAnswer(core, join, { address, reason: failure ?? "malformed", text: "" });
+  }
+
+  #compared({ address, digest }: Call["purpose"] & { type: "digest" }, answer: GossipAnswer | null): void {
+    const core = this.#core;
+    if (answer?.type === "refused") return exchangeAll(core, address);
+    if (answer?.type !== "digest-answer" || answer.from !== digest.target) return;
+    if (this.#merge(answer.from, answer.state, false, null) === null) pushParts(core, address, digest, answer);
   }
 
   /** Updates the coordinates from a probe's round trip. */
@@ -331,7 +345,7 @@ export class Gossip {
       // Add jitter, so that members that start together do not run in lockstep.
       core.probeAtMs = core.now + random.float() * timings.probeIntervalMs;
       const pushPullMs = pushPullScale(timings.pushPullIntervalMs, table.reachable);
-      core.pushPullAtMs = core.now + random.float() * pushPullMs;
+      core.pushPullAtMs = Math.min(core.pushPullAtMs, core.now + random.float() * pushPullMs);
       if (core.queue.size > 0 && core.gossipAtMs === Infinity) core.gossipAtMs = core.now;
     } else if (!isInCompany && this.#isInCompany) {
       core.probeAtMs = Infinity;
@@ -368,7 +382,11 @@ export class Gossip {
   }
   /** All known members, including this one, sorted by name. */
   get members(): MemberView[] {
-    return this.#core.table.all.map(viewOf).sort((a, b) => (a.name < b.name ? -1 : 1));
+    return this.#core.table.sorted.map(viewOf);
+  }
+  /** The number of known members, in any status. */
+  get size(): number {
+    return this.#core.table.size;
   }
   /** How many members have each status. */
   get counts(): Readonly<Record<MemberStatus, number>> {
@@ -378,9 +396,7 @@ export class Gossip {
   }
   /** How many members are in each of SWIM's states. */
   get states(): Readonly<Record<"alive" | "suspect" | "dead" | "left", number>> {
-    const states = { alive: 0, suspect: 0, dead: 0, left: 0 };
-    for (const { state } of this.#core.table.all) states[state] += 1;
-    return states;
+    return { ...this.#core.table.states };
   }
   /** Counts of the updates that have changed another member since the start, by type. */
   get accepted(): Readonly<GossipCore["accepted"]> {
@@ -423,6 +439,11 @@ export class Gossip {
   member(name: string): MemberView | null {
     const member = this.#core.table.get(name);
     return member === undefined ? null : viewOf(member);
+  }
+
+  /** The members whose tag has this value, sorted by name. The cost does not depend on the other members. */
+  tagged(tag: string, value: string): MemberView[] {
+    return [...this.#core.table.tagged(tag, value)].sort(byName).map(viewOf);
   }
 
   /** A member's coordinate as of its last probe reply, or the current one for this member. */

@@ -9,6 +9,8 @@ export class Outbox {
   #sent: readonly QueuedUpdate[] = [];
   #sequence = 0;
   readonly #depth: number;
+  /** The last contact with the leaf. */
+  heardMs = 0;
 
   /** @param depth the capacity. On overflow the oldest update is dropped, and push-pull repairs the loss. */
   constructor(depth: number) {

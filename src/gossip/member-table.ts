@@ -25,10 +25,8 @@ export interface Member {
   coordinate: Coordinate | null;
   /** Pending updates, if it is a leaf anchored here. Otherwise null. */
   outbox: Outbox | null;
-  /** The last contact, if it is a leaf anchored here. */
-  heardMs: number;
-  /** When a conflict over its name was last reported. */
-  conflictMs: number;
+  /** When a conflict over its name was last reported, if ever. */
+  conflictMs: number | null;
   /** A `rumours` call to it is in flight. */
   isBeingTold: boolean;
 }
@@ -53,20 +51,31 @@ export function statusOf(member: Member): MemberStatus {
   return member.leaving ? "leaving" : "alive";
 }
 
+/** Orders members by name. */
+export function byName(a: Member, b: Member): number {
+  return a.record.name < b.record.name ? -1 : 1;
+}
+
 /** The host's view of a member. */
 export function viewOf(member: Member): MemberView {
   const { name, address, anchor, tags, versions } = member.record;
   return { name, address, anchor, tags, versions, status: statusOf(member), incarnation: member.incarnation };
 }
 
-/** All known members, whatever their state. */
+/** All known members, whatever their state. Timers and updates use its subsets, so that they never walk the pool. */
 export class MemberTable {
   readonly #byName = new Map<string, Member>();
   readonly #list: Member[] = [];
-  /** Members by tag name and value. A tag is indexed on its first lookup. */
-  readonly #byTag = new Map<string, Map<string, Set<Member>>>();
-  #reachable = 0;
-  #suspects = 0;
+  /** Members by tag name and value. A tag is indexed on its first lookup. A unique value needs no set. */
+  readonly #byTag = new Map<string, Map<string, Member | Set<Member>>>();
+  readonly #suspects = new Set<Member>();
+  readonly #leaves = new Set<Member>();
+  /** Null after a change, until it is needed. */
+  #gone: readonly Member[] | null = null;
+  /** The members by name, followed by those added since the last sort. Null until it is needed. */
+  #sorted: Member[] | null = null;
+  #isSorted = false;
+  readonly #states: Record<MemberState, number> = { alive: 0, suspect: 0, dead: 0, left: 0 };
 
   /** The number of members in any state, including this one. */
   get size(): number {
@@ -75,11 +84,34 @@ export class MemberTable {
 
   /** The number of alive or suspect members, including this one. All formulas use it as the pool size. */
   get reachable(): number {
-    return this.#reachable;
+    return this.#states.alive + this.#states.suspect;
   }
 
-  get suspects(): number {
+  /** How many members are in each state. */
+  get states(): Readonly<Record<MemberState, number>> {
+    return this.#states;
+  }
+
+  get suspects(): ReadonlySet<Member> {
     return this.#suspects;
+  }
+
+  /** The members without an address, in any state. */
+  get leaves(): ReadonlySet<Member> {
+    return this.#leaves;
+  }
+
+  /** The members that are dead or have left. Later changes do not affect the list. */
+  get gone(): readonly Member[] {
+    return (this.#gone ??= this.#list.filter((member) => !isReachable(member)));
+  }
+
+  /** All members, sorted by name. */
+  get sorted(): readonly Member[] {
+    this.#sorted ??= this.#list.slice();
+    if (!this.#isSorted) this.#sorted.sort(byName);
+    this.#isSorted = true;
+    return this.#sorted;
   }
 
   /** All members, in no particular order. */
@@ -104,18 +136,22 @@ export class MemberTable {
       prune: false,
       coordinate: null,
       outbox: null,
-      heardMs: now,
-      conflictMs: -Infinity,
+      conflictMs: null,
       isBeingTold: false,
     };
     this.#byName.set(record.name, member);
     this.#list.push(member);
+    this.#sorted?.push(member);
+    this.#isSorted = false;
+    this.#states.dead += 1;
+    this.#gone = null;
     this.#index(member, true);
     return member;
   }
 
   /** Replaces a member's record and updates the tag index. */
   setRecord(member: Member, record: MemberRecord): void {
+    if (record === member.record) return;
     this.#index(member, false);
     member.record = record;
     this.#index(member, true);
@@ -127,35 +163,45 @@ export class MemberTable {
       this.#byTag.set(tag, new Map());
       for (const member of this.#list) this.#index(member, true);
     }
-    return this.#byTag.get(tag)?.get(value) ?? [];
+    const found = this.#byTag.get(tag)?.get(value);
+    return found === undefined ? [] : found instanceof Set ? found : [found];
   }
 
   #index(member: Member, isIn: boolean): void {
+    if (isLeaf(member.record) && isIn) this.#leaves.add(member);
+    else if (isLeaf(member.record)) this.#leaves.delete(member);
     for (const [tag, byValue] of this.#byTag) {
       const value = member.record.tags[tag] ?? "";
-      const members = byValue.get(value) ?? new Set();
-      if (isIn) byValue.set(value, members.add(member));
-      else if (members.delete(member) && members.size === 0) byValue.delete(value);
+      const found = byValue.get(value);
+      if (!isIn) {
+        if (found === member || (found instanceof Set && found.delete(member) && found.size === 0))
+          byValue.delete(value);
+      } else if (found instanceof Set) found.add(member);
+      else if (found !== member) byValue.set(value, found === undefined ? member : new Set([found, member]));
     }
   }
 
   remove(member: Member): void {
     if (!this.#byName.delete(member.record.name)) return;
-    if (isReachable(member)) this.#reachable -= 1;
-    if (member.state === "suspect") this.#suspects -= 1;
+    this.#states[member.state] -= 1;
+    this.#suspects.delete(member);
+    this.#gone = null;
     this.#list.splice(this.#list.indexOf(member), 1);
+    this.#sorted?.splice(this.#sorted.indexOf(member), 1);
     this.#index(member, false);
   }
 
   /** Sets the state. A change between alive and suspect does not update `changedMs`. */
   setState(member: Member, state: MemberState, now: number): void {
     const was = isReachable(member);
-    if (member.state === "suspect") this.#suspects -= 1;
+    if (member.state === "suspect") this.#suspects.delete(member);
+    this.#states[member.state] -= 1;
+    this.#states[state] += 1;
     member.state = state;
-    if (state === "suspect") this.#suspects += 1;
+    if (state === "suspect") this.#suspects.add(member);
     else member.suspicion = null;
     const is = isReachable(member);
-    if (was !== is) this.#reachable += is ? 1 : -1;
+    if (was !== is) this.#gone = null;
     if (was !== is || !is) member.changedMs = now;
   }
 

@@ -8,7 +8,7 @@ import { recallIntent } from "./recent-intents.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
 import { Outbox } from "./leaf-outbox.ts";
-import { broadcast, tell } from "./spreading.ts";
+import { broadcast, broadcastArrival, tell } from "./spreading.ts";
 import { Suspicion } from "./suspicion.ts";
 import type { Alive, Dead, MemberRecord, Suspect, Tags, Versions } from "./types.ts";
 
@@ -70,7 +70,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
   if (known !== undefined && incarnation === known.incarnation && !(isMoved && isReachable(known)))
     return core.drop("stale");
   if (known === undefined || !sameRecord(known.record, record)) {
-    const veto = vetoOf(record, { ...core.options, table: core.table });
+    const veto = vetoOf(record, core.admission);
     if (veto !== null) return core.drop(veto.reason);
   }
   if (known !== undefined && isMoved && !isNameFree(core, known)) {
@@ -85,7 +85,8 @@ export function onAlive(core: GossipCore, update: Alive): void {
   member.incarnation = incarnation;
   core.table.setState(member, "alive", core.now);
   settleAnchor(core, member);
-  broadcast(core, update);
+  if (wasReachable) broadcast(core, update);
+  else broadcastArrival(core, update);
   if (!wasReachable) {
     member.leaving = false;
     member.prune = false;
@@ -132,7 +133,7 @@ function settleAnchor(core: GossipCore, member: Member): void {
     return;
   }
   member.outbox ??= new Outbox(OUTBOX_DEPTH);
-  member.heardMs = core.now;
+  member.outbox.heardMs = core.now;
   if (core.leafCheckAtMs === Infinity) core.leafCheckAtMs = core.now + core.timings.probeIntervalMs;
 }
 
@@ -191,7 +192,7 @@ function startSuspicion(core: GossipCore, member: Member, from: string, wanted: 
 export function onSuspicionTimeout(core: GossipCore): void {
   let nextMs = Infinity;
   const due: Member[] = [];
-  for (const member of core.table.all) {
+  for (const member of core.table.suspects) {
     if (member.suspicion === null) continue;
     if (member.suspicion.deadlineMs <= core.now) due.push(member);
     else nextMs = Math.min(nextMs, member.suspicion.deadlineMs);
@@ -222,7 +223,7 @@ export function onDead(core: GossipCore, update: Dead): void {
   broadcast(core, update);
   core.emitMember(left ? "leave" : "failed", member);
   if (wasReachable) {
-    for (const leaf of core.table.all) if (leaf.record.anchor === name) suspectLeaf(core, leaf);
+    for (const leaf of core.table.leaves) if (leaf.record.anchor === name) suspectLeaf(core, leaf);
   }
   if (left && member.prune) forget(core, member);
 }

@@ -1,6 +1,7 @@
 // Validates that a correct member could have sent a message or update. Network input may hold any values of the right
 // type, so this runs before anything else uses it.
 import { isObject } from "../util/is-object.ts";
+import { PARTS_MAX, PARTS_MIN } from "./digest.ts";
 import { isIncarnation } from "./incarnation.ts";
 import { LAMPORT_TIME_MAX } from "./lamport.ts";
 import { NAME_LENGTH_MAX } from "./options.ts";
@@ -102,6 +103,10 @@ function isUpdates(value: readonly Update[]): boolean {
   return Array.isArray(value) && value.length <= UPDATES_MAX;
 }
 
+function isParts(value: readonly number[]): boolean {
+  return Array.isArray(value) && value.length <= PARTS_MAX && value.every(isCount);
+}
+
 /** True if the request is well formed. Its updates are checked separately, by `isUpdate`. */
 export function isRequest(message: Request, limits: GossipLimits): boolean {
   if (!isObject(message) || !isName(message.from)) return false;
@@ -119,6 +124,14 @@ export function isRequest(message: Request, limits: GossipLimits): boolean {
       return isUpdates(message.updates);
     case "push-pull":
       return typeof message.join === "boolean" && isState(message.state, limits);
+    case "digest":
+      return (
+        isName(message.target) &&
+        isCount(message.salt) &&
+        isParts(message.hashes) &&
+        (message.hashes.length === 0 || message.hashes.length >= PARTS_MIN) &&
+        isState(message.state, limits)
+      );
     case "who-holds":
       return isName(message.name);
     default:
@@ -148,6 +161,8 @@ export function isAnswer(message: GossipAnswer, limits: GossipLimits): boolean {
       return isUpdates(message.updates);
     case "push-pull-answer":
       return isState(message.state, limits);
+    case "digest-answer":
+      return isParts(message.parts) && isState(message.state, limits);
     case "holder":
       return (
         message.address === null ||

@@ -13,7 +13,7 @@ const VOTERS_MAX = 16;
 
 /** Reports that another address claims the name of `known`. Rate-limited per member. */
 export function reportConflict(core: GossipCore, known: Member, otherAddress: string, incarnation = 0): void {
-  if (core.now - known.conflictMs < core.timings.deadNodeReclaimMs) return;
+  if (known.conflictMs !== null && core.now - known.conflictMs < core.timings.deadNodeReclaimMs) return;
   known.conflictMs = core.now;
   const { name, address } = known.record;
   core.emit({ type: "name-conflict", name, address, otherAddress });

@@ -85,7 +85,7 @@ export function onHelperAnswer(
 ): void {
   if (core.probe !== probe) return;
   // If the name is disputed, the helper may have reached the rival at another address.
-  const isDisputed = probe.member.conflictMs >= probe.member.changedMs;
+  const isDisputed = (probe.member.conflictMs ?? -Infinity) >= probe.member.changedMs;
   if (answer?.type === "ack" && !isDisputed) return succeed(core);
   probe.helpersOpen -= 1;
   if (answer?.type === "ack" || answer?.type === "nack") probe.nacks += 1;

@@ -1,23 +1,22 @@
-// Full state exchange (memberlist's push-pull, Serf's merge). It repairs missed gossip and brings joiners up to date.
+// State exchange (memberlist's push-pull, Serf's merge). It repairs missed gossip and brings joiners up to date. In a
+// large pool, the periodic exchange compares digests first, and sends only the parts that differ.
 import { vetoOf } from "./admission.ts";
 import type { Veto } from "./admission.ts";
 import type { GossipCore, Purpose } from "./core.ts";
+import { digestOf, partsOf, rowOf, stateWith, withoutKnown } from "./digest.ts";
 import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
-import { isLeaf } from "./member-table.ts";
+import { isLeaf, type Member } from "./member-table.ts";
 import { onAlive, onDead, onSuspect, sameRecord } from "./membership.ts";
-import { pushPullScale } from "./scaling.ts";
-import type { MemberRow, PoolState, PushPull } from "./types.ts";
+import { LARGE_POOL, pushPullScale } from "./scaling.ts";
+import { broadcastMerged } from "./spreading.ts";
+import type { Digest, DigestAnswer, MemberRow, PoolState, PushPull, Update } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
 /** The full local state. */
 function poolState(core: GossipCore): PoolState {
-  const members: MemberRow[] = [];
-  for (const { record, incarnation, state, leaving, intentTime } of core.table.all) {
-    // A leaf that has no anchor yet.
-    if (record.address === "" && record.anchor === null) continue;
-    members.push({ member: record, incarnation, state, leaving, time: intentTime });
-  }
-  return { members, time: core.clock.time, eventTime: core.eventClock.time, events: core.events.recent };
+  // A leaf that has no anchor yet has no valid record.
+  const members = core.table.all.filter(({ record }) => record.address !== "" || record.anchor !== null);
+  return stateWith(core, members.map(rowOf), core.events.recent);
 }
 
 /** Starts a state exchange with `address`. */
@@ -26,9 +25,16 @@ export function startPushPull(core: GossipCore, address: string, isJoin: boolean
   core.call(address, message, core.timings.pushPullTimeoutMs, purpose, []);
 }
 
+/** Exchanges the full state with a member, or with whatever now has its address. */
+export function exchangeAll(core: GossipCore, address: string): void {
+  startPushPull(core, address, false, { type: "push-pull", address, join: null });
+}
+
 /** Starts the periodic exchange with a random alive member. A leaf always uses its anchor. */
 export function onPushPullTimeout(core: GossipCore): void {
-  core.pushPullAtMs = core.now + pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
+  const intervalMs = pushPullScale(core.timings.pushPullIntervalMs, core.table.reachable);
+  core.catchUpMs = 2 * core.catchUpMs < intervalMs ? 2 * core.catchUpMs : Infinity;
+  core.pushPullAtMs = core.now + Math.min(intervalMs, core.catchUpMs);
   const anchor = core.anchoring?.anchor ?? null;
   const [member] = core.table.pick(
     1,
@@ -37,8 +43,41 @@ export function onPushPullTimeout(core: GossipCore): void {
       state === "alive" && record.name !== core.name && !isLeaf(record) && (anchor === null || record.name === anchor),
   );
   if (member === undefined) return;
-  const { address } = member.record;
-  startPushPull(core, address, false, { type: "push-pull", address, join: null });
+  const { digestTag } = core.options;
+  const readsDigests = digestTag !== null && member.record.tags[digestTag] === "1";
+  if (readsDigests && core.table.size > LARGE_POOL) startDigest(core, member);
+  else exchangeAll(core, member.record.address);
+}
+
+/** Each side also gets its own row, since a digest does not cover tags, and it may have to refute an earlier run's. */
+function startDigest(core: GossipCore, member: Member): void {
+  const { name: target, address } = member.record;
+  const salt = core.random.next();
+  const state = stateWith(core, [rowOf(member)], []);
+  sendDigest(core, address, { type: "digest", from: core.name, target, salt, hashes: digestOf(core, salt), state });
+}
+
+function sendDigest(core: GossipCore, address: string, digest: Digest): void {
+  core.call(address, digest, core.timings.pushPullTimeoutMs, { type: "digest", address, digest }, []);
+}
+
+/** Merges the caller's rows, then replies with the parts whose hashes differ. */
+export function onDigest(core: GossipCore, request: number, { from, target, salt, hashes, state }: Digest): void {
+  // Only its whole state shows whether a stranger belongs to this pool.
+  if (target !== core.name || isMissed(core, from))
+    return core.respond(request, { type: "refused", reason: "wrong-target", text: "send the whole state" });
+  mergeState(core, state, null, false, null);
+  const own = hashes.length === 0 ? [] : digestOf(core, salt, hashes.length);
+  const parts = own.flatMap((hash, part) => (hash === hashes[part] ? [] : [part]));
+  const rows = partsOf(core, salt, hashes.length, parts, from);
+  core.respond(request, { type: "digest-answer", from: core.name, parts, state: rows });
+}
+
+/** Sends back what the other member lacks of the parts that differed. Its answer has been merged. */
+export function pushParts(core: GossipCore, address: string, digest: Digest, answer: DigestAnswer): void {
+  if (digest.hashes.length === 0 || answer.parts.length === 0) return;
+  const state = withoutKnown(partsOf(core, digest.salt, digest.hashes.length, answer.parts, core.name), answer.state);
+  if (state.members.length + state.events.length > 0) sendDigest(core, address, { ...digest, hashes: [], state });
 }
 
 /** Merges the caller's state, then replies with the result, so that the reply includes any refutation. */
@@ -70,7 +109,7 @@ export function mergeState(
   const fresh = state.members.filter((row) => isNews(core, row)).map(({ member }) => member);
   const vetoed = new Set<string>();
   for (const record of fresh) {
-    const veto = vetoOf(record, { ...core.options, table: core.table }, fresh, joiner);
+    const veto = vetoOf(record, core.admission, fresh, joiner);
     if (veto === null) continue;
     core.drop(veto.reason);
     if (isJoin || veto.isStranger === true) return veto;
@@ -78,7 +117,11 @@ export function mergeState(
   }
   if (state.time > 0) core.clock.witness(state.time - 1);
   if (state.eventTime > 0) core.eventClock.witness(state.eventTime - 1);
+  const news: Update[] = [];
+  if (Math.max(core.table.size, state.members.length) > LARGE_POOL) core.merged = news;
   for (const row of state.members) if (!vetoed.has(row.member.name)) mergeRow(core, row);
+  core.merged = null;
+  broadcastMerged(core, news);
   if (eventsFrom !== null) core.events.minTime = Math.max(core.events.minTime, eventsFrom);
   for (const event of state.events) onUserEvent(core, event);
   return null;

@@ -3,19 +3,18 @@
 import { durationMs } from "../util/duration.ts";
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
-import { isLeaf, isReachable } from "./member-table.ts";
+import { isLeaf } from "./member-table.ts";
 import { forget } from "./membership.ts";
-import { startPushPull } from "./push-pull.ts";
+import { exchangeAll } from "./push-pull.ts";
 import { expireIntents } from "./recent-intents.ts";
+import { LARGE_POOL } from "./scaling.ts";
 
 /** Removes failed and left members whose retention time has passed. */
 export function onReapTimeout(core: GossipCore): void {
   core.reapAtMs = core.now + core.timings.reapIntervalMs;
   expireIntents(core);
-  for (const member of core.table.all.slice()) {
-    if (!isReachable(member) && member !== core.self && core.now - member.changedMs >= keptMs(core, member)) {
-      forget(core, member);
-    }
+  for (const member of core.table.gone) {
+    if (member !== core.self && core.now - member.changedMs >= keptMs(core, member)) forget(core, member);
   }
 }
 
@@ -37,9 +36,12 @@ export function onReconnectTimeout(core: GossipCore): void {
   core.reconnectAtMs = core.now + core.timings.reconnectIntervalMs;
   // Leaves do not reconnect to failed members.
   if (core.anchoring !== null) return;
-  const failed = core.table.all.filter((member) => member.state === "dead" && !isLeaf(member.record));
+  const failed = core.table.gone.filter((member) => member.state === "dead" && !isLeaf(member.record));
   if (failed.length === 0) return;
   if (core.random.below(core.table.reachable) >= failed.length) return;
-  const { address } = (failed[core.random.below(failed.length)] as Member).record;
-  startPushPull(core, address, false, { type: "push-pull", address, join: null });
+  const { name, address } = (failed[core.random.below(failed.length)] as Member).record;
+  if (core.table.size <= LARGE_POOL) return exchangeAll(core, address);
+  // Most attempts fail, so a large state is built only once a question without side effects has been answered.
+  const question = { type: "who-holds", from: core.name, name } as const;
+  core.call(address, question, core.timings.pushPullTimeoutMs, { type: "reconnect", address }, []);
 }

@@ -3,7 +3,7 @@ import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import type { Intent } from "./pending-exchanges.ts";
 
-/** The maximum number of buffered names. Only a faulty or hostile member causes more. */
+/** The maximum number of buffered names. Push-pull repairs the loss of further ones. */
 const INTENTS_MAX = 4096;
 
 /** Stores the intent if it is the newest for this name. Returns whether it was stored. */

@@ -4,6 +4,9 @@ import { ceilLog10, ceilLog2, log10Thousandths } from "./logarithm.ts";
 /** Above this pool size, push-pull runs less often. */
 const PUSH_PULL_SCALE_FROM = 32;
 
+/** A pool with more members than this is large: it compares digests, and leaves bulk news to push-pull. */
+export const LARGE_POOL = 200;
+
 /** The minimum suspicion timeout in milliseconds: mult × max(1, log10(members)) × the probe interval. */
 export function suspicionTimeoutMs(mult: number, members: number, probeIntervalMs: number): number {
   const thousandths = Math.max(1000, log10Thousandths(members));

@@ -4,24 +4,64 @@
 import type { GossipCore } from "./core.ts";
 import type { Member } from "./member-table.ts";
 import { isLeaf, isReachable } from "./member-table.ts";
+import { LARGE_POOL } from "./scaling.ts";
 import type { Update } from "./types.ts";
-import type { QueuedUpdate } from "./update-queue.ts";
+import { type QueuedUpdate, unsent } from "./update-queue.ts";
 
 /** Replies are a leaf's only source of updates, so they get this multiple of the piggyback budget. */
 const LEAF_BUDGETS = 8;
+/** A queue of this length takes seconds to drain. In a large pool, arrivals are not added to it. */
+const BACKLOG = 128;
+/** A merge that brings more news than this is not rebroadcast in a large pool. */
+const MERGED_NEWS_MAX = 32;
+/** The first early push-pull comes after this share of `pushPullIntervalMs`. */
+const CATCH_UP_SHARE = 0.1;
 
 /** Queues an update for broadcast. Returns the queue item, or null if the update need not be sent. */
 export function broadcast(core: GossipCore, update: Update): QueuedUpdate | null {
   if (core.anchoring !== null && core.isHearing && subjectOf(update) !== core.name) return null;
+  if (core.merged !== null && subjectOf(update) !== core.name) {
+    core.merged.push(update);
+    return null;
+  }
   const item = core.queue.put(update);
-  // This timer runs only while this member has leaves.
-  if (core.leafCheckAtMs < Infinity) for (const member of core.table.all) member.outbox?.put(item);
+  tellLeaves(core, item);
   if (core.anchoring !== null) {
     core.anchoring.atMs = Math.min(core.anchoring.atMs, core.now + core.timings.gossipIntervalMs);
   } else if (core.gossipAtMs === Infinity) {
     core.gossipAtMs = core.now + core.random.below(Math.max(1, Math.floor(core.timings.gossipIntervalMs)));
   }
   return item;
+}
+
+/** Broadcasts that a member has joined or returned, unless that would delay suspicions and refutations in a storm. */
+export function broadcastArrival(core: GossipCore, update: Update): void {
+  const isStorm = core.queue.size >= BACKLOG && core.table.size > LARGE_POOL;
+  if (isStorm && core.merged === null) leaveToPushPull(core, update);
+  else broadcast(core, update);
+}
+
+/** Broadcasts the news of a merge in a large pool, unless push-pull will spread so much of it sooner. */
+export function broadcastMerged(core: GossipCore, updates: readonly Update[]): void {
+  for (const update of updates) {
+    if (updates.length > MERGED_NEWS_MAX) leaveToPushPull(core, update);
+    else broadcast(core, update);
+  }
+}
+
+/** Keeps an update out of the queue, and brings the next push-pull forward instead. */
+function leaveToPushPull(core: GossipCore, update: Update): void {
+  core.queue.supersede(update);
+  if (core.leafCheckAtMs < Infinity) tellLeaves(core, unsent(update));
+  const firstMs = CATCH_UP_SHARE * core.timings.pushPullIntervalMs;
+  if (core.catchUpMs === firstMs) return;
+  core.catchUpMs = firstMs;
+  core.pushPullAtMs = Math.min(core.pushPullAtMs, core.now + firstMs * (0.5 + core.random.float()));
+}
+
+function tellLeaves(core: GossipCore, item: QueuedUpdate): void {
+  // This timer runs only while this member has leaves.
+  if (core.leafCheckAtMs < Infinity) for (const leaf of core.table.leaves) leaf.outbox?.put(item);
 }
 
 function subjectOf(update: Update): string {

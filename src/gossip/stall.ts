@@ -16,7 +16,7 @@ export function noteStall(core: GossipCore, ms: number): void {
   }
   if (core.suspicionAtMs === Infinity) return;
   let nextMs = Infinity;
-  for (const { suspicion } of core.table.all) {
+  for (const { suspicion } of core.table.suspects) {
     if (suspicion === null) continue;
     suspicion.extend(ms);
     nextMs = Math.min(nextMs, suspicion.deadlineMs);

@@ -147,6 +147,18 @@ export interface PushPull {
   state: PoolState;
 }
 
+/** A push-pull that compares hashes first. The reply is `digest-answer`, or `refused` to get a `push-pull`. */
+export interface Digest {
+  type: "digest";
+  from: string;
+  target: string;
+  /** Seeds the hashes, so that a collision does not repeat. */
+  salt: number;
+  /** One for each part of the state. Empty in the second call, which only delivers `state`. */
+  hashes: readonly number[];
+  state: PoolState;
+}
+
 /** Asks which address holds a name, to resolve a conflict. The reply is `holder`. */
 export interface WhoHolds {
   type: "who-holds";
@@ -155,7 +167,7 @@ export interface WhoHolds {
 }
 
 /** A request between members. */
-export type Request = Ping | IndirectPing | Rumours | PushPull | WhoHolds;
+export type Request = Ping | IndirectPing | Rumours | PushPull | Digest | WhoHolds;
 
 /** A positive reply, from the target or from a helper on its behalf. */
 export interface Ack {
@@ -182,6 +194,14 @@ export interface PushPullAnswer {
   state: PoolState;
 }
 
+/** The positions of the hashes that differ, and the responder's state in those parts. */
+export interface DigestAnswer {
+  type: "digest-answer";
+  from: string;
+  parts: readonly number[];
+  state: PoolState;
+}
+
 /** The reply to `who-holds`. */
 export interface Holder {
   type: "holder";
@@ -201,7 +221,7 @@ export interface Refused {
 }
 
 /** A reply to a `Request`. */
-export type GossipAnswer = Ack | Nack | PushPullAnswer | Holder | Refused;
+export type GossipAnswer = Ack | Nack | PushPullAnswer | DigestAnswer | Holder | Refused;
 
 /** One row of `PoolState`. */
 export interface MemberRow {
@@ -214,7 +234,7 @@ export interface MemberRow {
   readonly time: number;
 }
 
-/** A member's full view of the pool. */
+/** A member's view of the pool. It is whole, except in a digest and its answer. */
 export interface PoolState {
   readonly members: readonly MemberRow[];
   /** Lamport clock of intents. */
@@ -329,6 +349,8 @@ export interface GossipOptions {
   anchorTag: { tag: string; value: string } | null;
   /** The tag, if any, in which a member can override `reconnectTimeoutMs`, as a Go duration (`8h0m0s`). */
   reconnectTimeoutTag: string | null;
+  /** The tag, if any, that is "1" at members that understand `digest`. No other member is sent one. */
+  digestTag: string | null;
   /** Enables network coordinates. */
   coordinates: boolean;
 }

@@ -32,6 +32,11 @@ function updateKey(update: Update): string {
   }
 }
 
+/** An update that has not been sent yet. */
+export function unsent(update: Update): QueuedUpdate {
+  return { key: updateKey(update), update, size: updateSize(update), acknowledged: 0, underWay: 0, queued: true };
+}
+
 /** Updates by key, in send order. */
 export class UpdateQueue {
   readonly #byKey = new Map<string, QueuedUpdate>();
@@ -56,15 +61,20 @@ export class UpdateQueue {
   }
 
   put(update: Update): QueuedUpdate {
-    const key = updateKey(update);
-    const former = this.#byKey.get(key);
+    const item = unsent(update);
+    const former = this.#byKey.get(item.key);
     if (former !== undefined) this.#remove(former);
     else if (this.#byKey.size >= this.#depth) this.#makeRoom();
-    const item: QueuedUpdate = { key, update, size: updateSize(update), acknowledged: 0, underWay: 0, queued: true };
-    this.#byKey.set(key, item);
+    this.#byKey.set(item.key, item);
     this.#tier(item).add(item);
     this.#count(item, 1);
     return item;
+  }
+
+  /** Removes the queued update that this one would replace. */
+  supersede(update: Update): void {
+    const former = this.#byKey.size === 0 ? undefined : this.#byKey.get(updateKey(update));
+    if (former !== undefined) this.#remove(former);
   }
 
   /** Takes up to `bytes` of the updates that were sent fewer than `limit` times. The first always fits. */
@@ -102,9 +112,14 @@ export class UpdateQueue {
     this.#trim(limit);
     const taken: QueuedUpdate[] = [];
     let left = bytes;
+    let misfits = 0;
     for (let at = 0; at < this.#tiers.length && at < limit; at += 1) {
       for (const item of this.#tiers[at] as Set<QueuedUpdate>) {
-        if (item.size > left && taken.length > 0) continue;
+        if (item.size > left && taken.length > 0) {
+          misfits += 1;
+          if (misfits === MISFITS_MAX) return taken;
+          continue;
+        }
         taken.push(item);
         left -= item.size;
         if (left < SMALLEST_BYTES) return taken;
@@ -161,3 +176,5 @@ export class UpdateQueue {
 
 /** A lower bound on the size of an update. */
 const SMALLEST_BYTES = 20;
+/** A message is full once this many updates did not fit. Otherwise its last bytes would cost a walk of the queue. */
+const MISFITS_MAX = 32;

@@ -19,7 +19,7 @@ export function textSize(text: string): number {
 /** The size of all tag names and values. */
 export function tagsSize(tags: Readonly<Record<string, string>>): number {
   let size = 0;
-  for (const [name, value] of Object.entries(tags)) size += textSize(name) + textSize(value) + 2 * NAME_BYTES;
+  for (const name in tags) size += textSize(name) + textSize(tags[name] as string) + 2 * NAME_BYTES;
   return size;
 }
 

@@ -3,7 +3,7 @@ import type { GossipCore } from "./core.ts";
 import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
 import { onAlive, onDead, onSuspect } from "./membership.ts";
 import { isUpdate } from "./message-check.ts";
-import { broadcast } from "./spreading.ts";
+import { broadcast, broadcastArrival } from "./spreading.ts";
 import type { Update } from "./types.ts";
 import { onUserEvent } from "./user-events.ts";
 
@@ -33,6 +33,7 @@ function onUpdate(core: GossipCore, update: Update): void {
 }
 
 function passOn(core: GossipCore, update: Update, isNews: boolean): void {
-  if (isNews) broadcast(core, update);
-  else core.drop("stale");
+  if (!isNews) core.drop("stale");
+  else if (update.type === "join-intent") broadcastArrival(core, update);
+  else broadcast(core, update);
 }

@@ -61,6 +61,7 @@ const requests: readonly Request[] = [
   { type: "push-pull", from: "a", join: true, state },
   { type: "push-pull", from: "a", join: false, state: { members: [], time: 0, eventTime: 0, events: [] } },
   { type: "who-holds", from: "a", name: "b" },
+  { type: "digest", from: "a", target: "b", salt: 2 ** 32 - 1, hashes: [0, 2 ** 32 - 1, 7], state },
 ];
 const answers: readonly GossipAnswer[] = [
   { type: "ack", from: "b", updates, coordinate, sequence: big },
@@ -69,6 +70,7 @@ const answers: readonly GossipAnswer[] = [
   { type: "push-pull-answer", from: "b", state },
   { type: "holder", from: "b", address: "[::1]:8301" },
   { type: "holder", from: "b", address: null },
+  { type: "digest-answer", from: "b", parts: [0, 300], state },
   { type: "refused", reason: "vetoed", text: "Member 'b' is not wanted" },
   { type: "refused", reason: "left", text: "" },
 ];

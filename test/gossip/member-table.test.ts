@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hostOf, isAllowedAddress, versionsMeet } from "../../src/gossip/admission.ts";
 import { EventBuffer } from "../../src/gossip/event-buffer.ts";
-import { MemberTable, statusOf } from "../../src/gossip/member-table.ts";
+import { type Member, MemberTable, statusOf } from "../../src/gossip/member-table.ts";
 import { ProbeRing } from "../../src/gossip/probe-ring.ts";
 import type { MemberState, GossipEvent } from "../../src/gossip/types.ts";
 import { parseCidr } from "../../src/util/ip-address.ts";
@@ -16,10 +16,52 @@ function tableOf(...states: MemberState[]): MemberTable {
   return table;
 }
 
+test("the member table's subsets and indexes equal a scan, after any changes", () => {
+  const table = new MemberTable();
+  const random = new Random(1);
+  const states = ["alive", "suspect", "dead", "left"] as const;
+  const names = (members: Iterable<Member>): string[] => [...members].map(({ record }) => record.name).sort();
+  for (let step = 0; step < 1000; step += 1) {
+    const name = `m${random.below(12)}`;
+    const record = {
+      ...recordOf(name),
+      address: random.below(2) === 0 ? "" : "a:1",
+      tags: { t: `${random.below(6)}` },
+    };
+    const [member, choice] = [table.get(name), random.below(4)];
+    if (member === undefined) table.add(record, step);
+    else if (choice === 0) table.remove(member);
+    else if (choice === 1) table.setRecord(member, record);
+    else table.setState(member, states[random.below(4)]!, step);
+    const scan = (fits: (one: Member) => boolean): string[] => names(table.all.filter(fits));
+    assert.deepEqual(
+      table.sorted.map((one) => one.record.name),
+      names(table.all),
+    );
+    assert.deepEqual(
+      names(table.suspects),
+      scan(({ state }) => state === "suspect"),
+    );
+    assert.deepEqual(
+      names(table.gone),
+      scan(({ state }) => state === "dead" || state === "left"),
+    );
+    assert.deepEqual(
+      names(table.leaves),
+      scan((one) => one.record.address === ""),
+    );
+    assert.deepEqual(
+      names(table.tagged("t", "0")),
+      scan((one) => one.record.tags.t === "0"),
+    );
+    for (const state of states) assert.equal(table.states[state], scan((one) => one.state === state).length);
+  }
+});
+
 test("the member table's counts follow every change of a member's state", () => {
   const table = tableOf("alive", "alive", "suspect", "dead", "left");
   const m1 = table.get("m1")!;
-  assert.deepEqual([table.size, table.reachable, table.suspects], [5, 3, 1]);
+  assert.deepEqual([table.size, table.reachable, table.suspects.size], [5, 3, 1]);
   for (const [state, reachable, suspects] of [
     ["suspect", 3, 2],
     ["dead", 2, 1],
@@ -27,11 +69,11 @@ test("the member table's counts follow every change of a member's state", () => 
     ["alive", 3, 1],
   ] as const) {
     table.setState(m1, state, 1);
-    assert.deepEqual([table.reachable, table.suspects], [reachable, suspects], state);
+    assert.deepEqual([table.reachable, table.suspects.size], [reachable, suspects], state);
   }
   table.remove(table.get("m2")!);
   table.remove(table.get("m3")!);
-  assert.deepEqual([table.size, table.reachable, table.suspects], [3, 2, 0]);
+  assert.deepEqual([table.size, table.reachable, table.suspects.size], [3, 2, 0]);
 });
 
 test("gossip: a suspect member counts as alive, a dead member as failed, and both may be leaving", () => {

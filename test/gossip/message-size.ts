@@ -32,6 +32,10 @@ export function messageSize(message: Request | GossipAnswer): number {
     case "push-pull":
     case "push-pull-answer":
       return MESSAGE_BYTES + stateSize(message.state);
+    case "digest":
+      return MESSAGE_BYTES + 5 * message.hashes.length + stateSize(message.state);
+    case "digest-answer":
+      return MESSAGE_BYTES + 2 * message.parts.length + stateSize(message.state);
     case "who-holds":
     case "holder":
       return MESSAGE_BYTES;

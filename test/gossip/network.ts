@@ -10,6 +10,7 @@ import type {
   GossipInput,
   GossipOptions,
   GossipTimings,
+  MemberRow,
   Request,
   Versions,
 } from "../../src/gossip/types.ts";
@@ -39,6 +40,7 @@ export function optionsOf(name: string, change: Partial<GossipOptions> = {}): Go
     allowedNetworks: null,
     anchorTag: null,
     reconnectTimeoutTag: null,
+    digestTag: "digest",
     coordinates: true,
     ...change,
   };
@@ -54,6 +56,8 @@ export interface NetworkOptions {
   /** If true, a dead member's host refuses connections. Otherwise it stays silent. */
   refuses?: boolean;
   coordinates?: boolean;
+  /** For large pools: hosts keep no effects, and `bytes` is not estimated. */
+  isLean?: boolean;
 }
 
 /** A scheduled event: a member's deadline, or a message in flight. */
@@ -77,6 +81,8 @@ export class Host {
   readonly held: Happening[] = [];
   /** Calls that have not ended. */
   readonly calls: Set<number> = new Set<number>();
+  /** Only hosts on the same side reach each other. */
+  side = 0;
   wakeAt: number | null = null;
   readonly effects: GossipEffect[] = [];
   constructor(options: GossipOptions) {
@@ -93,7 +99,9 @@ export class Network {
   readonly options: NetworkOptions;
   readonly random: Random;
   readonly #heap = new Heap<Happening>();
-  #requests: { from: Host; call: number }[] = [];
+  /** Requests that have not been answered. */
+  readonly #requests = new Map<number, { from: Host; call: number }>();
+  #requestCount = 0;
   messages = 0;
   bytes = 0;
   /** Blocked links, as `a>b`. */
@@ -217,10 +225,14 @@ export class Network {
       }
       return;
     }
-    if (this.cuts.has(`${from.name}>${host.name}`)) return;
+    if (this.#isCut(from, host)) return;
     if (host.isBlocked || host.isFrozen) return void host.held.push(happening);
-    this.#requests.push({ from, call: id });
-    this.step(host, { type: "request", id: this.#requests.length - 1, from: from.address, message });
+    this.#requests.set(this.#requestCount, { from, call: id });
+    this.step(host, { type: "request", id: this.#requestCount++, from: from.address, message });
+  }
+
+  #isCut(from: Host, to: Host): boolean {
+    return from.side !== to.side || (this.cuts.size > 0 && this.cuts.has(`${from.name}>${to.name}`));
   }
 
   #latency(): number {
@@ -230,7 +242,7 @@ export class Network {
 
   #send(message: Request | GossipAnswer): boolean {
     this.messages += 1;
-    this.bytes += messageSize(message);
+    if (this.options.isLean !== true) this.bytes += messageSize(message);
     const { loss = 0 } = this.options;
     return loss === 0 || this.random.float() >= loss;
   }
@@ -247,8 +259,12 @@ export class Network {
         return;
       }
       case "respond": {
-        const { from, call } = this.#requests[effect.id]!;
-        if (!this.#send(effect.message) || this.cuts.has(`${host.name}>${from.name}`)) return;
+        const request = this.#requests.get(effect.id);
+        // A test stepped this request itself.
+        if (request === undefined) return;
+        const { from, call } = request;
+        this.#requests.delete(effect.id);
+        if (!this.#send(effect.message) || this.#isCut(host, from)) return;
         this.#heap.push(this.now + this.#latency(), {
           type: "answer",
           from: host,
@@ -259,7 +275,7 @@ export class Network {
         return;
       }
       default:
-        host.effects.push(effect);
+        if (this.options.isLean !== true) host.effects.push(effect);
     }
   }
 }
@@ -283,4 +299,18 @@ export function startPool(count: number, options: NetworkOptions): Network {
 /** True when every member that is up knows exactly `alive` members to be alive. */
 export function isConverged(network: Network, alive: number): boolean {
   return network.hosts.every((host) => !host.isUp || host.gossip.counts.alive === alive);
+}
+
+/** Gives every member the records of all the others, which is far quicker than joining. */
+export function fillPool(network: Network): void {
+  const members = network.hosts.map(({ gossip }): MemberRow => {
+    const { name, address, anchor, tags, versions, incarnation } = gossip.self;
+    return { member: { name, address, anchor, tags, versions }, incarnation, state: "alive", leaving: false, time: 0 };
+  });
+  const state = { members, time: 0, eventTime: 0, events: [] };
+  for (const host of network.hosts) {
+    const message = { type: "push-pull", from: host.name, join: false, state } as const;
+    host.gossip.step(network.now, { type: "request", id: 0, from: host.address, message });
+    network.step(host, { type: "timeout" });
+  }
 }

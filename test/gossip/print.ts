@@ -33,6 +33,8 @@ export function printMessage(message: Request | GossipAnswer): string {
     case "ack":
     case "nack":
       return `${message.type} ${printUpdates(message.updates)}`;
+    case "digest":
+    case "digest-answer":
     case "push-pull":
     case "push-pull-answer": {
       const { members, time, eventTime, events } = message.state;

@@ -133,3 +133,10 @@ test("gossip: the queue for a leaf member limits the size of its messages and it
   assert.deepEqual(first.updates.map(printUpdate), ["alive:b@1"]);
   assert.equal(outbox.take(first.sequence, 1000).updates.length, 2);
 });
+
+test("gossip: filling the last bytes of a message does not walk a long queue", () => {
+  const queue = new UpdateQueue(1000);
+  for (let time = 1; time < 1000; time += 1) queue.put(event("large", time, 400));
+  queue.put(event("small", 1));
+  assert.equal(printed(queue.take(500, 4)), "event:large@1");
+});

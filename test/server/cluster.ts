@@ -45,6 +45,8 @@ export interface ClusterOptions {
   raft?: Partial<AgentConfig["raft"]>;
   /** Overrides the cipher that each node with an `encrypt` key uses, for example to remove it. */
   cipherOf?: (node: Node) => Platform["cipher"];
+  /** Starts an agent of another version. */
+  makerOf?: (node: Node) => typeof createAgent;
   migration?: AgentOptions["migration"];
   /** The archive of a server with a `backup` block. */
   archiveOf?: (node: Node) => ArchivePlace;
@@ -452,7 +454,7 @@ export class Node {
     const { cluster } = this;
     const life = new LifePlatform(this, ++this.life);
     const base = testConfig({ flags: ["-dev"] });
-    const running = await createAgent({
+    const running = await (cluster.options.makerOf?.(this) ?? createAgent)({
       config: {
         ...base,
         nodeName: this.name,

@@ -27,6 +27,7 @@ export interface PoolInstruments {
 export function poolInstruments(meter: Meter, pool: string, status: PoolStatus, now: () => number): PoolInstruments {
   const labels: Labels = [["network", pool]];
   watchStatus(meter, labels, status);
+  const exchanges = meter.sample("memberlist.pushPullNode", "Time it takes to exchange state with one member", labels);
   return {
     connect: meter.counter("memberlist.tcp.connect", "Counts the calls to other members", labels),
     sent: meter.counter("memberlist.tcp.sent", "Measures the bytes sent to other members", labels),
@@ -35,7 +36,8 @@ export function poolInstruments(meter: Meter, pool: string, status: PoolStatus, 
     calls: {
       rumours: meter.sample("memberlist.gossip", "Time it takes to send updates to one member", labels),
       ping: meter.sample("memberlist.probeNode", "Round-trip time of an answered probe", labels),
-      "push-pull": meter.sample("memberlist.pushPullNode", "Time it takes to exchange the whole state", labels),
+      "push-pull": exchanges,
+      digest: exchanges,
     },
     member: memberCounter(meter, labels, now),
   };

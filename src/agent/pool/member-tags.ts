@@ -34,6 +34,9 @@ export const MEMBER_VERSIONS: Versions = {
 /** The tag in which a client agent sets how long it stays in the pool after failing. */
 export const RECONNECT_TIMEOUT_TAG = "rc_tm";
 
+/** The tag that says that an agent understands gossip's digests. Versions 0.1.0 and 0.2.0 do not. */
+export const DIGEST_TAG = "ft_digest";
+
 /** The tag that carries the node address of a leaf. */
 const ADDRESS_TAG = "addr";
 
@@ -54,6 +57,7 @@ export function memberTags(config: AgentConfig): UserMap {
     ["vsn_max", "3"],
     ["build", `${CONSUL_VERSION}:proconsul-${VERSION}`],
     ["levels", levelsText()],
+    [DIGEST_TAG, "1"],
   ];
   if (config.server) {
     tags.push(

@@ -53,6 +53,7 @@ test("a server's gossip tags describe it to other agents", () => {
       vsn_min: "2",
       vsn_max: "3",
       levels: "1-3",
+      ft_digest: "1",
       port: "8300",
       wan_join_port: "8302",
       raft_vsn: "3",

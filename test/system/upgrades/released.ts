@@ -41,7 +41,7 @@ export function releasedTool(version: Version = "0.1.0"): string {
   return tool;
 }
 
-/** Version 0.1.0 as a module. */
-export async function loadRelease(): Promise<Release> {
-  return (await import(pathToFileURL(join(dirname(releasedTool()), "module.mjs")).href)) as Release;
+/** A released version as a module. */
+export async function loadRelease(version: Version = "0.1.0"): Promise<Release> {
+  return (await import(pathToFileURL(join(dirname(releasedTool(version)), "module.mjs")).href)) as Release;
 }

@@ -1,0 +1,235 @@
+// What changes above 200 members. One or two real machines know a few hundred members that never answer.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decodeAnswer, decodeRequest, encodeAnswer, encodeRequest } from "../../src/codec/gossip-message.ts";
+import { Gossip } from "../../src/gossip/gossip.ts";
+import { LAN_TIMINGS } from "../../src/gossip/options.ts";
+import type {
+  GossipAnswer,
+  GossipEffect,
+  GossipOptions,
+  MemberRecord,
+  MemberRow,
+  Request,
+  Update,
+} from "../../src/gossip/types.ts";
+import { utf8 } from "../../src/util/bytes.ts";
+import { optionsOf } from "./network.ts";
+import { printUpdate } from "./print.ts";
+import { recordOf } from "./transcript.ts";
+
+type Call = GossipEffect & { type: "call" };
+
+const NEW = { digest: "1" };
+const OTHERS = Array.from({ length: 400 }, (_, at) => `m${at}`);
+/** Only push-pull's timer fires. */
+const NEVER_MS = 1e12;
+const TIMINGS = {
+  ...LAN_TIMINGS,
+  probeIntervalMs: NEVER_MS,
+  gossipIntervalMs: NEVER_MS,
+  reconnectIntervalMs: NEVER_MS,
+};
+
+const alive = (name: string, incarnation = 1): Update => ({ type: "alive", incarnation, member: recordOf(name) });
+const dead = (name: string, from = "m0"): Update => ({ type: "dead", name, incarnation: 1, from });
+const event = (name: string): Update => ({ type: "user-event", time: 5, name, payload: utf8("x"), coalesce: false });
+/** Leaves fill the table, but are never called. */
+const leaf = (name: string): MemberRecord => ({ ...recordOf(name), address: "", anchor: "far" });
+
+class Member {
+  readonly gossip: Gossip;
+  now = 0;
+
+  constructor(name: string, change: Partial<GossipOptions> = {}) {
+    this.gossip = new Gossip(optionsOf(name, { tags: NEW, timings: TIMINGS, ...change }));
+    this.gossip.step(0, { type: "start" });
+  }
+
+  get queued(): number {
+    return this.gossip.queueDepths.members + this.gossip.queueDepths.intents;
+  }
+
+  answer(message: Request): GossipAnswer {
+    const effects = this.gossip.step(this.now, { type: "request", id: 1, from: "x", message });
+    return effects.find((effect) => effect.type === "respond")!.message;
+  }
+
+  hear(...updates: Update[]): void {
+    this.answer({ type: "rumours", from: "m0", updates });
+  }
+
+  merge(records: readonly MemberRecord[], state: MemberRow["state"] = "alive"): void {
+    const members = records.map((member) => ({ member, incarnation: 1, state, leaving: false, time: 0 }));
+    this.answer({ type: "push-pull", from: "m0", join: false, state: { members, time: 0, eventTime: 0, events: [] } });
+  }
+
+  /** Advances time to the next call. */
+  nextCall(): Call {
+    for (;;) {
+      this.now = this.gossip.deadline!;
+      const call = this.gossip.step(this.now, { type: "timeout" }).find((effect) => effect.type === "call");
+      if (call !== undefined) return call;
+    }
+  }
+
+  /** Carries the next call, and those that follow from it, to `other`. Returns their types and total size. */
+  exchange(other: Member): { types: string[]; bytes: number } {
+    const types: string[] = [];
+    let bytes = 0;
+    for (let call: Call | undefined = this.nextCall(); call !== undefined;) {
+      const request = encodeRequest(call.message);
+      const answer = encodeAnswer(other.answer(decodeRequest(request)!));
+      types.push(call.message.type);
+      bytes += request.length + answer.length;
+      const effects = this.gossip.step(this.now, { type: "reply", id: call.id, message: decodeAnswer(answer)! });
+      call = effects.find((effect) => effect.type === "call");
+    }
+    return { types, bytes };
+  }
+}
+
+/** Two members that know each other and the same others. */
+function pair(others = OTHERS, tags: Record<string, string> = NEW): [Member, Member] {
+  const [a, b] = [new Member("a"), new Member("b", { tags })];
+  a.merge([{ ...recordOf("b"), tags }, ...others.map(leaf)]);
+  b.merge([...others.map(leaf).reverse(), { ...recordOf("a"), tags: NEW }]);
+  return [a, b];
+}
+
+const leafAlive = (name: string, incarnation = 1): Update => ({ type: "alive", incarnation, member: leaf(name) });
+const listed = ({ gossip }: Member): string[] => gossip.members.map((m) => `${m.name}@${m.incarnation} ${m.status}`);
+
+test("gossip: members of a large pool that agree exchange one digest, a fortieth of their states", () => {
+  const [a, b] = pair();
+  const digest = a.exchange(b);
+  const [c, old] = pair(OTHERS, {});
+  const whole = c.exchange(old);
+  assert.deepEqual([digest.types, whole.types], [["digest"], ["push-pull"]]);
+  assert.ok(digest.bytes < whole.bytes / 40, `${digest.bytes} of ${whole.bytes} bytes`);
+});
+
+test("gossip: a pool of 200 exchanges whole states", () => {
+  const [a, b] = pair(OTHERS.slice(0, 198));
+  assert.deepEqual(a.exchange(b).types, ["push-pull"]);
+});
+
+for (const [what, updates, check] of [
+  ["a new member", [leafAlive("new")], (one) => one.member("new")?.status === "alive"],
+  ["an incarnation", [leafAlive("m7", 2)], (one) => one.member("m7")?.incarnation === 2],
+  ["a suspicion", [{ type: "suspect", name: "m7", incarnation: 1, from: "m0" }], (one) => one.states.suspect === 1],
+  ["a death, as a suspicion", [dead("m7")], (one) => one.states.suspect === 1],
+  [
+    "an intent",
+    [{ type: "leave-intent", name: "m7", time: 9, prune: false }],
+    (one) => one.member("m7")?.status === "leaving",
+  ],
+  ["a dead member's leave", [dead("m9", "m9")], (one) => one.member("m9")?.status === "left"],
+] as [string, Update[], (one: Gossip) => boolean][])
+  test(`gossip: a digest repairs ${what}, in either direction`, () => {
+    for (const knower of [0, 1]) {
+      const both = pair();
+      for (const one of both) one.hear(dead("m9"));
+      both[knower]!.hear(...updates);
+      assert.ok(!check(both[1 - knower]!.gossip));
+      const { types, bytes } = both[0].exchange(both[1]);
+      assert.ok(check(both[1 - knower]!.gossip), `known to ${knower}`);
+      assert.ok(types.every((type) => type === "digest") && bytes < 1500, `${types.join()}: ${bytes} bytes`);
+    }
+  });
+
+test("gossip: a digest repairs user events in both directions", () => {
+  const [a, b] = pair();
+  a.hear(event("from-a"));
+  b.hear(event("from-b"));
+  a.exchange(b);
+  for (const one of [a, b]) {
+    const stale = one.gossip.dropped.stale;
+    one.hear(event("from-a"), event("from-b"));
+    assert.equal(one.gossip.dropped.stale, stale + 2);
+  }
+});
+
+test("gossip: members that left before a joiner came do not make digests differ", () => {
+  const [a, b] = pair();
+  const { bytes } = a.exchange(b);
+  for (let at = 0; at < 100; at += 1) b.hear(leafAlive(`gone${at}`), dead(`gone${at}`, `gone${at}`));
+  assert.ok(a.exchange(b).bytes < bytes + 20);
+});
+
+test("gossip: after a digest, a member refutes the tags of its earlier run", () => {
+  for (const stale of [0, 1]) {
+    const both = [new Member("a"), new Member("b")] as const;
+    const tagsOf = (at: number): Record<string, string> => (at === stale ? { ...NEW, run: "earlier" } : NEW);
+    both[0].merge([{ ...recordOf("b"), tags: tagsOf(1) }, ...OTHERS.map(leaf)]);
+    both[1].merge([{ ...recordOf("a"), tags: tagsOf(0) }, ...OTHERS.map(leaf)]);
+    both[0].exchange(both[1]);
+    assert.equal(both[stale]!.gossip.self.incarnation, 2);
+  }
+});
+
+test("gossip: a member that does not know the caller of a digest gets the whole state", () => {
+  const [a] = pair();
+  const restarted = new Member("b");
+  assert.deepEqual(a.exchange(restarted).types, ["digest", "push-pull"]);
+  assert.deepEqual(listed(restarted), listed(a));
+});
+
+test("gossip: a digest with too few or too many hashes is refused", () => {
+  const [a, b] = pair();
+  const { message } = a.nextCall();
+  assert.ok(message.type === "digest");
+  for (const hashes of [[1], [1, 2], [1, 2, -3], Array.from({ length: 4097 }, () => 1)])
+    assert.deepEqual(b.answer({ ...message, hashes }), {
+      type: "refused",
+      reason: "malformed",
+      text: "malformed request",
+    });
+});
+
+test("gossip: a joiner does not rebroadcast a large pool, and repeats push-pull at doubling intervals", () => {
+  const [a] = pair();
+  assert.equal(a.queued, 0);
+  const times = Array.from({ length: 8 }, () => (a.nextCall(), a.now));
+  assert.ok(times[0]! <= 4500, `${times[0]} ms`);
+  const gapsS = times.slice(1).map((time, at) => Math.round((time - times[at]!) / 1000));
+  assert.deepEqual(gapsS, [6, 12, 24, 48, 96, 150, 150]);
+  a.merge(["x", "y"].map(leaf));
+  assert.equal(a.queued, 2, "a little news is still broadcast");
+});
+
+test("gossip: after a partition, the other side's dead are not broadcast as suspects, but a refutation is", () => {
+  const [a] = pair();
+  a.merge([...OTHERS.map(leaf), recordOf("a")], "dead");
+  assert.equal(a.gossip.states.suspect, OTHERS.length);
+  const answer = a.answer({ type: "rumours", from: "b", updates: [] });
+  assert.deepEqual(answer.type === "ack" && answer.updates.map(printUpdate), ["alive:a@2"]);
+});
+
+test("gossip: a storm of arrivals does not fill the queue, and a suspicion still gets in", () => {
+  const [a] = pair();
+  for (let at = 0; at < 1000; at += 1) a.hear(alive(`n${at}`), { type: "join-intent", name: `n${at}`, time: 2 });
+  assert.deepEqual([a.gossip.size, a.queued], [1402, 128]);
+  a.hear({ type: "suspect", name: "n900", incarnation: 1, from: "m0" });
+  assert.equal(a.queued, 129);
+});
+
+test("gossip: an anchor's leaves hear what it leaves to push-pull", () => {
+  const a = new Member("a");
+  a.merge([{ ...leaf("own"), anchor: "a" }]);
+  a.merge(OTHERS.map(leaf));
+  const answer = a.answer({ type: "ping", from: "own", target: "a", updates: [], received: 0 });
+  assert.equal(answer.type === "ack" && answer.updates.length, 1 + OTHERS.length);
+});
+
+test("gossip: a large state goes to a failed member only once it answers", () => {
+  const timings = { ...TIMINGS, reconnectIntervalMs: 1000 };
+  const [a, b] = [new Member("a", { timings }), new Member("b")];
+  a.merge([recordOf("b"), ...OTHERS.map(leaf)]);
+  a.hear(dead("b"), ...OTHERS.map((name) => dead(name)));
+  const call = a.nextCall();
+  assert.deepEqual([call.to, call.message.type], ["b:8301", "who-holds"]);
+  assert.deepEqual(a.gossip.step(a.now, { type: "failed", id: call.id, reason: "timeout" }), []);
+  assert.deepEqual(a.exchange(b).types, ["who-holds", "push-pull"]);
+  assert.equal(a.gossip.member("b")?.status, "alive");
+});
