@@ -120,7 +120,7 @@ export class Agent implements Topology {
     this.keyring = new Keyring({ ...shared, route, encryption: this.encryption, lan, wan: wan?.pool ?? null });
     this.dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
-    const syncing = { ...shared, route, clusterSize: () => lan.members.length };
+    const syncing = { ...shared, route, clusterSize: () => this.lan.size };
     this.local = new LocalAgent({ ...syncing, failed: (error) => this.failed(error) });
     this.#parts = [new Telemetry(this), this.network, this.role, route, this.dns];
     if (!config.disableCoordinates)

@@ -1,6 +1,7 @@
 // Chooses the agent's LAN pool: a leaf pool if `retry_join` names a URL, an anchor pool if the platform holds the
 // sockets of leaves, and a gossip pool otherwise.
 import type { AgentConfig } from "../../config/config-types.ts";
+import type { MemberView } from "../../gossip/types.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
 import type { PoolNode } from "../../server/leader/reconcile.ts";
@@ -13,9 +14,11 @@ import type { Logs } from "../telemetry/logger.ts";
 import { AnchorPool } from "./anchor-pool.ts";
 import type { GossipPool, PoolListener, PoolOptions } from "./gossip-pool.ts";
 import { poolSettings } from "./gossip-settings.ts";
+import { SERVER_TAG } from "./join-refusals.ts";
 import { serversOf } from "./known-servers.ts";
 import type { LanPool } from "./lan-pool.ts";
 import type { LeafPool } from "./leaf-pool.ts";
+import { isServer } from "./member-tags.ts";
 import type { PoolConstructors } from "./pool-constructors.ts";
 import type { JoinResult } from "./retry-join.ts";
 
@@ -96,9 +99,25 @@ export class LanPools {
     return (this.pool.coordinate as Coordinate | null) ?? ORIGIN;
   }
 
+  /** The number of members, in any status. */
+  get size(): number {
+    return this.gossip?.status.size ?? this.pool.members.length;
+  }
+
+  /** The number of members with the status `alive`. */
+  get aliveCount(): number {
+    return this.gossip?.counts.alive ?? this.pool.members.filter(({ status }) => status === "alive").length;
+  }
+
+  /** The members that are servers, in any status, sorted by name. In a large pool, far cheaper than `pool.members`. */
+  get serverMembers(): MemberView[] {
+    const { tag, value } = SERVER_TAG;
+    return this.gossip?.status.tagged(tag, value) ?? this.pool.members.filter(({ tags }) => isServer(tags));
+  }
+
   /** The servers that a client agent can use. */
   get servers(): Peer[] {
-    return this.leaf?.servers ?? serversOf(this.pool.members, this.#given.datacenter);
+    return this.leaf?.servers ?? serversOf(this.serverMembers, this.#given.datacenter);
   }
 }
 

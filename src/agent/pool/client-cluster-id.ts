@@ -39,7 +39,7 @@ export class ClientCluster {
     this.#seeker = new ServerSeeker({
       timers,
       isFound,
-      seek: () => lan.seek([...serversOfBefore(lan.pool.members), ...config.retryJoin.addresses]),
+      seek: () => lan.seek([...serversOfBefore(lan.serverMembers), ...config.retryJoin.addresses]),
       turnedAway: () => this.#forget("all known agents refuse it"),
     });
   }
@@ -74,7 +74,7 @@ export class ClientCluster {
   #sync(): void {
     const { timers, lan } = this.#agent;
     const isServer = (member: MemberView): boolean => member.status === "alive" && serverTags(member) !== null;
-    const servers = lan.pool.members.filter(isServer);
+    const servers = lan.serverMembers.filter(isServer);
     if (servers.length > 0) {
       timers.cancel(this.#timer);
       const [said] = servers.flatMap(({ tags }) => tags[CLUSTER_TAG] ?? []).sort();

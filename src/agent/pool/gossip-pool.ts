@@ -333,8 +333,8 @@ export class GossipPool {
     return this.#gossip.hasLeft;
   }
 
-  /** Machine internals for metrics: health score, queue depths and drop counts. */
-  get status(): Pick<Gossip, "healthScore" | "queueDepths" | "dropped" | "memberTime" | "eventTime"> {
+  /** The machine's internals for metrics, and its lookups that do not walk the pool. */
+  get status(): Omit<Gossip, "step"> {
     return this.#gossip;
   }
 
@@ -470,8 +470,8 @@ export class GossipPool {
   }
 
   get #isInCompany(): boolean {
-    const { alive, leaving } = this.#gossip.counts;
-    return alive + leaving > 1;
+    const { alive, suspect } = this.#gossip.states;
+    return alive + suspect > 1;
   }
 
   #memory(): PoolMemory {

@@ -17,6 +17,8 @@ export interface PoolMemory {
 
 /** Minimum time between writes, which batches the changes of a large pool. */
 const WRITE_INTERVAL_MS = 1000;
+/** A larger file is written less often, so that a pool that keeps changing costs at most 32 KB/s. */
+const BYTES_PER_MS = 32;
 
 /** Formats the saved state as text. */
 export function formatMemory({ members, memberTime, eventTime, hasLeft }: PoolMemory): string {
@@ -76,7 +78,8 @@ export class SavedMembers {
   /** Schedules a write, because the state may have changed. */
   touch(): void {
     if (this.#isStopped || this.#timer?.pending === true) return;
-    this.#timer = this.#options.timers.after(WRITE_INTERVAL_MS, () => void this.flush());
+    const waitMs = Math.max(WRITE_INTERVAL_MS, this.#written.length / BYTES_PER_MS);
+    this.#timer = this.#options.timers.after(waitMs, () => void this.flush());
   }
 
   /** Writes any changes now. A failure is only logged, since the agent can run without the file. */

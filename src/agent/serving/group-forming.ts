@@ -117,7 +117,7 @@ export class GroupForming implements ServerPart {
   /** The other servers of the pool that can be called. */
   get #peers(): Peer[] {
     const { lan, config } = this.#options;
-    return serversOf(lan.pool.members, config.datacenter).filter(({ id }) => id !== config.nodeId);
+    return serversOf(lan.serverMembers, config.datacenter).filter(({ id }) => id !== config.nodeId);
   }
 
   /** True if this server leads, or the leader is a member of the pool. */

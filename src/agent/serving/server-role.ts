@@ -80,7 +80,7 @@ export class ServerRole implements Role {
       peers: network.encryption.peers,
       random,
       logs,
-      lanMembers: () => lan.pool.members,
+      lanMembers: () => lan.serverMembers,
       changed: () => this.server.federation.look(true),
       stop: () => agent.stopped(1),
     });
@@ -246,7 +246,7 @@ export class ServerRole implements Role {
   #serverMember(id: string): ServerMember | null {
     const { lan, config } = this.#agent;
     const own = catalogMember(lan.pool.self);
-    const member = id === own.id ? own : serverWithId(lan.pool.members, id);
+    const member = id === own.id ? own : serverWithId(lan.serverMembers, id);
     if (member === null) return null;
     const meta = id === own.id ? config.nodeMeta : NO_META;
     // Each server reports its own version, because versions differ during an upgrade.

@@ -1,7 +1,7 @@
 // The agent's gauges, computed on demand.
 // https://developer.hashicorp.com/consul/docs/monitor/telemetry/agent
-import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
+import type { MemberView } from "../../gossip/types.ts";
 import type { HostFacts } from "../../platform.ts";
 import type { Server } from "../../server/server.ts";
 import type { GaugeSource, Labels } from "../../util/metric-instruments.ts";
@@ -13,10 +13,8 @@ export interface GaugedAgent {
   /** Available only on servers. */
   readonly server: Server;
   readonly platform: { readonly host?: HostFacts };
-  members(wan: boolean): readonly AgentMember[];
+  readonly lan: { readonly aliveCount: number; readonly serverMembers: readonly MemberView[] };
 }
-
-const ALIVE = 1;
 
 /** Returns an agent's gauges, including the server gauges on a server. */
 export function agentGauges(agent: GaugedAgent): GaugeSource {
@@ -33,10 +31,10 @@ export function agentGauges(agent: GaugedAgent): GaugeSource {
       gauge("runtime.heap_total_bytes", memory.heapTotal, "Current size of the heap in bytes");
       gauge("runtime.sys_bytes", memory.rss, "Resident memory of the process in bytes");
     }
-    const members = agent.members(false).filter(({ Status }) => Status === ALIVE);
-    const servers = members.filter(({ Tags }) => Tags["role"] === "consul").length;
+    const { aliveCount, serverMembers } = agent.lan;
+    const servers = serverMembers.filter(({ status }) => status === "alive").length;
     gauge("members.servers", servers, "Measures the current number of server agents", datacenter);
-    gauge("members.clients", members.length - servers, "Measures the current number of client agents", datacenter);
+    gauge("members.clients", aliveCount - servers, "Measures the current number of client agents", datacenter);
     if (config.server) serverGauges(agent.server, datacenter, gauge);
   };
 }

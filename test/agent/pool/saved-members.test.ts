@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { SavedMembers } from "../../../src/agent/pool/saved-members.ts";
+import { Logs } from "../../../src/agent/telemetry/logger.ts";
+import { MemoryBlobs } from "../../../src/host/memory-store.ts";
+import { Timers } from "../../../src/host/timers.ts";
+
+/** The time from a change to the write, once `count` members are saved. */
+async function waitMs(count: number): Promise<number> {
+  let dueMs = 0;
+  const wakeAt = (at: number | null): void => void (dueMs = at ?? 0);
+  const platform = { now: () => 0, wall: () => 0, report: () => {}, wakeAt };
+  const members = Array.from({ length: count }, (_, at) => ({
+    name: `n${at}`,
+    address: "10.0.0.1:8301",
+    isAlive: true,
+  }));
+  const saved = new SavedMembers({
+    blobs: new MemoryBlobs(),
+    name: "members",
+    timers: new Timers(platform),
+    log: new Logs(platform).logger("agent"),
+    memory: () => ({ members, memberTime: 1, eventTime: 1, hasLeft: false }),
+  });
+  await saved.flush();
+  saved.touch();
+  return dueMs;
+}
+
+test("saved members: a small pool is written after a second, and a large one less often", async () => {
+  assert.equal(await waitMs(500), 1000);
+  assert.equal(Math.round((await waitMs(5000)) / 1000), 4);
+});
