@@ -20,6 +20,9 @@ export interface Levels {
  */
 export const LEVELS: Levels & { usual: number } = { min: 1, max: 3, usual: 1 };
 
+/** Builds that support this level know read replicas. The group itself need not be at that level. */
+export const READ_REPLICA_LEVEL = 3;
+
 /** Formats `LEVELS` for display and for tags: "1" or "1-2". */
 export const levelsText = (): string =>
   LEVELS.min === LEVELS.max ? String(LEVELS.max) : `${LEVELS.min}-${LEVELS.max}`;

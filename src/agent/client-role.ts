@@ -2,6 +2,7 @@
 import type { MemberEventKind, MemberView, Tags } from "../gossip/types.ts";
 import { PING_PATH } from "../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../rpc/peer-door.ts";
+import { ReadReplicaList } from "../rpc/read-replica-list.ts";
 import { ServerList } from "../rpc/server-list.ts";
 import type { Random } from "../util/random.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
@@ -24,13 +25,15 @@ export class ClientRole implements Role {
   readonly upstream: ServerList;
   readonly #agent: ClientAgent;
   readonly #cluster: ClientCluster;
+  readonly #readReplicas: ReadReplicaList;
 
   constructor(agent: ClientAgent) {
     const { timers, random } = agent;
     const { client } = agent.network;
     const ping = (peer: Peer): Promise<unknown> => client.call(peer, PING_PATH, new Uint8Array(0), PING_TIMEOUT_MS);
     this.#agent = agent;
-    this.upstream = new ServerList({ timers, random, ping });
+    this.#readReplicas = new ReadReplicaList({ timers, random, ping });
+    this.upstream = new ServerList({ timers, random, ping, readReplicas: this.#readReplicas });
     this.#cluster = new ClientCluster(agent, () => this.upstream.peers.length > 0);
   }
 
@@ -40,10 +43,12 @@ export class ClientRole implements Role {
 
   async open(): Promise<void> {
     this.upstream.start();
+    this.#readReplicas.start();
   }
 
   stop(): void {
     this.upstream.stop();
+    this.#readReplicas.stop();
     this.#cluster.stop();
   }
 
@@ -58,6 +63,7 @@ export class ClientRole implements Role {
     if (serverTags(member) === null && !servers.has(member.tags.id)) return;
     const before = servers.peers.length;
     servers.update(this.#agent.lan.servers);
+    this.#readReplicas.update(servers.peers);
     this.#cluster.serversChanged();
     if (before === 0 && servers.peers.length > 0) this.#agent.local.serverUp();
     if (before > 0 && servers.peers.length === 0) this.#cluster.lost();

@@ -57,6 +57,13 @@ export function buildConfig(input: ConfigInput): ConfigResult {
     config.bootstrapExpect = 0;
     warnings.push("BootstrapExpect is set to 1; this is the same as Bootstrap mode.");
   }
+  // Earlier versions ignored the key, so these combinations must still start.
+  if (config.readReplica && (!config.server || dev || config.bootstrap)) {
+    config.readReplica = false;
+    warnings.push(
+      `read_replica has no effect on ${config.server ? "a server that starts a group alone" : "a client agent"}`,
+    );
+  }
   validateConfig(config, errors, warnings);
   if (errors.length > 0) return { errors };
   const accepted = acceptedKeysWarning(merged.settings, merged.userKeys);

@@ -112,7 +112,7 @@ const table: readonly AgentFlag[] = [
     usage: "Metadata of this node, of the form key:value. May be given repeatedly.",
   },
   { name: "non-voting-server", key: "read_replica", sameAs: "read-replica", usage: "Old name of -read-replica." },
-  { name: "read-replica", key: "read_replica", usage: "Consul Enterprise: a server without a vote." },
+  { name: "read-replica", key: "read_replica", usage: "Makes this server a read replica, which never votes." },
   { name: "pid-file", key: "pid_file", usage: "File that the process id is written to." },
   { name: "protocol", key: "protocol", usage: "Version of the protocol between agents." },
   { name: "raft-protocol", key: "raft_protocol", usage: "Version of the Raft protocol." },

@@ -97,7 +97,6 @@ const CONSTANTS = {
   GRPCTLSPort: -1,
   SegmentName: "",
   Segments: [],
-  ReadReplica: false,
   AutopilotRedundancyZoneTag: "",
   AutopilotDisableUpgradeMigration: false,
   AutopilotUpgradeVersionTag: "",

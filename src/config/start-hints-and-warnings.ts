@@ -50,6 +50,8 @@ export function lonelyAdvice(config: AgentConfig): string | null {
   const join = "-retry-join=<address of a server>";
   if (!server)
     return `This client knows no server, so it cannot answer requests. Start it with ${join}, or as a first server: -server -bootstrap-expect=1`;
+  if (config.readReplica)
+    return `This read replica knows no server, so it cannot answer requests. Start it with ${join}`;
   if (bootstrap || bootstrapExpect > 0) return null;
   return `This server waits for others and has no leader until they join. Start it with -bootstrap-expect=1 if it is the first, else with ${join}`;
 }

@@ -109,7 +109,9 @@ function bootstrap(config: AgentConfig, errors: string[], warnings: string[]): v
   if (expect > 0 && config.bootstrap) {
     errors.push("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive");
   }
-  if (!server) return;
+  if (config.readReplica && expect > 0)
+    warnings.push("bootstrap_expect has no effect on a read replica: it waits until other servers have formed a group");
+  if (!server || config.readReplica) return;
   if (expect === 2 && config.witness === null)
     warnings.push("bootstrap_expect = 2: A cluster with 2 servers will provide no failure tolerance.");
   if (expect > 2 && expect % 2 === 0) {

@@ -174,6 +174,9 @@ export const stateShape = ({ healthy, failureTolerance, servers }: GroupHealth):
   Servers: toUserMap(servers.map((server) => [server.id, serverShape(server)] as const)),
   Leader: servers.find(({ leader }) => leader)?.id ?? "",
   Voters: servers.filter(({ voter }) => voter).map(({ id }) => id),
+  ...(servers.some(({ readReplica }) => readReplica) && {
+    ReadReplicas: servers.filter(({ readReplica }) => readReplica).map(({ id }) => id),
+  }),
 });
 
 const serverShape = (server: ServerHealth): Record<string, unknown> => ({
@@ -188,10 +191,11 @@ const serverShape = (server: ServerHealth): Record<string, unknown> => ({
   Healthy: server.healthy,
   ...reason(server),
   StableSince: second(server.stableSinceMs),
-  ReadReplica: false,
+  // A leader of an older version does not send this field.
+  ReadReplica: server.readReplica === true,
   Status: server.leader ? "leader" : server.voter ? "voter" : "non-voter",
   Meta: server.meta,
-  NodeType: server.witness ? "witness" : "voter",
+  NodeType: server.witness ? "witness" : server.readReplica ? "read-replica" : "voter",
 });
 
 /** Explains that a server's state has diverged, which no other field shows. Consul does not have this field. */

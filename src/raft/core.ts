@@ -2,7 +2,7 @@
 // point. Election, replication, membership and the rest are functions on this state.
 import { assert } from "../util/assert.ts";
 import { Random } from "../util/random.ts";
-import { ConfigurationHistory, isVoter, NO_SERVERS } from "./configuration.ts";
+import { ConfigurationHistory, findServer, isVoter, NO_SERVERS } from "./configuration.ts";
 import type { Leadership } from "./leader-state.ts";
 import { Log } from "./log.ts";
 import { Persistence } from "./persistence.ts";
@@ -114,10 +114,11 @@ export class RaftCore {
 
   /**
    * Whether the election timer runs. A witness in the follower role has no timer, and campaigns only in response to a
-   * vote request (witness.ts).
+   * vote request (witness.ts). A non-voter uses the timer only to notice that its leader is gone.
    */
   get isTimed(): boolean {
-    return this.mayCampaign && !(this.isWitness && this.role === "follower");
+    if (this.isWitness && this.role === "follower") return false;
+    return this.mayCampaign || (this.leader !== null && findServer(this.configuration, this.id) !== undefined);
   }
 
   /** True when this server alone is a majority. */

@@ -37,7 +37,8 @@ export function onElectionTimeout(core: RaftCore): void {
     core.wasPutOff = true;
     return;
   }
-  campaign(core);
+  if (core.mayCampaign) campaign(core);
+  else becomeFollower(core, core.term, null);
 }
 
 /** Starts a pre-election. A sole voter skips it and elects itself. */

@@ -31,6 +31,8 @@ export interface QueryOptions {
   readonly takesRest?: boolean | "relayed";
   /** How long to look for a server that answers. The default is `rpc_hold_timeout`. */
   readonly holdMs?: number;
+  /** The caller has other servers to ask, so even a stale query stops blocking if this one loses its leader. */
+  readonly needsLeader?: boolean;
 }
 
 /** The limits of `Cache-Control`: https://developer.hashicorp.com/consul/api-docs/features/caching */

@@ -5,7 +5,7 @@ import { noLeader, notCaughtUp } from "./errors.ts";
 import type { AnyRequest } from "./request.ts";
 
 /** Another agent can try other servers, so its request waits only long enough to keep it from spinning. */
-const RECEIVED_HOLD_MS = 250;
+export const RECEIVED_HOLD_MS = 250;
 
 /**
  * Waits until the server has caught up. A blocking query waits no longer than it asked to.

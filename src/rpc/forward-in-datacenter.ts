@@ -24,7 +24,7 @@ const DOUBT_MS = 1000;
 const UNDONE_BY_LEADER: ReadonlySet<ErrorCode> = new Set(["not-leader", "no-leader", "unreachable"]);
 const UNDONE_BY_SERVER: ReadonlySet<ErrorCode> = new Set(["unreachable"]);
 /** These errors mean that there was no reply. A read can be retried. */
-const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout", "outcome-unknown", "shutting-down"]);
+export const SILENT: ReadonlySet<ErrorCode> = new Set(["unreachable", "timeout", "outcome-unknown", "shutting-down"]);
 
 /** The agent that delivers. */
 export interface UpstreamHost {
@@ -93,7 +93,7 @@ export class UpstreamLink<T> implements RetryLink<T> {
  * @throws OperationalError `outcome-unknown` for a write and `unreachable` for a read in that case.
  */
 export function whileUpstream<T>(
-  { timers, upstream }: UpstreamHost,
+  { timers, upstream }: Omit<UpstreamHost, "server">,
   peer: Peer,
   isWrite: boolean,
   call: Promise<T>,

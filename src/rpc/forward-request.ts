@@ -34,6 +34,12 @@ const JITTER_SHARE = 1 / 16;
 /** A list of up to about this many pages is read whole, even by a caller that takes a rest. */
 const WHOLE_PAGES_MAX = 8;
 
+/**
+ * What a client agent asks of a read replica, which refuses at once otherwise. "following": it has a leader and keeps
+ * up. "current": it also has every write acknowledged before the call.
+ */
+export type Freshness = "following" | "current";
+
 /** Where a call goes. */
 export interface CallTarget extends Callee {
   /** The peer must refuse the call unless it leads. This keeps servers from forwarding in a circle. */
@@ -42,6 +48,7 @@ export interface CallTarget extends Callee {
   readonly holdMs: number;
   /** `limits.rpc_client_timeout`. If positive, it replaces the usual timeout and `holdMs`. */
   readonly timeoutMs?: number;
+  readonly onlyIf?: Freshness;
 }
 
 /** A request on the wire. */
@@ -53,6 +60,7 @@ export interface WireRequest {
   datacenter?: string;
   hops?: number;
   leaderOnly?: boolean;
+  onlyIf?: Freshness;
   /** The highest level that the caller supports. The default is 1. */
   level?: number;
   /** Set on a command or an action that only reads. Any server may answer it. */
@@ -231,9 +239,13 @@ export const unknownEndpoint = (name: string): OperationalError =>
 const isUnknownEndpoint = (error: unknown, name: string): boolean =>
   error instanceof OperationalError && error.message === unknownEndpoint(name).message;
 
-function onWire({ leaderOnly }: CallTarget, { endpoint, args, asker, datacenter, hops }: AnyRequest): WireRequest {
+function onWire(
+  { leaderOnly, onlyIf }: CallTarget,
+  { endpoint, args, asker, datacenter, hops }: AnyRequest,
+): WireRequest {
   const call: WireRequest = { name: endpoint.name, args };
   if (asker !== "") call.token = asker;
+  if (onlyIf !== undefined) call.onlyIf = onlyIf;
   if (leaderOnly) call.leaderOnly = true;
   else if (datacenter !== "") {
     call.datacenter = datacenter;

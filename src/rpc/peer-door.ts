@@ -22,6 +22,8 @@ export interface Peer {
   readonly address: string;
   /** Set if it differs from the caller's datacenter. */
   readonly datacenter?: string;
+  /** Set if the pool lists it as a read replica. */
+  readonly isReadReplica?: boolean;
 }
 
 /** Dispatches incoming calls to their handlers. */

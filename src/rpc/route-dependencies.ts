@@ -1,6 +1,7 @@
 // What `route.ts` needs from the layers above it: the agent's own server, if it has one, and where to forward to.
 import type { Forwarded } from "../endpoint/federation.ts";
 import type { Answer, Consistency, SharedRead } from "./answer.ts";
+import type { Freshness } from "./forward-request.ts";
 import type { Peer } from "./peer-door.ts";
 import type { CommandRequest, QueryRequest } from "./request.ts";
 
@@ -14,10 +15,22 @@ export interface Upstream {
   failed(peer: Peer): void;
   /** Reports that a call to the peer is taking long, so that its health can be checked. */
   doubt(peer: Peer): void;
+  /** Only a client agent has them. */
+  readonly readReplicas?: ReadReplicas;
   /** Calls `listener` whenever the upstream may have changed. Returns a function that cancels this. */
   onChange(listener: () => void): () => void;
   /** Resolves at the next change, or after `timeoutMs`. */
   untilChange(timeoutMs: number): Promise<void>;
+}
+
+/** The read replicas that a client agent asks before its upstream. */
+export interface ReadReplicas {
+  /** True if one of them is worth asking. */
+  readonly isAny: boolean;
+  /** Asks them in turn, and then calls `otherwise`. @throws OperationalError if the read itself fails. */
+  read<T>(ask: (peer: Peer, onlyIf: Freshness) => Promise<T>, otherwise: () => Promise<T>): Promise<T>;
+  /** Reports a request that went to the upstream. Later reads must show at least what it wrote or saw. */
+  bypassed(reply: Promise<unknown>): void;
 }
 
 /** A server's own store and log. */

@@ -1,6 +1,6 @@
 // Every request passes through here, whether it comes from HTTP, DNS, the agent itself or another agent. The route
 // picks the datacenter and the agent that run the endpoint. A server answers queries itself and sends commands to its
-// leader. A client agent sends both to a server. See DESIGN.md.
+// leader. A client agent sends both to a server, and prefers a read replica for queries. See DESIGN.md.
 import { aclNotFound } from "../acl/permission-denied.ts";
 import type { FetchLimit } from "../config/config-types.ts";
 import { keyOf } from "../endpoint/endpoint.ts";
@@ -363,6 +363,7 @@ export class Route {
     if (isRemote && router !== null) return this.#deliverRemote(router, request, handling);
     const { isWrite, here, call } = handling;
     const { endpoint, read } = request;
+    const { readReplicas } = options.upstream;
     const send = (peer: Peer): T | Promise<T> => {
       // A follower answers queries itself. It only needs to know a leader.
       if (server !== null && endpoint.kind === "query") return here(server);
@@ -370,6 +371,7 @@ export class Route {
       const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs, timeoutMs }, request);
       if (server === null) reply.catch(() => options.callFailed?.(peer));
+      if (!isRemote) readReplicas?.bypassed(reply);
       if (endpoint.kind === "action" && endpoint.endsWithServer) return whileUpstream(options, peer, isWrite, reply);
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
       // restore can keep a healthy server busy for so long that it seems lost.
@@ -378,7 +380,14 @@ export class Route {
     const delivery = { isWrite, isBlocking: read.index > 0, holdMs: read.holdMs ?? options.holdMs, send };
     if (server !== null && options.gate.isOn && endpoint.kind !== "query")
       delivery.send = (peer) => options.gate.toLeader(request, options.agent, async () => send(peer));
-    return retry(new UpstreamLink(options, delivery, here), delivery, options.now);
+    const toUpstream = (): Promise<T> => retry(new UpstreamLink(options, delivery, here), delivery, options.now);
+    if (readReplicas?.isAny !== true || isWrite || isRemote || endpoint.kind === "action") return toUpstream();
+    const timeoutMs = options.limits.settings.rpcClientTimeoutMs;
+    return readReplicas.read((peer, onlyIf) => {
+      const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, onlyIf }, request);
+      reply.catch(() => options.callFailed?.(peer));
+      return reply;
+    }, toUpstream);
   }
 
   async #deliverRemote<Q extends AnyRequest, T>(

@@ -16,6 +16,7 @@ import {
   BATCH,
   type BatchOutcome,
   FORWARD_PATH,
+  type Freshness,
   PAST_SUFFIX,
   PING_PATH,
   unknownEndpoint,
@@ -65,6 +66,8 @@ export interface CallServer {
   readonly answers: OpenAnswers;
   /** Set at a gateway, whose address may lead to any server. Not on a Worker, which forgets answers in its sleep. */
   readonly others?: { readonly client: PeerClient; servers(): readonly Peer[] } | undefined;
+  /** Set on a read replica. @throws OperationalError `unreachable` if the caller should ask another server. */
+  readonly ready?: ((onlyIf: Freshness | undefined) => Promise<void> | undefined) | undefined;
   /** Restricts the requests further. */
   admits?(request: AnyRequest): boolean;
 }
@@ -182,6 +185,8 @@ async function answerCall(
   const loading = host.endpoints.has(name) ? undefined : host.loadRest();
   if (loading !== undefined) await loading;
   if (call.leaderOnly === true && !server.leading) throw notLeader();
+  const waiting = host.ready?.(call.onlyIf);
+  if (waiting !== undefined) await waiting;
   const answerer: Answerer = call.leaderOnly === true ? server.requests : route;
   const request = requestOf(host, call);
   const { endpoint } = request;
@@ -233,6 +238,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
     if (at !== undefined) read = { ...read, at };
     if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
+    if (call.onlyIf !== undefined) read = { ...read, holdMs: 0, needsLeader: true };
   }
   const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
   const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };

@@ -2,14 +2,17 @@
 // reused and reads do not go back in time. A server that fails or stalls moves to the end; a ping detects a stall long
 // before gossip does. The list is shuffled every few minutes to spread the load as servers come and go
 // (https://developer.hashicorp.com/consul/docs/architecture/control-plane#client-agents).
+// Read replicas come last, so they get writes only while the voters fail. For reads, see read-replica-list.ts.
 import type { Timer, Timers } from "../host/timers.ts";
 import type { Random } from "../util/random.ts";
-import type { Upstream } from "./route-dependencies.ts";
+import type { ReadReplicas, Upstream } from "./route-dependencies.ts";
 import { ChangeSignal } from "./change-signal.ts";
 import type { Peer } from "./peer-door.ts";
 
 /** The interval between shuffles, plus up to 50% jitter. */
 const REBALANCE_MS = 120_000;
+/** How soon after a failure the voters come before the read replicas again. */
+const VOTERS_FIRST_MS = 2000;
 
 /** Dependencies of `ServerList`. */
 export interface ServerListOptions {
@@ -17,10 +20,12 @@ export interface ServerListOptions {
   readonly random: Random;
   /** Resolves when the server replies. Rejects after a short timeout. */
   ping(peer: Peer): Promise<unknown>;
+  readonly readReplicas?: ReadReplicas;
 }
 
 /** The upstream of a client agent. */
 export class ServerList implements Upstream {
+  readonly readReplicas?: ReadReplicas;
   readonly #timers: Timers;
   readonly #random: Random;
   readonly #ping: (peer: Peer) => Promise<unknown>;
@@ -30,8 +35,11 @@ export class ServerList implements Upstream {
   readonly #silent = new Set<string>();
   #peers: Peer[] = [];
   #timer: Timer | null = null;
+  #returnTimer: Timer | null = null;
+  #isStopped = false;
 
-  constructor({ timers, random, ping }: ServerListOptions) {
+  constructor({ timers, random, ping, readReplicas }: ServerListOptions) {
+    if (readReplicas !== undefined) this.readReplicas = readReplicas;
     this.#timers = timers;
     this.#random = random;
     this.#ping = ping;
@@ -47,7 +55,9 @@ export class ServerList implements Upstream {
   }
 
   stop(): void {
+    this.#isStopped = true;
     this.#timers.cancel(this.#timer);
+    this.#timers.cancel(this.#returnTimer);
   }
 
   /** Sets the known servers. New ones get random positions, so that not every agent switches to them. */
@@ -56,6 +66,7 @@ export class ServerList implements Upstream {
     const kept = this.#peers.flatMap(({ id }) => known.get(id) ?? []);
     for (const { id } of kept) known.delete(id);
     for (const peer of known.values()) kept.splice(this.#random.below(kept.length + 1), 0, peer);
+    kept.sort(votersFirst);
     for (const id of this.#silent) if (!kept.some((peer) => peer.id === id)) this.#silent.delete(id);
     const isSame = kept.length === this.#peers.length && kept.every((peer, at) => isEqual(peer, this.#peers[at]));
     this.#peers = kept;
@@ -85,7 +96,7 @@ export class ServerList implements Upstream {
     this.#ping(peer).then(
       () => {
         this.#doubted.delete(id);
-        this.#silent.delete(id);
+        this.answered(peer);
       },
       () => {
         this.#doubted.delete(id);
@@ -96,7 +107,13 @@ export class ServerList implements Upstream {
     );
   }
 
+  /** Reports that a server has answered a ping. */
+  answered({ id }: Peer): void {
+    this.#silent.delete(id);
+  }
+
   failed(peer: Peer): void {
+    this.#returnToVoters();
     if (this.#peers.length < 2 || this.#peers[0]?.id !== peer.id) return;
     this.#peers.push(this.#peers.shift() as Peer);
     this.#changed.tell();
@@ -110,15 +127,29 @@ export class ServerList implements Upstream {
     return this.#changed.untilChange(timeoutMs);
   }
 
+  /** A read replica may have moved to the front, or be the only server that is not silent. */
+  #returnToVoters(): void {
+    if (this.#isStopped || this.#returnTimer?.pending === true) return;
+    const voters = (): Peer[] => this.#peers.filter(({ isReadReplica }) => isReadReplica !== true);
+    if (voters().length === 0 || voters().length === this.#peers.length) return;
+    this.#returnTimer = this.#timers.after(VOTERS_FIRST_MS, () => {
+      this.#peers.sort(votersFirst);
+      if (this.peer?.isReadReplica === true) for (const peer of voters()) this.doubt(peer);
+    });
+  }
+
   #shuffle(): void {
     for (let at = this.#peers.length - 1; at > 0; at -= 1) {
       const other = this.#random.below(at + 1);
       [this.#peers[at], this.#peers[other]] = [this.#peers[other] as Peer, this.#peers[at] as Peer];
     }
+    this.#peers.sort(votersFirst);
     // Unresponsive servers get no calls, so only a ping can show that they are back.
     for (const peer of this.#peers) if (this.#silent.has(peer.id)) this.doubt(peer);
     this.#changed.tell();
   }
 }
+
+const votersFirst = (a: Peer, b: Peer): number => Number(a.isReadReplica === true) - Number(b.isReadReplica === true);
 
 const isEqual = (a: Peer, b: Peer | undefined): boolean => a.id === b?.id && a.address === b.address;

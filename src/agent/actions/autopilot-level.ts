@@ -4,14 +4,14 @@ import { ENTERPRISE_LEVEL } from "../../state/tables/autopilot.ts";
 import type { Uint64 } from "../../types/records.ts";
 import { LEVELS } from "../../version.ts";
 import type { Agent } from "../agent.ts";
+import { highestLevel } from "../pool/member-tags.ts";
 import type { AgentAction } from "./action.ts";
 
 /** The highest level that all servers of the group advertise, including those that are down. */
 export function commonLevel({ server, lan }: Agent): number {
   const ids = new Set(server.raft.configuration.servers.map(({ id }) => id));
   const tags = lan.pool.members.map((member) => member.tags).filter(({ id = "" }) => ids.has(id));
-  // Version 0.1.0 has no such tag.
-  return Math.min(LEVELS.max, ...tags.map(({ levels = "1" }) => Number(levels.split("-").at(-1))));
+  return Math.min(LEVELS.max, ...tags.map(highestLevel));
 }
 
 /**

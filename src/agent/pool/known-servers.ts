@@ -1,14 +1,15 @@
 // Finds the servers among a pool's members.
 import type { MemberView } from "../../gossip/types.ts";
 import type { Peer } from "../../rpc/peer-door.ts";
-import type { Member } from "../../server/leader/reconcile.ts";
-import { catalogMember, serverTags } from "./member-tags.ts";
+import { isReadReplica, serverTags } from "./member-tags.ts";
 
 /** Returns the live servers of a datacenter. */
 export function serversOf(members: readonly MemberView[], datacenter: string): Peer[] {
   return members.flatMap((member) => {
     const server = member.status === "alive" ? serverTags(member) : null;
-    return server === null || server.datacenter !== datacenter ? [] : [{ id: server.id, address: server.address }];
+    if (server === null || server.datacenter !== datacenter) return [];
+    const { id, address } = server;
+    return [isReadReplica(member.tags) ? { id, address, isReadReplica: true } : { id, address }];
   });
 }
 
@@ -19,8 +20,7 @@ export function serversOfBefore(members: readonly MemberView[]): string[] {
     .map(({ address }) => address);
 }
 
-/** Returns the server with this id in its catalog form, or null if it is not a member. */
-export function serverWithId(members: readonly MemberView[], id: string): Member | null {
-  const found = members.find((member) => member.tags.id === id && serverTags(member) !== null);
-  return found === undefined ? null : catalogMember(found);
+/** Returns the server with this id, or null if it is not a member. */
+export function serverWithId(members: readonly MemberView[], id: string): MemberView | null {
+  return members.find((member) => member.tags.id === id && serverTags(member) !== null) ?? null;
 }

@@ -69,6 +69,7 @@ export function memberTags(config: AgentConfig): UserMap {
       ["ft_si", "1"],
     );
     if (config.bootstrap || config.dev) tags.push(["bootstrap", "1"]);
+    if (config.readReplica) tags.push(["nonvoter", "1"], ["read_replica", "1"]);
     if (config.bootstrapExpect > 0) tags.push(["expect", String(config.bootstrapExpect)]);
   }
   // A leaf has no gossip address, but the catalog still needs one for its node.
@@ -83,6 +84,12 @@ export function memberTags(config: AgentConfig): UserMap {
 export function isServer(tags: Tags): boolean {
   return tags.role === SERVER_ROLE;
 }
+
+/** Reports whether a server's tags are those of a read replica. */
+export const isReadReplica = (tags: Tags): boolean => tags.read_replica === "1" || tags.nonvoter === "1";
+
+/** The highest level that a member supports. Version 0.1.0 has no such tag. */
+export const highestLevel = ({ levels = "1" }: Tags): number => Number(levels.split("-").at(-1));
 
 /** Caches parsed tags, which every request needs. A member keeps the same tags object until its tags change. */
 const read = new WeakMap<Tags, { readonly address: string; readonly server: ServerTags | null }>();
@@ -124,11 +131,10 @@ const hostOf = ({ tags, address }: Pick<MemberView, "tags" | "address">): string
 
 /** Builds the metadata of a server's `consul` service. */
 function serverMeta(tags: Tags, versions: Versions): UserMap {
-  const isReadReplica = tags.read_replica === "1" || tags.nonvoter === "1";
   const meta: [string, string][] = [
-    ["non_voter", String(isReadReplica)],
+    ["non_voter", String(isReadReplica(tags))],
     ["raft_version", tags.raft_vsn ?? "0"],
-    ["read_replica", String(isReadReplica)],
+    ["read_replica", String(isReadReplica(tags))],
     ["serf_protocol_current", String(versions.protocolCurrent)],
     ["serf_protocol_min", String(versions.protocolMin)],
     ["serf_protocol_max", String(versions.protocolMax)],

@@ -5,9 +5,10 @@
 // bootstraps, and the others adopt its configuration. An empty server that a running group lists as a voter has lost
 // its disk, unless it saw all the others empty (founding-servers.ts). It gets no configuration and waits for an
 // operator.
+// A read replica founds nothing, and joins once every voter knows what it is.
 import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
-import { isConfiguration, makeConfiguration } from "../../raft/configuration.ts";
+import { isConfiguration, isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import type { Member } from "../../server/leader/reconcile.ts";
@@ -29,6 +30,8 @@ const FORMED_MS = 5000;
 /** A new leader that needs a higher level polls this many times at the faster rate, because requests wait for it. */
 const QUICK_ROUNDS = 8;
 
+const OUTDATED = "a read replica cannot join while a voter runs version 0.2.0 or older: upgrade all servers";
+
 /** A server's description of itself. */
 interface Hello {
   member: Member;
@@ -45,6 +48,15 @@ interface Hello {
   /** `SpokenLevels`. Version 0.1.0 does not send it. */
   levels?: unknown;
 }
+
+/**
+ * A read replica without a vote wraps its description. Versions up to 0.2.0 then find it malformed, so they never add a
+ * server that they would promote.
+ */
+type WireHello = Hello | { readReplica: Hello };
+
+const unwrapped = (said: unknown): Hello => ((said as { readReplica?: Hello } | null)?.readReplica ?? said) as Hello;
+const isReadReplica = ({ server }: Member): boolean => server?.meta["read_replica"] === "true";
 
 /** Dependencies of `BootstrapDirectory`. */
 export interface BootstrapDirectoryOptions {
@@ -120,7 +132,7 @@ export class BootstrapDirectory {
 
   serve(door: PeerDoor): void {
     door.serve(HELLO_PATH, (_from, body) => {
-      this.#note(decode(body) as Hello);
+      this.#note(unwrapped(decode(body)));
       return encode(this.#hello());
     });
   }
@@ -166,7 +178,7 @@ export class BootstrapDirectory {
     const levels = new Map<string, SpokenLevels>();
     const ask = async (peer: Peer): Promise<void> => {
       try {
-        const answer = decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)) as Hello;
+        const answer = unwrapped(decode(await client.call(peer, HELLO_PATH, hello, TIMEOUT_MS)));
         this.#note(answer);
         levels.set(answer.member.id, spokenLevels(answer.levels));
       } catch (error) {
@@ -186,11 +198,11 @@ export class BootstrapDirectory {
     this.#timer = timers.after(isUrgent ? FORMING_MS : FORMED_MS, () => void this.#round());
   }
 
-  #hello(): Hello {
+  #hello(): WireHello {
     const { server, expect, address } = this.#options;
     const { raft } = server;
     const state = server.isVirgin ? "empty" : raft.lastIndex === 1 && raft.term <= 1 ? "begun" : "working";
-    return {
+    const hello: Hello = {
       member: this.#options.self(),
       address,
       expect,
@@ -200,11 +212,16 @@ export class BootstrapDirectory {
       cluster: this.#options.cluster.value,
       levels: this.#options.level.own,
     };
+    return isReadReplica(hello.member) && !isVoter(raft.configuration, hello.member.id)
+      ? { readReplica: hello }
+      : hello;
   }
 
   async #keepFounders(): Promise<void> {
     const { server, founders, log } = this.#options;
-    const empty = [...this.#known.values()].filter(({ hello }) => hello.state === "empty");
+    const empty = [...this.#known.values()].filter(
+      ({ hello }) => hello.state === "empty" && !isReadReplica(hello.member),
+    );
     try {
       if (server.raft.stableIndex > 0) await founders.forget();
       else if (server.isVirgin) await founders.add(empty.map(({ hello }) => hello.member.id));
@@ -225,9 +242,12 @@ export class BootstrapDirectory {
 
   /** Logs a refusal once per server, since it will repeat until an operator intervenes. */
   #unanswered({ id, address }: Peer, error: unknown): void {
-    if (!(error instanceof OperationalError) || error.code !== "refused" || this.#refusals.has(id)) return;
+    if (!(error instanceof OperationalError) || this.#refusals.has(id)) return;
+    const isOutdated = error.code === "invalid-request" && isReadReplica(this.#options.self());
+    if (error.code !== "refused" && !isOutdated) return;
     this.#refusals.add(id);
-    this.#options.log("warn", "another server refused this server's call", { address, error });
+    if (isOutdated) this.#options.log("warn", OUTDATED, { address });
+    else this.#options.log("warn", "another server refused this server's call", { address, error });
   }
 
   #note(hello: Hello): void {
@@ -260,8 +280,8 @@ export class BootstrapDirectory {
   #sayIfLost({ state, configuration, address }: Hello): void {
     const { server, self, log } = this.#options;
     const { id } = self();
-    const isVoter = configuration.servers.some((each) => each.id === id && each.voter);
-    if (this.#saidLost || state !== "working" || !isVoter || !server.isVirgin || this.#isYounger(configuration)) return;
+    if (this.#saidLost || state !== "working" || !server.isVirgin) return;
+    if (!isVoter(configuration, id) || this.#isYounger(configuration)) return;
     this.#saidLost = true;
     log(
       "error",
@@ -276,11 +296,18 @@ export class BootstrapDirectory {
    * Reports whether this server is a founder that merely missed the bootstrap, because it was partitioned, paused or
    * restarting. Such a server is empty but has lost no data.
    */
-  #isYounger({ servers }: Configuration): boolean {
+  #isYounger(configuration: Configuration): boolean {
     const { self, founders } = this.#options;
     const { id: own } = self();
+    const { servers } = this.#founded(configuration);
     const wasThere = servers.every(({ id, voter }) => voter && (id === own || founders.has(id)));
     return wasThere && servers.some(({ id }) => id === own);
+  }
+
+  /** A configuration without the read replicas, which joined after the bootstrap. */
+  #founded({ servers }: Configuration): Configuration {
+    const { server, founders } = this.#options;
+    return { servers: servers.filter(({ id, voter }) => voter || founders.has(id) || !server.group.isReadReplica(id)) };
   }
 
   #bootstrap(): void {
@@ -291,7 +318,7 @@ export class BootstrapDirectory {
       if (hello.state === "working" && !this.#isYounger(hello.configuration)) return;
       if (hello.state === "empty" || !hello.configuration.servers.some((each) => each.id === id)) continue;
       log("info", "taking over the first configuration of the group", { from: hello.member.name });
-      server.bootstrap(hello.configuration);
+      server.bootstrap(this.#founded(hello.configuration));
       return;
     }
     const ids = this.#empty();
@@ -338,6 +365,8 @@ export class BootstrapDirectory {
         const known = configured.get(id);
         if (server.group.recovery.isDropped(id)) continue;
         if (known === undefined && spokenLevels(hello.levels).max < level.needed) this.#turnAway(hello);
+        else if (known === undefined && isReadReplica(hello.member) && group.hasOutdatedVoter)
+          this.#turnAway(hello, OUTDATED);
         else if (known === undefined && (hello.state === "empty" || this.#isOfThisGroup(hello))) {
           log("info", "adding server to the group", { id, address: hello.address });
           await group.change({ kind: "add", id, address: hello.address });
@@ -352,15 +381,14 @@ export class BootstrapDirectory {
     }
   }
 
-  #turnAway({ member: { id, name }, address }: Hello): void {
+  #turnAway(
+    { member: { id, name }, address }: Hello,
+    why: string = "a server's version is too old for this datacenter, so it was not added: upgrade it",
+  ): void {
     if (this.#refusals.has(id)) return;
     this.#refusals.add(id);
     const { level, log } = this.#options;
-    log("warn", "a server's version is too old for this datacenter, so it was not added: upgrade it", {
-      name,
-      address,
-      level: level.needed,
-    });
+    log("warn", why, { name, address, level: level.needed });
   }
 
   /**

@@ -5,10 +5,12 @@ import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Peer } from "../../rpc/peer-door.ts";
 import type { AnyRequest } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
+import type { Server } from "../../server/server.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import { keyringInLanPool } from "../keys/keyring-calls.ts";
 import type { PeerNetwork } from "../peer-network.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
+import { replicaReadiness } from "./read-replica-readiness.ts";
 
 /** The parts of the agent that answer. */
 export interface CalledAgent extends AgentBasics {
@@ -22,12 +24,13 @@ export interface CalledAgent extends AgentBasics {
 }
 
 /** Starts answering. */
-export function serveForwarded(agent: CalledAgent, server: CallServer["server"]): void {
+export function serveForwarded(agent: CalledAgent, server: Server): void {
   const { config, datacenter, lan, platform, timers, network, route, gate, endpoints } = agent;
   const { outcomes, drain, gateway } = network;
   const answers = new OpenAnswers(timers, (length) => platform.random(length), config.nodeId);
   const loadRest: CallServer["loadRest"] = () => agent.loadRest?.();
-  const host: CallServer = { route, server, gate, agent, endpoints, loadRest, outcomes, drain, answers };
+  const ready = config.readReplica ? replicaReadiness(server, () => platform.now()) : undefined;
+  const host: CallServer = { route, server, gate, agent, endpoints, loadRest, outcomes, drain, answers, ready };
   serveCalls(network.door, host);
   const servers = (): Peer[] => lan.servers.filter(({ id }) => id !== config.nodeId);
   const others = platform.tables === undefined ? { client: network.client, servers } : undefined;

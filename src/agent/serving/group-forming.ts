@@ -56,7 +56,7 @@ export class GroupForming implements ServerPart {
       founders: this.#founders,
       self: () => catalogMember(lan.pool.self),
       address: serverAddress(config),
-      expect: config.bootstrapExpect,
+      expect: config.readReplica ? 0 : config.bootstrapExpect,
       peers: () => this.#peers,
     });
     this.witness = new WitnessEnlistment({ ...options, address: config.witness?.address ?? null, cluster });

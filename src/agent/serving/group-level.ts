@@ -84,6 +84,8 @@ export class GroupLevel {
       // A witness stores entries without reading them.
       if (witness === true || id === raft.id) continue;
       const answer = answers.get(id);
+      // A silent read replica holds nothing up. If it returns too old, it says so, and no quorum needs it.
+      if (answer === undefined && group.isReadReplica(id)) continue;
       if (answer === undefined || before.get(id) !== answer.life) return;
       level = Math.min(level, answer.max);
     }

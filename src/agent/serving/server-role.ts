@@ -16,9 +16,10 @@ import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import type { Random } from "../../util/random.ts";
 import { userMap } from "../../util/user-map.ts";
+import { READ_REPLICA_LEVEL } from "../../version.ts";
 import { CLUSTER_TAG } from "../pool/cluster-id.ts";
 import { serverWithId } from "../pool/known-servers.ts";
-import { catalogMember, memberTags } from "../pool/member-tags.ts";
+import { catalogMember, highestLevel, isReadReplica, memberTags } from "../pool/member-tags.ts";
 import type { PoolConstructors } from "../pool/pool-constructors.ts";
 import { LAST_ANSWERS_MS, type Role } from "../role.ts";
 import type { Logger, Logs } from "../telemetry/logger.ts";
@@ -160,7 +161,8 @@ export class ServerRole implements Role {
 
   /** Transfers leadership, which avoids an election. */
   async handOver(): Promise<void> {
-    if (!this.server.leading || this.server.alone) return;
+    const { leading, group } = this.server;
+    if (!leading || group.servers.filter(({ id }) => !group.isReadReplica(id)).length < 2) return;
     await this.server.group
       .transfer(null)
       .catch((error: unknown) => this.#logger.warn("failed to transfer leadership", { error }));
@@ -245,11 +247,18 @@ export class ServerRole implements Role {
   /** The pool member for a server of the Raft group. */
   #serverMember(id: string): ServerMember | null {
     const { lan, config } = this.#agent;
-    const own = catalogMember(lan.pool.self);
-    const member = id === own.id ? own : serverWithId(lan.serverMembers, id);
-    if (member === null) return null;
-    const meta = id === own.id ? config.nodeMeta : NO_META;
-    // Each server reports its own version, because versions differ during an upgrade.
-    return { name: member.name, status: member.status, version: member.server?.meta["version"] ?? "", meta };
+    const isOwn = id === lan.pool.self.tags.id;
+    const view = isOwn ? lan.pool.self : serverWithId(lan.serverMembers, id);
+    if (view === null) return null;
+    const { name, status, server } = catalogMember(view);
+    return {
+      name,
+      status,
+      // Each server reports its own version, because versions differ during an upgrade.
+      version: server?.meta["version"] ?? "",
+      meta: isOwn ? config.nodeMeta : NO_META,
+      readReplica: isReadReplica(view.tags),
+      outdated: highestLevel(view.tags) < READ_REPLICA_LEVEL,
+    };
   }
 }

@@ -77,7 +77,8 @@ export class WitnessEnlistment {
     const known = servers.find(({ witness }) => witness === true);
     if (known === undefined) {
       // Only a group of exactly two servers, both voters, needs a witness.
-      const isPair = servers.length === 2 && servers.every(({ voter }) => voter);
+      const counted = servers.filter(({ id }) => !group.isReadReplica(id));
+      const isPair = counted.length === 2 && counted.every(({ voter }) => voter);
       if (!isPair) return;
       const id = await this.#enlist(address);
       this.#options.log("info", "adding the witness to the group", { id, address });

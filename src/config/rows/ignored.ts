@@ -48,7 +48,6 @@ const accepted = all("accepted", [
 const enterprise = all("enterprise", [
   string("autopilot.{redundancy_zone_tag,upgrade_version_tag}"),
   bool("{autopilot.disable_upgrade_migration,dns_config.prefer_namespace,acl.msp_disable_bootstrap}"),
-  bool("{read_replica,non_voting_server}"),
   string("{segment,partition,license_path}"),
   objects("{segments,acl.tokens.managed_service_provider}"),
   object("{reporting,global_registry}"),
@@ -73,6 +72,7 @@ const deprecated = [
   string("ui_content_path", { replacedBy: "ui_config.content_path" }),
   strings("start_join", { replacedBy: "retry_join" }),
   strings("start_join_wan", { replacedBy: "retry_join_wan" }),
+  bool("non_voting_server", { replacedBy: "read_replica" }),
   string("acl.tokens.master", { replacedBy: "acl.tokens.initial_management" }),
   string("acl.tokens.agent_master", { replacedBy: "acl.tokens.agent_recovery" }),
   string("acl_agent_master_token", { replacedBy: "acl.tokens.agent_recovery" }),

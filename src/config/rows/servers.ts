@@ -12,6 +12,8 @@ export class ServerRows {
   bootstrap: Row<boolean> = bool("bootstrap", { default: false, shown });
   /** The number of servers that form a new group. */
   bootstrapExpect: Row<number> = int("bootstrap_expect", { default: 0, shown });
+  /** Makes this server a [read replica](../operating/read-replicas.md), which answers reads and never votes. */
+  readReplica: Row<boolean> = bool("read_replica", { default: false, shown });
   /** Accepted for compatibility. It must be 2 or 3. */
   protocolVersion: Row<number> = int("protocol", { default: 2, shown: "RPCProtocol" });
   performance: Block<PerformanceRows> = block(new PerformanceRows());

@@ -26,6 +26,7 @@ export interface StateCheckHost {
   readonly client: PeerClient;
   readonly server: { readonly leading: boolean; readonly appliedIndex: number };
   servers(): readonly { readonly id: string; readonly address: string }[];
+  isReadReplica(id: string): boolean;
   log(level: "info" | "warn" | "error", message: string, fields?: Record<string, unknown>): void;
   /** Stops this server. */
   failed(error: OperationalError): void;
@@ -94,9 +95,11 @@ export class StateCheck {
     for (const { other, hash } of known) if (hash === own) this.diverged.delete(other.id);
     const differing = known.filter(({ hash }) => hash !== own);
     if (differing.length === 0) return;
-    // A verdict needs a majority of the whole group. Lagging servers have no hash for this index yet.
+    // A verdict needs a majority of the whole group. Lagging servers have no hash for this index yet. Silent read
+    // replicas are left out, since there may be more of them than voters.
+    const size = 1 + answers.filter(({ other, hash }) => hash !== null || !this.#host.isReadReplica(other.id)).length;
     const hashes = [own, ...known.map(({ hash }) => hash)];
-    const right = hashes.find((hash) => hashes.filter((one) => one === hash).length * 2 > others.length + 1);
+    const right = hashes.find((hash) => hashes.filter((one) => one === hash).length * 2 > size);
     if (typeof right === "string" && right !== own) {
       this.#stop(index, own, right);
       return;

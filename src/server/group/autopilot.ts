@@ -2,7 +2,8 @@
 // (https://developer.hashicorp.com/consul/docs/manage/scale/autopilot). A non-voter is promoted once it has been
 // healthy for the stabilization time. A server that left is removed. A failed voter is removed only if the dead voters
 // are a minority and `MinQuorum` voters remain. A server whose address now belongs to another counts as dead regardless
-// of the settings: it came back with an empty data directory and a new id.
+// of the settings: it came back with an empty data directory and a new id. A read replica is never promoted. Nor is
+// a server that the pool does not know, since it is never healthy.
 import type { GroupHealth, ServerHealth } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange } from "../../raft/types.ts";
 
@@ -26,7 +27,27 @@ export interface CareSettings {
 export function nextChange({ servers: all }: GroupHealth, settings: CareSettings): ConfigurationChange | null {
   const witness = all.find((server) => server.witness);
   const servers = all.filter((server) => !server.witness);
-  return changeOfServers(servers, witness?.voter === true, settings) ?? changeOfWitness(servers, witness);
+  return (
+    changeOfServers(servers, witness?.voter === true, settings) ??
+    demotion(all, settings) ??
+    changeOfWitness(servers, witness)
+  );
+}
+
+/**
+ * Takes the vote from a server that runs as a read replica, if the others have a healthy quorum. One of them must be an
+ * ordinary server, so a group of nothing but read replicas keeps all its votes.
+ */
+function demotion(servers: readonly ServerHealth[], { minQuorum }: CareSettings): ConfigurationChange | null {
+  const voters = servers.filter(({ voter }) => voter);
+  const wanted = voters.filter(({ readReplica, memberStatus }) => readReplica && memberStatus === "alive");
+  // The leader goes last, which saves elections.
+  const chosen = wanted.find(({ leader }) => !leader) ?? wanted[0];
+  // An outdated leader would promote it again.
+  if (chosen === undefined || voters.some(({ outdated }) => outdated) || voters.length - 1 < minQuorum) return null;
+  const healthy = voters.filter((server) => server !== chosen && server.healthy);
+  const hasHeir = healthy.some(({ readReplica, witness }) => !readReplica && !witness);
+  return hasHeir && healthy.length > (voters.length - 1) / 2 ? { kind: "demote", id: chosen.id } : null;
 }
 
 /**
@@ -49,7 +70,8 @@ function changeOfServers(
   settings: CareSettings,
 ): ConfigurationChange | null {
   const stable = servers.find(
-    ({ voter, healthy, stableMs }) => !voter && healthy && stableMs >= settings.stabilizationMs,
+    ({ voter, readReplica, healthy, stableMs }) =>
+      !voter && !readReplica && healthy && stableMs >= settings.stabilizationMs,
   );
   if (stable !== undefined) return { kind: "promote", id: stable.id };
   const dead = servers.filter((server) => isDead(server, settings) || isReplaced(server, servers));

@@ -1,7 +1,7 @@
 // The operator's view of the Raft group: its servers, their health and membership changes.
 import type { GroupHealth, ServerGroup } from "../../endpoint/server-group.ts";
 import type { ConfigurationChange, Server as RaftServer } from "../../raft/types.ts";
-import { isWitness } from "../../raft/configuration.ts";
+import { isVoter, isWitness } from "../../raft/configuration.ts";
 import { HealthMonitor, WITNESS_NAME } from "./server-health.ts";
 import type { PeerDoor } from "../../rpc/peer-door.ts";
 import type { StateStore } from "../../state/store.ts";
@@ -50,7 +50,7 @@ export class RaftMembers implements ServerGroup, ServerPart {
       looked: (health) => void this.#care(health),
     });
     const withState = (): readonly RaftServer[] => this.servers.filter(({ witness }) => witness !== true);
-    this.stateCheck = new StateCheck({ ...host, servers: withState });
+    this.stateCheck = new StateCheck({ ...host, servers: withState, isReadReplica: (id) => this.isReadReplica(id) });
     this.recovery = new Recovery({
       ...host,
       address: host.ownAddress,
@@ -73,9 +73,11 @@ export class RaftMembers implements ServerGroup, ServerPart {
         "info",
         change.kind === "promote"
           ? "autopilot: promoting server"
-          : server?.witness === true
-            ? "autopilot: removing the witness, which only a group of two servers needs"
-            : "autopilot: removing dead server",
+          : change.kind === "demote"
+            ? "autopilot: demoting a server that runs as a read replica"
+            : server?.witness === true
+              ? "autopilot: removing the witness, which only a group of two servers needs"
+              : "autopilot: removing dead server",
         fields,
       );
       await this.change(change);
@@ -144,6 +146,16 @@ export class RaftMembers implements ServerGroup, ServerPart {
   /** True if this server is leader and the voter `id` has lost its log. */
   isLost(id: string): boolean {
     return this.#host.consensus().raft.progress.some((peer) => peer.id === id && peer.state === "lost");
+  }
+
+  /** True for a server that runs as a read replica and has no vote. */
+  isReadReplica(id: string): boolean {
+    return !isVoter(this.#host.consensus().raft.configuration, id) && this.#host.member(id)?.readReplica === true;
+  }
+
+  /** True if a voter is known to run a version that would promote read replicas. */
+  get hasOutdatedVoter(): boolean {
+    return this.servers.some(({ id, voter }) => voter && this.#host.member(id)?.outdated === true);
   }
 
   nameOf(id: string): string {

@@ -59,10 +59,18 @@ export function newestOf(statuses: readonly RecoveryStatus[]): RecoveryStatus | 
   return holding.length === 0 ? null : holding.reduce(newer);
 }
 
+/** A non-voter, such as a read replica, leads only if no voter's log is as new as its own. */
+function leadOf(statuses: readonly RecoveryStatus[]): RecoveryStatus | null {
+  const newest = newestOf(statuses);
+  if (newest === null) return null;
+  const voter = newestOf(statuses.filter(({ id }) => newest.servers.some((each) => each.id === id && each.voter)));
+  return voter?.lastTerm === newest.lastTerm && voter.lastIndex === newest.lastIndex ? voter : newest;
+}
+
 /** @param statuses the status of every server that replied. */
 export function planRecovery(statuses: readonly RecoveryStatus[]): RecoveryPlan {
   const byId = new Map(statuses.map((status) => [status.id, status]));
-  const lead = newestOf(statuses);
+  const lead = leadOf(statuses);
   const servers = (lead?.servers ?? []).map((server): PlannedServer => ({
     ...server,
     status: byId.get(server.id) ?? null,

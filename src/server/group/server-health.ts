@@ -32,6 +32,9 @@ export interface ServerMember {
   status: "alive" | "leaving" | "left" | "failed";
   version: string;
   meta: UserMap;
+  /** See `ServerHealth`. */
+  readReplica: boolean;
+  outdated: boolean;
 }
 
 export interface AutopilotHost {
@@ -52,6 +55,7 @@ export interface AutopilotHost {
 }
 
 const NO_META: UserMap = Object.freeze(userMap<string>()) as UserMap;
+const NO_MEMBER = { version: "", meta: NO_META, readReplica: false, outdated: false };
 
 /** Checks server health periodically and keeps the latest result. */
 export class HealthMonitor {
@@ -187,7 +191,8 @@ export class HealthMonitor {
     const diverged = this.#host.diverged(id);
     const stores = own ? !this.#host.diskFull() : !this.#isStuck(id, lastIndex, now);
     const healthy = witness ? answers : this.#isHealthy(seen) && !diverged && stores;
-    const isSteady = before !== undefined && before.healthy === healthy;
+    // A read replica that restarts as an ordinary server has to prove itself like a new one.
+    const isSteady = before?.healthy === healthy && before.readReplica === seen.readReplica;
     if (!isSteady || !this.#since.has(id)) this.#since.set(id, now);
     const stableSinceMs = isSteady ? before.stableSinceMs : this.#host.wall();
     return { ...seen, healthy, diverged, stableSinceMs, stableMs: now - this.#since.get(id)! };
@@ -212,12 +217,12 @@ export class HealthMonitor {
     id: string,
     isWitness: boolean,
     answers: boolean,
-  ): Pick<ServerHealth, "name" | "memberStatus" | "version" | "meta"> {
-    if (isWitness)
-      return { name: WITNESS_NAME, memberStatus: answers ? "alive" : "failed", version: "", meta: NO_META };
+  ): Omit<ServerMember, "status"> & Pick<ServerHealth, "memberStatus"> {
+    if (isWitness) return { ...NO_MEMBER, name: WITNESS_NAME, memberStatus: answers ? "alive" : "failed" };
     const member = this.#host.member(id);
-    if (member === null) return { name: "", memberStatus: "none", version: "", meta: NO_META };
-    return { name: member.name, memberStatus: member.status, version: member.version, meta: member.meta };
+    if (member === null) return { ...NO_MEMBER, name: "", memberStatus: "none" };
+    const { status, ...rest } = member;
+    return { ...rest, memberStatus: status };
   }
 
   #isHealthy({

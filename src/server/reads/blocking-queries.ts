@@ -77,7 +77,7 @@ export class Blocking {
     });
   }
 
-  /** Fails all queries that are not stale with `not-leader`, so that the route retries them. */
+  /** Fails all queries that need a leader with `not-leader`, so that the route retries them. */
   abandon(): void {
     for (const query of this.#room.waiting) query.abandon();
   }
@@ -197,7 +197,8 @@ class BlockedQuery<A, R> implements Waiting {
   }
 
   abandon(): void {
-    if (this.#request.read.consistency === "stale") return;
+    const { consistency, needsLeader } = this.#request.read;
+    if (consistency === "stale" && needsLeader !== true) return;
     this.#end();
     this.#reject(notLeader());
   }

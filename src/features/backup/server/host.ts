@@ -18,8 +18,8 @@ export interface LeadingHost extends BackupHost {
   countFailure(): void;
 }
 
-/** The other servers that hold the store. */
-export function otherServers({ server: { raft } }: BackupHost): Peer[] {
+/** The other servers that may lead one day. A read replica needs no backup settings. */
+export function otherServers({ server: { raft, group } }: BackupHost): Peer[] {
   const others = raft.configuration.servers.filter(({ id, witness }) => id !== raft.id && witness !== true);
-  return others.map(({ id, address }) => ({ id, address }));
+  return others.filter(({ id }) => !group.isReadReplica(id)).map(({ id, address }) => ({ id, address }));
 }

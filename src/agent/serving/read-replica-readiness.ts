@@ -1,0 +1,44 @@
+// When a read replica takes a request from another agent. It is never the only choice, so it sends the caller to another
+// server instead of holding the request. `rpc/read-replica-list.ts` is the other end.
+import { RECEIVED_HOLD_MS } from "../../rpc/before-catch-up.ts";
+import { notCaughtUp } from "../../rpc/errors.ts";
+import type { CallServer } from "../../rpc/serve-forwarded.ts";
+import type { Server } from "../../server/server.ts";
+import { OperationalError } from "../../types/error.ts";
+
+/** A store lags if it still lacks an entry that was known to be committed this long ago. */
+const LAG_MS = 1000;
+/** It also lags if it lacks this many committed entries, which shows without waiting. */
+const LAG_ENTRIES = 4096;
+
+const notFollowing = (): OperationalError =>
+  new OperationalError("unreachable", "No cluster leader: this read replica is cut off or lags");
+
+/** See `CallServer.ready`. @param now monotonic milliseconds */
+export function replicaReadiness(server: Server, now: () => number): CallServer["ready"] {
+  const { reads } = server;
+  const { catchUp } = reads;
+  let dueIndex = 0;
+  let dueAtMs = 0;
+  const lags = (): boolean => {
+    const { appliedIndex, raft } = server;
+    if (appliedIndex >= dueIndex) {
+      dueIndex = raft.knownCommit;
+      dueAtMs = now() + LAG_MS;
+    }
+    return now() > dueAtMs || raft.knownCommit - appliedIndex > LAG_ENTRIES;
+  };
+  const untilCaughtUp = async (): Promise<void> => {
+    await catchUp.until(RECEIVED_HOLD_MS);
+    if (!catchUp.isDone) throw notCaughtUp();
+  };
+  const untilCurrent = async (): Promise<void> => {
+    if (!(await reads.isCurrent("default"))) throw notFollowing();
+  };
+  return (onlyIf) => {
+    // Older agents and other datacenters take it for an ordinary server, though it may still wait to join.
+    if (onlyIf === undefined) return catchUp.isDone ? undefined : untilCaughtUp();
+    if (!catchUp.isDone || server.leader === null || lags()) throw notFollowing();
+    return onlyIf === "current" ? untilCurrent() : undefined;
+  };
+}

@@ -1,0 +1,105 @@
+// The read replicas that a client agent asks first. It sticks to one, chosen at random, so agents spread over them. One
+// that fails or refuses gets a rest, and the read goes on to the next one or to a voter without a pause.
+//
+// Reads and writes now go to different servers. So after any other server has answered, the replica must first catch
+// up with the leader ("current"). A stale read there then shows this agent's own writes, and never goes back.
+import type { Timer, Timers } from "../host/timers.ts";
+import { OperationalError } from "../types/error.ts";
+import { SILENT, whileUpstream } from "./forward-in-datacenter.ts";
+import type { Freshness } from "./forward-request.ts";
+import type { Peer } from "./peer-door.ts";
+import type { ReadReplicas } from "./route-dependencies.ts";
+import { ServerList, type ServerListOptions } from "./server-list.ts";
+
+/** How long a read replica gets no reads after a failure. It must then answer a ping. */
+const REST_MS = 2000;
+
+/** The read replicas of one client agent. */
+export class ReadReplicaList implements ReadReplicas {
+  readonly #timers: Timers;
+  readonly #ping: ServerListOptions["ping"];
+  /** It keeps the order, and ends the calls to a replica that has stalled or left. */
+  readonly #list: ServerList;
+  readonly #resting = new Map<string, Timer>();
+  #lastId = "";
+  /** Counts answers from other servers than the last replica, and how many of them that replica is known to cover. */
+  #answers = 0;
+  #covered = -1;
+  #isStopped = false;
+
+  constructor({ timers, random, ping }: ServerListOptions) {
+    this.#timers = timers;
+    this.#ping = ping;
+    this.#list = new ServerList({ timers, random, ping });
+  }
+
+  start(): void {
+    this.#list.start();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#list.stop();
+    for (const timer of this.#resting.values()) this.#timers.cancel(timer);
+  }
+
+  /** Takes all live servers. */
+  update(servers: readonly Peer[]): void {
+    this.#list.update(servers.filter(({ isReadReplica }) => isReadReplica === true));
+  }
+
+  get isAny(): boolean {
+    return this.#list.peers.some(({ id }) => !this.#resting.has(id));
+  }
+
+  async read<T>(ask: (peer: Peer, onlyIf: Freshness) => Promise<T>, otherwise: () => Promise<T>): Promise<T> {
+    // A rest may end during a slow read, so each is asked only once.
+    const tried = new Set<string>();
+    for (;;) {
+      const peer = this.#list.peers.find(({ id }) => !this.#resting.has(id) && !tried.has(id));
+      if (peer === undefined) return await otherwise();
+      tried.add(peer.id);
+      try {
+        return await this.#readAt(peer, ask);
+      } catch (error) {
+        if (!(error instanceof OperationalError)) throw error;
+        if (!SILENT.has(error.code) && error.code !== "no-leader" && error.code !== "not-leader") throw error;
+        this.#list.failed(peer);
+        if (!this.#resting.has(peer.id)) this.#rest(peer.id);
+      }
+    }
+  }
+
+  bypassed(reply: Promise<unknown>): void {
+    if (this.#list.peers.length === 0) return;
+    const count = (): void => void (this.#answers += 1);
+    reply.then(count, count);
+  }
+
+  async #readAt<T>(peer: Peer, ask: (peer: Peer, onlyIf: Freshness) => Promise<T>): Promise<T> {
+    if (peer.id !== this.#lastId) this.#answers += 1;
+    this.#lastId = peer.id;
+    const answers = this.#answers;
+    const reply = ask(peer, answers === this.#covered ? "following" : "current");
+    const answer = await whileUpstream({ timers: this.#timers, upstream: this.#list }, peer, false, reply);
+    if (peer.id === this.#lastId) this.#covered = Math.max(this.#covered, answers);
+    else this.#answers += 1;
+    return answer;
+  }
+
+  #rest(id: string): void {
+    if (this.#isStopped) return;
+    const wake = (): void => {
+      const peer = this.#list.peers.find((each) => each.id === id);
+      if (peer === undefined) return void this.#resting.delete(id);
+      this.#ping(peer).then(
+        () => {
+          this.#list.answered(peer);
+          this.#resting.delete(id);
+        },
+        () => this.#rest(id),
+      );
+    };
+    this.#resting.set(id, this.#timers.after(REST_MS, wake));
+  }
+}
