@@ -62,6 +62,10 @@ export function Cluster() {
   const health = useHealth();
   const { ACLs, Sleeps, Datacenter } = agent.value!;
   const servers = (health.value?.Servers ?? []).toSorted((a, b) => byName(a.Name, b.Name));
+  // The health does not tell a read replica from a server that waits for its vote.
+  const members = useRead("members", () => get<Member[]>("agent/members"));
+  const isReadReplica = (id: string): boolean =>
+    (members.value ?? []).some(({ Tags }) => Tags.id === id && Tags.read_replica === "1");
   const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
   return (
     <div class="pane">
@@ -94,7 +98,8 @@ export function Cluster() {
                 },
                 {
                   title: "Role",
-                  cell: ({ Leader, Voter }) => (Leader ? <b>leader</b> : Voter ? "voter" : "non-voter"),
+                  cell: ({ ID, Leader, Voter }) =>
+                    Leader ? <b>leader</b> : Voter ? "voter" : isReadReplica(ID) ? "read replica" : "non-voter",
                 },
                 {
                   title: "Log",
@@ -119,13 +124,12 @@ export function Cluster() {
       )}
       <Datacenters />
       {/* An agent knows only the members of its own datacenter. */}
-      {Datacenter === datacenter.value && <Members />}
+      {Datacenter === datacenter.value && <Members members={members} />}
     </div>
   );
 }
 
-function Members() {
-  const members = useRead("members", () => get<Member[]>("agent/members"));
+function Members({ members }: { members: Reading<Member[]> }) {
   const rows = (members.value ?? []).toSorted((a, b) => b.Status - a.Status || byName(a.Name, b.Name));
   const rule = readRule("node_prefix");
   return (
@@ -153,7 +157,11 @@ function Members() {
                 </>
               ),
             },
-            { title: "Role", cell: ({ Tags }) => (Tags.role === "consul" ? "server" : "client") },
+            {
+              title: "Role",
+              cell: ({ Tags }) =>
+                Tags.role !== "consul" ? "client" : Tags.read_replica === "1" ? "read replica" : "server",
+            },
             { title: "State", class: "dim", cell: (row) => MEMBER_STATES[row.Status] },
             { title: "Address", class: "wide", cell: ({ Addr }) => <Copy text={Addr} /> },
             {

@@ -196,8 +196,6 @@ test("an empty config file of any format sets nothing", () => {
 });
 
 const enterprise: readonly [string, string][] = [
-  ['{"read_replica": true}', "read_replica"],
-  ['{"non_voting_server": false}', "non_voting_server"],
   ['{"partition": "p"}', "partition"],
   ['{"license_path": "x"}', "license_path"],
   ['{"reporting": {"license": {"enabled": true}}}', "reporting"],

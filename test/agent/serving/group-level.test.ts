@@ -7,7 +7,7 @@ import type { Server } from "../../../src/server/server.ts";
 interface Fake {
   leading: boolean;
   state: { level: number };
-  group: { recovery: { isReadmitting: boolean } };
+  group: { recovery: { isReadmitting: boolean }; isReadReplica(id: string): boolean };
   raft: { id: string; configuration: { servers: { id: string; witness?: true }[] } };
   write(command: { level: number }): Promise<unknown>;
 }
@@ -17,7 +17,7 @@ function leaderOf(...ids: string[]): { level: GroupLevel; server: Fake } {
   const server: Fake = {
     leading: true,
     state: { level: 1 },
-    group: { recovery: { isReadmitting: false } },
+    group: { recovery: { isReadmitting: false }, isReadReplica: (id) => id === "replica" },
     raft: { id: "a", configuration: { servers: ids.map((id) => ({ id })) } },
     write: async (command) => (server.state.level = command.level),
   };
@@ -36,6 +36,16 @@ test("the cluster's level rises after every server has twice reported that it su
   assert.equal(server.state.level, 1, "another life");
   await level.heard(round({ b: says(2, "b2"), c: says(2, "c1") }));
   assert.equal(server.state.level, 2);
+});
+
+test("a silent read replica does not hold the level back, but one that answers with an older version does", async () => {
+  const silent = leaderOf("a", "b", "replica");
+  const old = leaderOf("a", "b", "replica");
+  for (let i = 0; i < 2; i += 1) {
+    await silent.level.heard(round({ b: says(2, "b1") }));
+    await old.level.heard(round({ b: says(2, "b1"), replica: says(1, "r1") }));
+  }
+  assert.deepEqual([silent.server.state.level, old.server.state.level], [2, 1]);
 });
 
 test("the cluster's level does not rise on a follower, or while a server is down or on an older version", async () => {

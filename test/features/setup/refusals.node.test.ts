@@ -69,6 +69,17 @@ test("setup: the first server and joining machines refuse invalid invitations", 
     await embedded(own, flags);
   });
 
+  await t.test("-read-replica needs an invitation for a server", async (t) => {
+    const [client, replica] = [await Machine.create(t, "c2", "bun"), await Machine.create(t, "r1", "bun")];
+    assert.match((await client.init(undefined, "-read-replica")).err, /-read-replica needs -join/);
+    const joined = await client.init(await s1.invite(token), "-read-replica");
+    assert.match(joined.err + joined.out, /-read-replica had no effect[^]*as client agent c2/);
+    assert.match((await replica.init(await s1.invite(token, "-server"), "-read-replica")).out, /as read replica r1/);
+    replica.start();
+    const listed = async () => (await replica.api("GET", "operator/autopilot/state", token)).json?.ReadReplicas;
+    await replica.until("it is in the group", listed);
+  });
+
   await t.test("an invitation is accepted at each of its limits, and refused beyond them", async () => {
     const create = (terms: object) => s1.api("PUT", "operator/invitation", token, terms);
     const limits: [inside: object, past: object, said: RegExp][] = [

@@ -15,6 +15,8 @@ function server(id: string, more: Partial<ServerHealth> = {}): ServerHealth {
     meta: {},
     voter: true,
     witness: id === "w",
+    readReplica: id.startsWith("r"),
+    outdated: id === "old",
     leader: id === "a",
     lastContactMs: 0,
     lastTerm: 1,
@@ -31,11 +33,26 @@ const of = (...servers: ServerHealth[]): GroupHealth => ({ servers, healthy: tru
 const failed = (id: string, more: Partial<ServerHealth> = {}): ServerHealth =>
   server(id, { memberStatus: "failed", healthy: false, ...more });
 const left = (id: string): ServerHealth => server(id, { memberStatus: "left", healthy: false });
+const sick = (id: string): ServerHealth => server(id, { healthy: false });
+const replica = (id: string): ServerHealth => server(id, { voter: false });
 
 type Row = [name: string, health: GroupHealth, settings: Partial<CareSettings>, wanted: string];
 const rows: readonly Row[] = [
   ["all servers are healthy", of(server("a"), server("b"), server("c")), {}, ""],
   ["a non-voter is stable", of(server("a"), server("b", { voter: false })), {}, "promote b"],
+  ["a read replica is stable", of(server("a"), replica("r")), {}, ""],
+  ["a read replica has failed", of(server("a"), failed("r", { voter: false })), {}, "remove r"],
+  ["a read replica votes", of(server("a"), server("b"), server("r")), {}, "demote r"],
+  ["a read replica leads", of(server("b"), server("r", { leader: true })), {}, "demote r"],
+  ["two read replicas vote", of(server("b"), server("r1", { leader: true }), server("r2")), {}, "demote r2"],
+  ["a read replica is the only voter", of(server("r", { leader: true })), {}, ""],
+  ["only read replicas vote", of(server("r1", { leader: true }), server("r2"), server("r3")), {}, ""],
+  ["read replicas vote with a witness", of(server("r1", { leader: true }), server("r2"), server("w")), {}, ""],
+  ["the quorum needs a read replica", of(server("a"), sick("b"), server("r")), {}, ""],
+  ["MinQuorum needs a read replica", of(server("a"), server("b"), server("r")), { minQuorum: 3 }, ""],
+  ["a read replica votes with an outdated server", of(server("a"), server("old"), server("r")), {}, ""],
+  ["a read replica votes, and a server waits", of(server("a"), server("r"), replica("b")), {}, "promote b"],
+  ["a pair has a witness and a read replica", of(server("a"), server("b"), server("w"), replica("r")), {}, ""],
   ["a non-voter is not yet stable", of(server("a"), server("b", { voter: false, stableMs: 9999 })), {}, ""],
   ["a non-voter is unhealthy", of(server("a"), server("b", { voter: false, healthy: false })), {}, ""],
   [

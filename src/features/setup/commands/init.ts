@@ -51,12 +51,16 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
       placeholder: "invitation",
       usage: 'Joins with an invitation: "-" reads it from standard input, and "@FILE" from a file.',
     },
+    { name: "read-replica", type: "bool", usage: "Joins as a read replica. It needs an invitation for a server." },
   ],
   async run(call) {
     const { flags, io } = call;
     if (io.installer === undefined) throw new CliError("init needs Node, Bun or Deno");
     if (flags.has("join") && flags.has("datacenter"))
       throw new UsageError("-datacenter cannot be used with -join: the invitation names it");
+    const isReadReplica = flags.bool("read-replica");
+    if (isReadReplica && !flags.has("join"))
+      throw new UsageError("-read-replica needs -join: a read replica cannot found a datacenter");
     if (!flags.has("join") && io.env[INVITATION_VARIABLE] !== undefined)
       throw new CliError(
         `${INVITATION_VARIABLE} is set, but without -join, init founds a new datacenter. To join, run ` +
@@ -69,13 +73,17 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     const given = PORTS.filter((name) => flags.has(`${name}-port`));
     const ports = Object.fromEntries(given.map((name) => [name.replace("-", "_"), flags.number(`${name}-port`)]));
     const { AGENT_FILE, initialize } = await import("../init/initialize.ts");
-    const { isServer, datacenter, caFile } = await initialize({ config, ports, configDir, invitation }, host, io);
+    const machine = await initialize({ config, ports, configDir, invitation, isReadReplica }, host, io);
+    const { isServer, datacenter, caFile } = machine;
+    const role = machine.isReadReplica === true ? "read replica" : isServer ? "server" : "client agent";
+    if (isReadReplica && machine.isReadReplica !== true)
+      call.warn("-read-replica had no effect: the invitation is not for a further server of this datacenter.");
 
     const token = `${config.dataDir}/${FILES.managementToken}`;
     if (invitation === null) {
       call.print(`Wrote ${configDir}/${AGENT_FILE} and the keys of datacenter ${datacenter}.`);
       call.print(`The management token is in ${token}. Keep a copy elsewhere.`);
-    } else call.print(`Joined ${datacenter} as ${isServer ? "server" : "client agent"} ${config.nodeName}.`);
+    } else call.print(`Joined ${datacenter} as ${role} ${config.nodeName}.`);
     const isPackaged = configDir === CONFIG_DIR && config.dataDir === DATA_DIR;
     const start = `proconsul agent -config-dir=${forShell(configDir)}`;
     call.print(`Start the agent:\n  ${isPackaged ? "systemctl enable --now proconsul" : start}`);

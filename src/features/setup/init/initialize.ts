@@ -22,7 +22,7 @@ const PUBLIC = 0o644;
 const KEY_BYTES = 32;
 
 /** What to set up. */
-export interface InitRequest extends Pick<Machine, "config" | "ports" | "followsAddress"> {
+export interface InitRequest extends Pick<Machine, "config" | "ports" | "followsAddress" | "isReadReplica"> {
   /** An absolute path, like `config.dataDir`. */
   readonly configDir: string;
   /** Null founds a new datacenter. */
@@ -80,6 +80,8 @@ export async function initialize(
   const machine: Machine = {
     ...first,
     isServer: server !== null,
+    // Only the answer tells what the invitation was for.
+    isReadReplica: request.isReadReplica === true && server !== null && !isFounder,
     datacenter: welcome.datacenter,
     primaryDatacenter,
     ...(isFounder ? { joinWan: members } : { join: members }),

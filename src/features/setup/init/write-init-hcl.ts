@@ -17,6 +17,7 @@ export interface Machine {
   readonly ports: Readonly<Record<string, number>>;
   /** Leaves the addresses to each start, because a container gets new ones. */
   readonly followsAddress?: boolean;
+  readonly isReadReplica?: boolean;
   readonly caFile: string;
   readonly isServer: boolean;
   readonly datacenter: string;
@@ -35,6 +36,7 @@ export function agentFile(machine: Machine): string {
     domain: domain === config.domain ? undefined : domain,
     node_name: config.nodeName,
     server: isServer,
+    read_replica: machine.isReadReplica === true ? true : undefined,
     data_dir: config.dataDir,
     ...(machine.followsAddress !== true && { bind_addr: config.bindAddress, advertise_addr: config.advertiseAddress }),
     retry_join: join.length === 0 ? undefined : join,
