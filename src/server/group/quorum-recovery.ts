@@ -35,6 +35,8 @@ interface Record {
   dropped: readonly Server[];
   /** Survivors that still have to be added back. */
   readmit: readonly Server[];
+  /** Where this server's log ended when it took over. */
+  end?: Pick<RecoveryStatus, "lastIndex" | "lastTerm">;
 }
 
 const NOTHING: Record = { droppedAt: "", droppedBy: "", dropped: [], readmit: [] };
@@ -238,7 +240,8 @@ export class Recovery {
       throw new OperationalError("conflict", "the log has grown since the plan was made: review the new plan");
     // Stop refusing any server that is being added back.
     const kept = this.#record.dropped.filter((gone) => !followers.some((other) => other.id === gone.id));
-    await this.#keep({ ...this.#record, dropped: merged(kept, dropped), readmit: followers });
+    const end = { lastIndex, lastTerm: raft.lastTerm };
+    await this.#keep({ ...this.#record, dropped: merged(kept, dropped), readmit: followers, end });
     log("warn", "recovering the group: this server continues alone and will add the other survivors back", {
       lastIndex,
       survivors: followers.map((follower) => follower.address).join(),
@@ -302,6 +305,7 @@ export class Recovery {
       const known = raft.configuration.servers.find((other) => other.id === id);
       if (!this.#guarded.has(id)) {
         try {
+          if (known === undefined && (await this.#dropIfAhead(server))) continue;
           await this.#send({ id, address }, { type: "follow", dropped: this.#record.dropped });
         } catch {
           continue;
@@ -311,6 +315,22 @@ export class Recovery {
       if (known === undefined) await this.#host.change({ kind: "add", id, address });
       await this.#keep({ ...this.#record, readmit: this.#record.readmit.filter((other) => other.id !== id) });
     }
+  }
+
+  /**
+   * The only voter in peers.json leads without asking the non-voters. A read replica among them may have applied
+   * entries that this log lacks, and cannot take them back. @throws OperationalError if it does not answer.
+   */
+  async #dropIfAhead(server: Server): Promise<boolean> {
+    const { end } = this.#record;
+    if (server.voter || end === undefined) return false;
+    const { id, address } = server;
+    const { lastTerm, knownCommit } = (await this.#send({ id, address }, { type: "status" })) as RecoveryStatus;
+    if (lastTerm <= end.lastTerm && knownCommit <= end.lastIndex) return false;
+    this.#host.log("warn", "a non-voter has a newer log than the recovered one, so it is left out", { id, address });
+    const readmit = this.#record.readmit.filter((other) => other.id !== id);
+    await this.#keep({ ...this.#record, dropped: merged(this.#record.dropped, [server]), readmit });
+    return true;
   }
 
   #tell(peer: Peer): void {

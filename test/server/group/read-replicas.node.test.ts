@@ -1,6 +1,7 @@
 // Read replicas as members of the group. test/rpc/read-replica-list.node.test.ts has the client agents' side.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { utf8 } from "../../../src/util/bytes.ts";
 import { decode, queryPacket } from "../../dns/ask.ts";
 import type { Node } from "../cluster.ts";
 import { ReplicaCluster } from "./read-replicas.ts";
@@ -146,3 +147,26 @@ for (const isAhead of [false, true])
     await cluster.untilGroup([survivor], [replica]);
     assert.equal(await cluster.text(survivor, "kv/a?raw"), "1");
   });
+
+test("peers.json leaves a non-voter out that has applied more than the only voter", async (t) => {
+  const cluster = new ReplicaCluster(t);
+  const { voters, replicas, leader } = await cluster.begin(3, 2);
+  const [survivor, other] = voters.filter((node) => node !== leader) as [Node, Node];
+  const [ahead, behind] = replicas as [Node, Node];
+  cluster.cut([survivor, behind]);
+  for (let i = 0; i < 5; i += 1) await cluster.put(leader, "a", "1");
+  await cluster.advance(50);
+  for (const node of [leader, other, survivor]) await node.crash();
+  cluster.heal();
+  const peers = [survivor, ...replicas].map((node) => ({
+    id: node.id,
+    address: node.address,
+    non_voter: node !== survivor,
+  }));
+  await survivor.raftFiles.write("peers.json", utf8(JSON.stringify(peers)));
+  ahead.mayStop = true;
+  await survivor.restart();
+  await cluster.untilGroup([survivor], [behind]);
+  await cluster.until(() => ahead.stoppedWith !== null, "it stops");
+  assert.match(ahead.logs.map(({ fields }) => String(fields?.["error"])).join(), /was left out of its group/);
+});
