@@ -29,6 +29,7 @@ const USAGE = `npm run sim -- [options]
   --acl               ACLs are on, and tokens and policies keep changing
   --backup            the servers back up to a faulty storage, and are rebuilt from it
   --wide              long lists are read during writes, in tiny turns and pages
+  --read-replicas     one to three more servers are read replicas, and servers change their roles
   --setup             init and invitations set the machines up, and certificates are renewed
   --seconds S         how long faults happen in each run
   --ops N             operations a second
@@ -69,6 +70,7 @@ const { values: flags } = parseArgs({
     acl: { type: "boolean" },
     backup: { type: "boolean" },
     wide: { type: "boolean" },
+    "read-replicas": { type: "boolean" },
     setup: { type: "boolean" },
     seconds: { type: "string" },
     ops: { type: "string" },
@@ -207,6 +209,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.acl === true) wishes.acl = true;
   if (flags.backup === true) wishes.backup = true;
   if (flags.wide === true) wishes.wide = true;
+  if (flags["read-replicas"] === true) wishes.readReplicas = true;
   if (flags.setup === true) wishes.setup = true;
   if (seconds !== undefined) wishes.chaosMs = seconds * SECOND_MS;
   if (ops !== undefined) wishes.opsPerSecond = ops;

@@ -42,6 +42,8 @@ export class Operator {
     const { witness } = this.#world;
     const agents = voters.map(({ id }) => (id === witness?.id ? witness : this.#world.agentOf(id)));
     if (!agents.every((agent) => agent !== undefined && agent.up && !agent.departing)) return false;
+    // Autopilot is about to take that vote away.
+    if (agents.some((agent) => agent?.isReadReplica)) return false;
     const whole = agents.filter((agent) => agent !== undefined && !agent.disk.isLost && !agent.retired).length;
     return this.isIdle && this.#isSettled && whole - 1 > voters.length / 2;
   }
@@ -73,12 +75,13 @@ export class Operator {
 
   /**
    * Upgrades servers that were outside the group when its level rose. As the leader's log says, they cannot rejoin
-   * otherwise.
+   * otherwise. Read replicas need the upgrade of all servers too, which they get when the faults end.
    */
   #upgrade(): void {
     const world = this.#world;
-    if (world.scenario.upgradeTo === undefined || world.level === 1) return;
-    if (!world.fired.has("level-rise")) world.fire("level-rise");
+    const isForReplicas = world.isHealing && world.scenario.readReplicas !== undefined;
+    if (world.scenario.upgradeTo === undefined || (world.level === 1 && !isForReplicas)) return;
+    if (world.level > 1 && !world.fired.has("level-rise")) world.fire("level-rise");
     for (const agent of world.servers) {
       if (!agent.isReleased) continue;
       world.trace(`the operator upgrades ${agent.name}`);
@@ -113,7 +116,7 @@ export class Operator {
       this.#leaving.delete(agent);
       world.remove(agent);
       if (!task.replaced) return;
-      const fresh = world.add("server");
+      const fresh = world.addServer(agent.isReadReplica);
       world.trace(`${fresh.name} takes the place of ${agent.name}`);
       world.start(fresh);
     });

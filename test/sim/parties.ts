@@ -8,12 +8,19 @@ import type { Parties } from "./simulate.ts";
 import { createSuite } from "./suite.ts";
 import type { World } from "./world.ts";
 import { Access } from "./check/access.ts";
+import { ReadReplicas } from "./check/read-replicas.ts";
 import { Past } from "./workload/past.ts";
 import { Tokens } from "./workload/tokens.ts";
 import { WideReads } from "./workload/wide.ts";
 
 /** Creates fresh clients and checkers for a run. */
-export function parties(
+export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
+  const usual = usualParties(scenario, worlds);
+  if (scenario.readReplicas === undefined) return usual;
+  return { ...usual, checkers: [...usual.checkers, ...worlds.map((world) => new ReadReplicas(world))] };
+}
+
+function usualParties(
   { opsPerSecond, workloads, faults, upgradeTo, acl, backup, turnRows }: Scenario,
   worlds: readonly World[],
 ): Parties {

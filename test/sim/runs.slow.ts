@@ -31,6 +31,10 @@ test("simulator: long lists that are sent in tiny pages are consistent with the 
   await passes(makeScenario(1, faultKinds, { wide: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
+test("simulator: read replicas never vote, and every server ends in its role", async () => {
+  await passes(makeScenario(1, faultKinds, { readReplicas: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
+});
+
 for (const name of readdirSync(SCENARIOS).filter((file) => file.endsWith(".json")))
   test(`simulator: scenario ${name} passes all checks`, async () => {
     await passes(JSON.parse(readFileSync(new URL(name, SCENARIOS), "utf8")) as Scenario);

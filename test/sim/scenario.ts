@@ -51,6 +51,8 @@ export interface Scenario {
   servers: number;
   /** Adds a witness to a group of two servers. */
   witness?: true;
+  /** Further servers per datacenter, which start as read replicas. */
+  readReplicas?: number;
   /** Agents start on version 0.1.0, and are upgraded to code that supports up to this level. */
   upgradeTo?: number;
   /** Absent: ACLs are off. */
@@ -77,6 +79,8 @@ export interface ScenarioWishes {
   datacenters?: number;
   /** Two servers and a witness. */
   witness?: true;
+  /** There are read replicas. */
+  readReplicas?: true;
   /** Agents are upgraded from version 0.1.0. */
   upgrade?: true;
   /** ACLs are on. */
@@ -106,6 +110,8 @@ export interface Rhythm {
   readonly lastsMs: readonly [number, number];
   /** It affects the links between datacenters. */
   readonly isFar?: boolean;
+  /** It needs read replicas. */
+  readonly isReadReplica?: boolean;
   /** It affects a witness. */
   readonly isWitness?: boolean;
   /** It affects the backup storage. */
@@ -129,6 +135,7 @@ const SERVERS = [3, 3, 3, 5];
 const CLIENTS = [0, 0, 1, 2];
 /** For runs that are about forwarded requests too. */
 const SOME_CLIENTS = [1, 2];
+const READ_REPLICAS = [1, 1, 2, 3];
 const TURN_ROWS = [2, 4, 16];
 /** Client agents per datacenter in a federation. There are fewer, because it already has many servers. */
 const FAR_CLIENTS = [0, 0, 0, 0, 0, 1, 1, 2];
@@ -165,10 +172,12 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     throw new Error("--backup cannot be combined with --datacenters, --upgrade or --acl");
   if (wishes.wide === true && (datacenters > 1 || wishes.upgrade === true || wishes.backup === true))
     throw new Error("--wide cannot be combined with --datacenters, --upgrade or --backup");
-  const { witness, upgrade, acl, backup, wide, setup } = wishes;
-  if (setup === true && (datacenters > 1 || (witness ?? upgrade ?? acl ?? backup ?? wide) === true))
-    throw new Error("--setup cannot be combined with --datacenters, --witness, --upgrade, --acl, --backup or --wide");
-  const clients = (acl ?? wide ?? setup) === true ? SOME_CLIENTS : CLIENTS;
+  const { witness, upgrade, acl, backup, wide, setup, readReplicas } = wishes;
+  if (setup === true && (datacenters > 1 || (witness ?? upgrade ?? acl ?? backup ?? wide ?? readReplicas) === true))
+    throw new Error(
+      "--setup cannot be combined with --datacenters, --witness, --upgrade, --acl, --backup, --wide or --read-replicas",
+    );
+  const clients = (acl ?? wide ?? setup ?? readReplicas) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
     const own = streams.of(`schedule ${rhythm.name}`);
@@ -177,8 +186,11 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     if (rhythm.isWitness === true && wishes.witness !== true) return [];
     if (rhythm.isBackup === true && wishes.backup !== true) return [];
     if (rhythm.isSetup === true && setup !== true) return [];
+    if (rhythm.isReadReplica === true && readReplicas !== true) return [];
     const isUpgrade = wishes.upgrade === true && rhythm.name === UPGRADE.name;
-    const isOn = chance(own, rhythm.isBackup === true ? 0.5 : rhythm.isSetup === true ? 0.7 : share) || isUpgrade;
+    const isOn =
+      chance(own, (rhythm.isBackup ?? rhythm.isReadReplica) === true ? 0.5 : rhythm.isSetup === true ? 0.7 : share) ||
+      isUpgrade;
     if (wishes.kinds === undefined ? !isOn : !wishes.kinds.includes(rhythm.name)) return [];
     if (wishes.without?.includes(rhythm.name) === true) return [];
     const scheduled = schedule(isUpgrade ? { ...rhythm, ...UPGRADE } : rhythm, own, pace, chaosMs);
@@ -195,6 +207,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     ...(setup === true ? { setup } : {}),
+    ...(readReplicas === true ? { readReplicas: pick(streams.of("read replicas"), READ_REPLICAS) } : {}),
     ...(wishes.wide === true ? { turnRows: pick(streams.of("turns"), TURN_ROWS) } : {}),
     servers: wishes.witness === true ? 2 : (wishes.servers ?? (federation === null ? servers : SERVERS[0]!)),
     clients: wishes.clients ?? pick(streams.of("clients"), federation === null ? clients : FAR_CLIENTS),

@@ -86,6 +86,8 @@ export class SimAgent implements SeamNode {
   retired = false;
   /** Runs version 0.1.0 from its next start. */
   isReleased = false;
+  /** Has `read_replica` from its next start. */
+  isReadReplica = false;
   /** It is leaving gracefully. */
   departing = false;
   readonly #options: SimAgentOptions;

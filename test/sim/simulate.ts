@@ -5,6 +5,7 @@ import { RAFT_DEFAULTS } from "../../src/raft/options.ts";
 import { LEVELS } from "../../src/version.ts";
 import { federationProblem } from "./check/federation.ts";
 import { membersProblem } from "./check/members.ts";
+import { hasRoles } from "./check/read-replicas.ts";
 import { type Resolving, servicesProblem } from "./check/services.ts";
 import { rest, whenRested } from "./event-queue.ts";
 import type { EndFault, FaultKind } from "./faults/fault-kind.ts";
@@ -358,7 +359,7 @@ class Run {
 
   /** True if all of the group's servers are running and caught up, and the operator is idle. */
   #agree(world: World): boolean {
-    if (!world.operator.isIdle) return false;
+    if (!world.operator.isIdle || (this.#scenario.readReplicas !== undefined && !hasRoles(world))) return false;
     const servers = world.group.servers.filter(({ witness }) => witness !== true);
     // A pair of servers must have its witness back.
     const isPair = world.witness !== null && servers.length === 2;

@@ -264,6 +264,7 @@ export class World implements Sim {
 
   /** True if the agent can run version 0.1.0. The level cannot rise while another server still runs it. */
   mayGoBack(agent: SimAgent): boolean {
+    if (agent.isReadReplica) return false;
     if (this.scenario.upgradeTo === 1) return true;
     return this.level === 1 && this.servers.some((other) => other !== agent && other.isReleased && !other.retired);
   }
@@ -275,6 +276,11 @@ export class World implements Sim {
   /** Makes a machine with an empty disk. */
   add(kind: "server" | "client"): SimAgent {
     return this.admit(this.make(kind));
+  }
+
+  /** Makes a server with an empty disk. */
+  addServer(isReadReplica: boolean): SimAgent {
+    return this.admit(Object.assign(this.make("server"), { isReadReplica }));
   }
 
   admit(agent: SimAgent): SimAgent {
@@ -350,6 +356,7 @@ export class World implements Sim {
     const start = (node: SimAgent, given: Configuration | null): void =>
       this.setup === null ? node.start(given) : this.start(node);
     for (const node of this.nodes) start(node, joining ? null : group);
+    for (let i = 0; i < (this.scenario.readReplicas ?? 0); i += 1) start(this.addServer(true), null);
     this.witness?.start(null);
     for (let i = 0; i < this.scenario.clients; i += 1) start(this.add("client"), null);
     this.operator.begin();
@@ -421,7 +428,8 @@ export class World implements Sim {
         ...this.raftChanges,
       },
       autopilot: { ...this.#base.autopilot, serverStabilizationTimeMs: STABILIZATION_MS },
-      bootstrapExpect: settings.joining && this.#founders.has(agent) ? servers : 0,
+      readReplica: agent.isReadReplica,
+      bootstrapExpect: settings.joining && (this.#founders.has(agent) || agent.isReadReplica) ? servers : 0,
       witness: this.witness === null ? null : { address: this.witness.address, token: "" },
       gossipLan: stretched({ ...gossipLan, advertiseAddress: agent.host }, gossipStretch),
       retryJoin: {

@@ -125,7 +125,10 @@ export class Disasters {
     if (this.#ruins === null) return;
     const { storage, replayed: wanted, committed } = this.#ruins;
     const backup = { ...old.scenario.backup!, snapshotEveryMs: 4000, keepMs: 0, graceMs: 0 };
-    const world = new World({ ...old.scenario, seed: ~old.scenario.seed >>> 0, clients: 0, backup }, false);
+    const world = new World(
+      { ...old.scenario, seed: ~old.scenario.seed >>> 0, clients: 0, readReplicas: 0, backup },
+      false,
+    );
     // Later than any old clock has jumped.
     world.events.now = old.now + 365 * 86_400_000;
     const { contents } = world.bucket;

@@ -25,4 +25,6 @@ export interface Bug {
   readonly backup?: true;
   /** It shows only on machines that `init` set up. */
   readonly setup?: true;
+  /** It shows only with read replicas. */
+  readonly readReplicas?: true;
 }

@@ -64,7 +64,7 @@ let simulatedMs = 0;
 let found: Hunt | null = null;
 let seed = Number(flags.from);
 for (let round = 1; found === null && hasTime(); round += 1) {
-  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && (bug?.backup ?? bug?.setup) !== true)
+  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && (bug?.backup ?? bug?.setup ?? bug?.readReplicas) !== true)
     await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
     const scenario = makeScenario(seed, faultKinds, {
@@ -75,6 +75,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.acl === true ? { acl: true } : {}),
       ...(bug?.backup === true ? { backup: true } : {}),
       ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),
+      ...(bug?.readReplicas === true ? { readReplicas: true } : {}),
       ...(flags.kinds === undefined ? {} : { kinds: flags.kinds.split(",") }),
     });
     scenario.chaosMs /= PRESSED;

@@ -6,6 +6,7 @@ import type { Bug } from "./bug.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
+import { READ_REPLICA_BUGS } from "./read-replica-bugs.ts";
 import { SERVER_BUGS } from "./server-bugs.ts";
 import { SETUP_BUGS } from "./setup-bugs.ts";
 import { START_BUGS } from "./start-bugs.ts";
@@ -20,6 +21,7 @@ export const BUGS: readonly Bug[] = [
   ...BACKUP_BUGS,
   ...JOURNAL_BUGS,
   ...SETUP_BUGS,
+  ...READ_REPLICA_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

@@ -6,11 +6,11 @@ import { between } from "../streams.ts";
 import type { World } from "../world.ts";
 import { type EndFault, type FaultKind, victim } from "./fault-kind.ts";
 
-/** A running voter whose disk may be lost. */
+/** A running voter or read replica whose disk may be lost. */
 function spare(world: World, random: Random): SimAgent | null {
   const agent = victim(world, random);
   if (agent === null || agent.retired || !world.operator.maySpare) return null;
-  return world.group.servers.some(({ id, voter }) => voter && id === agent.id) ? agent : null;
+  return world.group.servers.some(({ id, voter }) => (voter || agent.isReadReplica) && id === agent.id) ? agent : null;
 }
 
 /** Damages a snapshot of a running server, and restarts it. */

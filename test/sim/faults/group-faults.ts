@@ -2,11 +2,15 @@
 // they need a snapshot.
 import { CLIENT_HOST } from "../network.ts";
 import { ask } from "../operator.ts";
+import type { SimAgent } from "../sim-agent.ts";
 import { pick } from "../streams.ts";
+import type { World } from "../world.ts";
 import { type FaultKind, victim } from "./fault-kind.ts";
 
 /** The maximum group size. */
 const SERVERS_MAX = 7;
+
+const ordinary = ({ servers }: World): SimAgent[] => servers.filter(({ isReadReplica }) => !isReadReplica);
 
 export const groupFaults: readonly FaultKind[] = [
   {
@@ -15,7 +19,7 @@ export const groupFaults: readonly FaultKind[] = [
     everyMs: 40_000,
     lastsMs: [1, 1],
     begin(world) {
-      if (world.servers.length >= Math.min(SERVERS_MAX, world.scenario.servers + 2)) return null;
+      if (ordinary(world).length >= Math.min(SERVERS_MAX, world.scenario.servers + 2)) return null;
       world.fire("member-add");
       const fresh = world.add("server");
       world.trace(`${fresh.name} joins`);
@@ -48,6 +52,23 @@ export const groupFaults: readonly FaultKind[] = [
       if (agent === null || agent.retired || !world.operator.maySpare) return null;
       world.fire("member-replace");
       world.operator.replace(agent);
+      return null;
+    },
+  },
+  {
+    name: "role-change",
+    what: "a server restarts as a read replica, or a read replica as an ordinary server",
+    isReadReplica: true,
+    everyMs: 20_000,
+    lastsMs: [50, 4000],
+    begin(world, random, { forMs }) {
+      const agent = victim(world, random);
+      if (agent === null || agent.retired || agent.isReleased || agent.departing || agent.disk.isLost) return null;
+      if (!world.operator.isIdle || (!agent.isReadReplica && ordinary(world).length <= 2)) return null;
+      world.fire("role-change");
+      world.crash(agent, forMs);
+      agent.isReadReplica = !agent.isReadReplica;
+      world.trace(`${agent.name} becomes ${agent.isReadReplica ? "a read replica" : "an ordinary server"}`);
       return null;
     },
   },

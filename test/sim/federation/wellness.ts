@@ -30,9 +30,9 @@ export class Wellness implements Checker {
 function isWell({ operator, servers, group }: World): boolean {
   if (!operator.isIdle || group.servers.length !== servers.length) return false;
   let leaders = 0;
-  for (const { server, retired, departing, frozen, id, disk } of servers) {
+  for (const { server, retired, departing, frozen, id, disk, isReadReplica } of servers) {
     if (raftOf(server) === null || retired || departing || frozen || disk.isLost) return false;
-    if (!group.servers.some((member) => member.id === id && member.voter)) return false;
+    if (!group.servers.some((member) => member.id === id && member.voter !== isReadReplica)) return false;
     if (server!.leading && server!.readable) leaders += 1;
   }
   return leaders === 1;
