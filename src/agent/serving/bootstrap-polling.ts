@@ -363,7 +363,7 @@ export class BootstrapDirectory {
       for (const { hello } of this.#known.values()) {
         const { id } = hello.member;
         const known = configured.get(id);
-        if (server.group.recovery.isDropped(id)) continue;
+        if (group.recovery.isDropped(id) || group.recovery.isUnchecked(id)) continue;
         if (known === undefined && spokenLevels(hello.levels).max < level.needed) this.#turnAway(hello);
         else if (known === undefined && isReadReplica(hello.member) && group.hasOutdatedVoter)
           this.#turnAway(hello, OUTDATED);

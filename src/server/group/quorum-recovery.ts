@@ -297,15 +297,21 @@ export class Recovery {
     return this.#record.readmit.length > 0;
   }
 
+  /** True for a non-voter whose log has not been compared yet. Nothing else may add it to the group. */
+  isUnchecked(id: string): boolean {
+    return this.#record.readmit.some((server) => server.id === id && !server.voter);
+  }
+
   /** Tells each survivor to refuse the dropped servers, then adds it back. Autopilot promotes it later. */
   async #readmit(): Promise<void> {
     const { raft } = this.#host.server;
     for (const server of this.#record.readmit) {
-      const { id, address } = server;
+      const { id } = server;
+      const address = (server.voter ? null : this.#host.addressOf(id)) ?? server.address;
       const known = raft.configuration.servers.find((other) => other.id === id);
       if (!this.#guarded.has(id)) {
         try {
-          if (known === undefined && (await this.#dropIfAhead(server))) continue;
+          if (known === undefined && (await this.#dropIfAhead({ ...server, address }))) continue;
           await this.#send({ id, address }, { type: "follow", dropped: this.#record.dropped });
         } catch {
           continue;
