@@ -1,5 +1,5 @@
-// When a read replica takes a request from another agent. It is never the only choice, so it sends the caller to another
-// server instead of holding the request. `rpc/read-replica-list.ts` is the other end.
+// When a read replica takes a request from another agent. It is never the only choice, so it sends the caller to
+// another server instead of holding the request. `rpc/read-replica-list.ts` is the other end.
 import { RECEIVED_HOLD_MS } from "../../rpc/before-catch-up.ts";
 import { notCaughtUp } from "../../rpc/errors.ts";
 import type { CallServer } from "../../rpc/serve-forwarded.ts";
