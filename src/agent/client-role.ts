@@ -43,7 +43,6 @@ export class ClientRole implements Role {
 
   async open(): Promise<void> {
     this.upstream.start();
-    this.#readReplicas.start();
   }
 
   stop(): void {

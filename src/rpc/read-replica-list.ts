@@ -25,16 +25,13 @@ export class ReadReplicaList implements ReadReplicas {
   /** Counts answers from other servers than the last replica, and how many of them that replica is known to cover. */
   #answers = 0;
   #covered = -1;
+  #isShuffled = false;
   #isStopped = false;
 
   constructor({ timers, random, ping }: ServerListOptions) {
     this.#timers = timers;
     this.#ping = ping;
     this.#list = new ServerList({ timers, random, ping });
-  }
-
-  start(): void {
-    this.#list.start();
   }
 
   stop(): void {
@@ -46,6 +43,10 @@ export class ReadReplicaList implements ReadReplicas {
   /** Takes all live servers. */
   update(servers: readonly Peer[]): void {
     this.#list.update(servers.filter(({ isReadReplica }) => isReadReplica === true));
+    // Most datacenters have none, and need no timer.
+    if (this.#isShuffled || this.#isStopped || this.#list.peers.length === 0) return;
+    this.#isShuffled = true;
+    this.#list.start();
   }
 
   get isAny(): boolean {

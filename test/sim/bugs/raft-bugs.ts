@@ -257,8 +257,8 @@ export const RAFT_BUGS: readonly Bug[] = [
       // Autopilot promotes only healthy servers, so remove that guard too.
       {
         file: "src/server/group/autopilot.ts",
-        find: "!voter && healthy && stableMs >= settings.stabilizationMs,",
-        replace: "!voter && stableMs >= 0,",
+        find: "!readReplica && healthy && stableMs >= settings.stabilizationMs,",
+        replace: "!readReplica && stableMs >= 0,",
       },
     ],
   },
