@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { lonelyAdvice } from "../../src/config/start-advice.ts";
+import { lonelyAdvice } from "../../src/config/start-hints-and-warnings.ts";
 import { built, warningsOf } from "./build.ts";
 
 const BASE = ["-data-dir=/d", "-bind=10.0.0.1"];

@@ -362,7 +362,8 @@ class Run {
     if (!world.operator.isIdle || (this.#scenario.readReplicas !== undefined && !hasRoles(world))) return false;
     const servers = world.group.servers.filter(({ witness }) => witness !== true);
     // A pair of servers must have its witness back.
-    const isPair = world.witness !== null && servers.length === 2;
+    const ordinary = servers.filter(({ id }) => world.agentOf(id)?.isReadReplica !== true);
+    const isPair = world.witness !== null && ordinary.length === 2;
     if (isPair && !world.group.servers.some(({ witness, voter }) => witness === true && voter)) return false;
     const applied = servers.map(({ id }) => world.agentOf(id)?.server?.appliedIndex);
     if (applied.some((index) => index === undefined || index !== applied[0])) return false;
