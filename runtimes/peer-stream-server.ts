@@ -8,7 +8,7 @@ export const STREAM_PATH = "/rpc/1/stream";
 /** The content type of both bodies. */
 export const STREAM_TYPE = "application/x-proconsul-frames";
 
-/** Callers send a heartbeat every second. After this much silence, the caller is presumed gone. */
+/** Callers send a heartbeat every three seconds or more often. After this much silence, the caller is presumed gone. */
 const SILENCE_MS = 15_000;
 /** Limit on calls in flight on one stream. */
 const CALLS_MAX = 65_536;

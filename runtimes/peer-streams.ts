@@ -29,10 +29,12 @@ export type OpenPeerStream = (address: string, events: StreamEvents) => Promise<
 const RAFT_PREFIX = "/raft/";
 const RPC_PREFIX = "/rpc/";
 const SNAPSHOT_SUFFIX = "/snapshot";
-const BEAT_MS = 1000;
-/** A stream is considered dead if heartbeats get no response for this long. */
+/** Every client agent has a stream, so its heartbeats are much of what it costs an idle server. */
+const BEAT_MS = 3000;
+/** A stream is considered dead if nothing arrives for this long, which means three heartbeats without a response. */
 const SILENCE_MS = 10_000;
 /** Shorter for Raft, which loses nothing by reconnecting. */
+const RAFT_BEAT_MS = 1000;
 const RAFT_SILENCE_MS = 3500;
 /** A stream without calls is closed after this long. */
 const IDLE_MS = 60_000;
@@ -147,7 +149,7 @@ class Stream {
         this.#failures = 0;
         this.#usedMs = performance.now();
         stream.hold(false);
-        this.#beats = setInterval(() => this.#beat(), BEAT_MS);
+        this.#beats = setInterval(() => this.#beat(), this.#isRaft ? RAFT_BEAT_MS : BEAT_MS);
         this.#beats.unref();
       },
       () => {
