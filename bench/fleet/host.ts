@@ -102,6 +102,10 @@ function observe({ agent }: RunningAgent): void {
 const orders = {
   async start(all: object[]): Promise<void> {
     await Promise.all(all.map(startOne));
+    // A server loads code while it starts, when nobody depends on it yet.
+    if (agents[0]?.agent.config.server !== true) return;
+    tick = { atMs: performance.now(), cpuMs: totalMs(process.threadCpuUsage()) };
+    [sample.stallMs, sample.stallCpuMs] = [0, 0];
   },
 
   /** Registers a service through the HTTP API of every `step`-th agent. */
