@@ -5,7 +5,7 @@ import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../state/catalog.ts";
-import { OperationalError } from "../../types/error.ts";
+import { type ErrorCode, OperationalError } from "../../types/error.ts";
 import type { HealthCheck } from "../../types/records.ts";
 import type { Random } from "../../util/random.ts";
 import type { Logger } from "../telemetry/logger.ts";
@@ -54,6 +54,9 @@ export interface AntiEntropyOptions {
 /** The outcome of a request. "refused": a retry would be refused too. "failed": no server carried it out. */
 type Sent = "ok" | "refused" | "failed";
 
+/** These errors mean that a server died or stalled. Another one usually answers at once. */
+const UNANSWERED: ReadonlySet<ErrorCode> = new Set(["outcome-unknown", "unreachable", "timeout"]);
+
 /** How long a leaving agent waits for the sync in progress. */
 const LEAVE_WAIT_MS = 1000;
 
@@ -67,6 +70,8 @@ export class AntiEntropy {
   #nodeInSync = false;
   /** Incremented whenever the node information changes. */
   #nodeVersion = 0;
+  /** An early retry has been asked for since the last sync that worked. */
+  #hasHurried = false;
 
   constructor(options: AntiEntropyOptions) {
     this.#options = options;
@@ -147,11 +152,19 @@ export class AntiEntropy {
         // The agent's token is invalid. Services and checks with their own tokens must still be synced.
         sent = "refused";
         this.#host.dispatch({ type: "changed" });
-      }
+      } else this.#hurry(error);
       this.#options.logger.error("failed to sync remote state", { error });
     }
     if (full) this.#measure();
+    if (sent !== "failed") this.#hasHurried = false;
     this.#host.dispatch({ type: "done", ok: sent === "ok", refused: sent === "refused" });
+  }
+
+  /** Retries an unanswered request as soon as after a new server. Only once, because the servers may be overloaded. */
+  #hurry({ code }: OperationalError): void {
+    if (this.#hasHurried || !UNANSWERED.has(code)) return;
+    this.#hasHurried = true;
+    this.serverUp();
   }
 
   /** Reads the catalog and marks which entries are in sync and which must be removed. */
@@ -205,6 +218,7 @@ export class AntiEntropy {
       if (!blocked) {
         const doing = isRemoval ? `Deregistering ${what.toLowerCase()}` : `Syncing ${what.toLowerCase()}`;
         logger.warn(`${doing} failed.`, { ...fields, error });
+        this.#hurry(error);
         return error.code === "refused" ? "refused" : "failed";
       }
       const which = key.kind === "node" ? "update" : isRemoval ? "deregistration" : "registration";

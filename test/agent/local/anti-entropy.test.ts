@@ -464,3 +464,25 @@ test("the catalog converges on the agent's state after random faults end", async
     assert.equal(world.local.removedServices.size + world.local.removedChecks.size, 0);
   }
 });
+
+for (const code of ["outcome-unknown", "unreachable", "timeout"] as const)
+  test(`a change that fails with ${code} is sent again within 3 seconds, but only once so soon`, async () => {
+    const world = await new World().started();
+    const fail = (): never => {
+      throw new OperationalError(code, "no reply");
+    };
+    // The second round shows that a sync that works earns the early retry again.
+    for (const Name of ["web", "db"]) {
+      world.catalog.taken();
+      world.catalog.fault = fail;
+      world.local.addService(service({ Name }));
+      await settle();
+      await world.time.advance(3000);
+      assert.deepEqual(world.catalog.taken(), [`+ ${Name}`, "services?"]);
+      world.catalog.fault = () => {};
+      await world.time.advance(11_000);
+      assert.deepEqual(world.catalog.taken(), []);
+      await world.time.advance(20_000);
+      world.agrees();
+    }
+  });
