@@ -1,4 +1,5 @@
 // Hands what the gossip pools hear to the parts of the agent that need it.
+import type { PacedCalls } from "../host/paced-calls.ts";
 import { poolNodes } from "../server/leader/reconcile.ts";
 import type { TokenResolver } from "./acl/resolver.ts";
 import { type Events, USER_EVENT } from "./recent-user-events.ts";
@@ -19,6 +20,7 @@ interface ListeningAgent extends PooledAgent {
   readonly role: Role;
   readonly keyring: Keyring;
   readonly events: Events;
+  readonly gossipCalls: PacedCalls;
   stopped(exitCode: number): void;
   failed(error: unknown): void;
 }
@@ -55,7 +57,7 @@ export function joinedPools(agent: ListeningAgent, ways: PoolConstructors | null
 
 /** Answers a call on the path of a gossip pool or the keyring. Returns null for any other path. */
 export function answerGossip(
-  { keyring, lan: { gossip }, role: { wan } }: ListeningAgent,
+  { keyring, lan: { gossip }, role: { wan, server }, gossipCalls }: ListeningAgent,
   path: string,
   bytes: Uint8Array,
   from: string,
@@ -63,6 +65,7 @@ export function answerGossip(
 ): Promise<Uint8Array> | null {
   const answer = keyring.answer(path, bytes, isSealed);
   if (answer !== null) return answer;
-  if (path === gossip?.path) return gossip.handle(from, bytes);
+  if (path === gossip?.path)
+    return server === null ? gossip.handle(from, bytes) : gossipCalls.run(() => gossip.handle(from, bytes));
   return path === wan?.path ? wan.handle(from, bytes) : null;
 }
