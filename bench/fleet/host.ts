@@ -30,6 +30,8 @@ export interface View {
 }
 
 const TICK_MS = 20;
+/** If all started in one turn of the event loop, the first ones' calls would time out before the turn ends. */
+const STARTING_MAX = 40;
 const code = process.argv[2] as string;
 const load = (path: string): Promise<unknown> => import(join(code, path));
 const instances = (await load("runtimes/node/agent-instance.ts")) as { AgentInstance: typeof AgentInstance };
@@ -101,7 +103,11 @@ function observe({ agent }: RunningAgent): void {
 
 const orders = {
   async start(all: object[]): Promise<void> {
-    await Promise.all(all.map(startOne));
+    const queue = all.values();
+    const startSome = async (): Promise<void> => {
+      for (const settings of queue) await startOne(settings);
+    };
+    await Promise.all(Array.from({ length: STARTING_MAX }, startSome));
     // A server loads code while it starts, when nobody depends on it yet.
     if (agents[0]?.agent.config.server !== true) return;
     tick = { atMs: performance.now(), cpuMs: totalMs(process.threadCpuUsage()) };
@@ -113,7 +119,9 @@ const orders = {
     const init = { method: "PUT", headers: { "X-Consul-Token": token }, body: JSON.stringify(service) };
     const put = async ({ agent }: RunningAgent): Promise<void> => {
       const reply = await fetch(`http://${agent.config.bindAddress}:8500/v1/agent/service/register`, init);
-      if (!reply.ok) throw new Error(`a registration got ${reply.status}: ${await reply.text()}`);
+      const text = await reply.text();
+      // The benchmark goes on, and reports the instance as missing.
+      if (!reply.ok) console.error(`a registration got ${reply.status}: ${text}`);
     };
     await Promise.all(agents.filter((_, at) => at % step === 0).map(put));
   },

@@ -1,7 +1,7 @@
 // Benchmarks a fleet of real client agents against three durable servers, with ACLs and a gossip key: its first start,
 // its idle cost, the death of the leader, and restarts of all servers and all agents. It needs Linux, and uses the
 // default ports on addresses in 127.0.0.0/8, so give it a network of its own:
-//   unshare -rn sh -c 'ip link set lo up; node bench/fleet/main.ts --agents 1000 --slowdown 20'
+//   unshare -rn sh -c 'ip link set lo up; node bench/fleet/main.ts --agents 1000 --gossip-ms 30000 --probe-ms 30000'
 // --code runs the agents of another checkout, and --only picks events. --log names a file for the agents' warnings, and
 // --profile a folder for V8 profiles.
 import { once } from "node:events";
@@ -20,8 +20,9 @@ const { values: flags } = parseArgs({
   options: {
     agents: { type: "string", default: "100" },
     "per-process": { type: "string", default: "250" },
-    slowdown: { type: "string", default: "1" },
-    "check-interval": { type: "string", default: "15s" },
+    "gossip-ms": { type: "string", default: "200" },
+"probe-ms": { type: "string", default: "1000" },
+    "check-interval": { type: "string", default: "30s" },
     "idle-seconds": { type: "string", default: "30" },
     "patience-seconds": { type: "string", default: "120" },
     only: { type: "string", default: "idle,leader,servers,agents" },
@@ -35,7 +36,8 @@ const count = (name: Exclude<keyof typeof flags, "profile">): number => {
   if (!/^[1-9]\d*$/.test(flags[name])) throw new Error(`--${name} must be a positive whole number`);
   return Number(flags[name]);
 };
-const [agents, perProcess, slowdown] = [count("agents"), count("per-process"), count("slowdown")];
+const [agents, perProcess] = [count("agents"), count("per-process")];
+const [gossipMs, probeMs] = [count("gossip-ms"), count("probe-ms")];
 const [idleMs, patienceMs] = [count("idle-seconds") * 1000, count("patience-seconds") * 1000];
 const only = flags.only.split(",");
 const unknown = only.find((name) => !["start", "idle", "leader", "servers", "agents"].includes(name));
@@ -68,7 +70,8 @@ const checked = `127.0.0.1:${(application.address() as AddressInfo).port}`;
 const shared = {
   serverDir,
   clientDir,
-  slowdown,
+  gossipMs,
+  probeMs,
   checked,
   checkInterval: flags["check-interval"],
 };
@@ -110,7 +113,9 @@ async function killServer(at: number): Promise<void> {
 
 async function startClients(tag: string): Promise<void> {
   const settings = (group: number[]): object[] => group.map((at) => fleet.clientSettings(shared, at, tag));
+  const sinceMs = performance.now();
   await Promise.all(clients.map((host, at) => host.ask("start", settings(groups[at] as number[]))));
+  show("until all run, s", ((performance.now() - sinceMs) / 1000).toFixed(1));
 }
 
 /** The leader's view, or null if no server leads. */
@@ -234,7 +239,7 @@ async function showServerMemory(): Promise<void> {
 
 const idle = (ms: number) => (): Promise<string[]> => sleep(ms, []);
 
-console.log(`${agents} agents in ${groups.length} processes; gossip's intervals are ${slowdown} times the defaults`);
+console.log(`${agents} agents in ${groups.length} processes; gossip every ${gossipMs} ms, a probe every ${probeMs} ms`);
 await Promise.all((await loadServers()).map(startServer));
 await leader();
 await createTokens();

@@ -5,8 +5,8 @@ import { join } from "node:path";
 export interface Shared {
   serverDir: string;
   clientDir: string;
-  /** The factor by which gossip's intervals are longer than the defaults. */
-  slowdown: number;
+  gossipMs: number;
+  probeMs: number;
   checkInterval: string;
   /** The address that every check connects to. */
   checked: string;
@@ -35,7 +35,7 @@ const clientAddress = (at: number): string =>
 export const serviceNames = (at: number): string[] =>
   Array.from({ length: SERVICES }, (_, each) => `app-${Math.floor(at / INSTANCES_OF_A_SERVICE)}-${each}`);
 
-function common({ slowdown }: Shared, address: string, tokens: object): object {
+function common({ gossipMs, probeMs }: Shared, address: string, tokens: object): object {
   return {
     bind_addr: address,
     client_addr: address,
@@ -44,9 +44,9 @@ function common({ slowdown }: Shared, address: string, tokens: object): object {
     acl: { enabled: true, default_policy: "deny", tokens },
     retry_join: Array.from({ length: SERVERS }, (_, at) => serverAddress(at)),
     gossip_lan: {
-      gossip_interval: `${200 * slowdown}ms`,
-      probe_interval: `${1000 * slowdown}ms`,
-      probe_timeout: `${500 * slowdown}ms`,
+      gossip_interval: `${gossipMs}ms`,
+      probe_interval: `${probeMs}ms`,
+      probe_timeout: `${probeMs / 2}ms`,
     },
   };
 }
