@@ -1,5 +1,5 @@
 // Spreads a burst of costly calls over turns of the event loop. When a fleet starts, every agent asks every server for
-// the whole pool. Answered in one turn, those calls would hold up Raft's heartbeats for longer than an election timeout.
+// the whole pool. Answered in one turn, those calls could hold up Raft's heartbeats and cause an election.
 import type { Timers } from "./timers.ts";
 
 /** After this much work, the other calls wait for the next turn. */
