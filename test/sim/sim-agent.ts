@@ -262,19 +262,27 @@ export class SimAgent implements SeamNode {
     this.#calls.add(call);
     this.run(this.life, () => {
       void this.#handle(method, target, body).then((reply) => {
-        if (this.#calls.delete(call)) answer(reply);
+        if (!this.#calls.delete(call)) return;
+        if (reply === null) call.broken();
+        else answer(reply);
       });
     });
   }
 
-  async #handle(method: string, target: string, body: string | undefined): Promise<SimReply> {
+  /** Null if the reply broke off, as a long list does when one of its pages is lost. */
+  async #handle(method: string, target: string, body: string | undefined): Promise<SimReply | null> {
     const running = this.running as RunningAgent;
     const token = running.agent.config.acl.enabled ? MANAGEMENT_TOKEN : null;
     const reply = await running.handle(new SimRequest(method, target, body, token));
     const headers = new Map<string, string>();
     for (let at = 0; at < reply.headers.length; at += 2)
       headers.set((reply.headers[at] as string).toLowerCase(), reply.headers[at + 1] as string);
-    return { status: reply.status, headers, body: await textOf(reply) };
+    try {
+      return { status: reply.status, headers, body: await textOf(reply) };
+    } catch (error) {
+      if (error instanceof OperationalError) return null;
+      throw error;
+    }
   }
 
   /** Answers a DNS message, over TCP; null when it does not. */
