@@ -1,7 +1,7 @@
 // Benchmarks a fleet of real client agents against three durable servers, with ACLs and a gossip key: its first start,
 // its idle cost, the death of the leader, and restarts of all servers and all agents. It needs Linux, and uses the
 // default ports on addresses in 127.0.0.0/8, so give it a network of its own:
-//   unshare -rn sh -c 'ip link set lo up; node bench/fleet/main.ts --agents 100'
+//   unshare -rn sh -c 'ip link set lo up; node bench/fleet/main.ts --agents 500 --gossip-ms 30000 --probe-ms 30000'
 // --code runs the agents of another checkout, and --only picks events. --log names a file for the agents' warnings, and
 // --profile a folder for V8 profiles.
 import { once } from "node:events";
@@ -19,7 +19,7 @@ import * as fleet from "./settings.ts";
 const { values: flags } = parseArgs({
   options: {
     agents: { type: "string", default: "100" },
-    "per-process": { type: "string", default: "250" },
+    "per-process": { type: "string", default: "125" },
     "gossip-ms": { type: "string", default: "200" },
     "probe-ms": { type: "string", default: "1000" },
     "check-interval": { type: "string", default: "30s" },
