@@ -1,5 +1,5 @@
 // Runs a large pool of gossip machines on the virtual network, with an agent's timings, tags and admission rules.
-//   node --max-old-space-size=7500 bench/gossip/virtual.ts [--members 5000] [--seed 1] [--seconds 60] [scenario …]
+//   node --max-old-space-size=7500 bench/gossip/virtual.ts [--members 1000] [--seed 1] [--seconds 60] [scenario …]
 // The scenarios are idle, dead, loss, restart, rack, partition and start. They share one pool, except for the start.
 //
 // Times are virtual, and the network has no limit on bandwidth. Bytes are what a member sends: every message of one
@@ -18,7 +18,7 @@ import { ENVELOPE_BYTES, fleetRecord } from "./fleet.ts";
 const { values: flags, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    members: { type: "string", default: "5000" },
+    members: { type: "string", default: "1000" },
     seed: { type: "string", default: "1" },
     seconds: { type: "string", default: "60" },
   },
