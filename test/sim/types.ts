@@ -29,6 +29,8 @@ export interface SimNode {
   readonly witness?: Omit<Raft, "step"> | null;
   /** True if it forwards requests to another datacenter, where any server may answer. */
   readonly isFar?: boolean;
+  /** True if it runs a released version. */
+  readonly isReleased?: boolean;
 }
 
 /** A machine as seen by the checkers that inspect its disk and its outgoing messages. */

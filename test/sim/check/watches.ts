@@ -1,5 +1,6 @@
 // The seven rules for blocking queries:
 // (1) A query's index never decreases within one run of a server, nor across servers for default and consistent reads.
+//     The exception is an empty prefix at a released version, which has the lower index of its own last change.
 // (2) The index is at least 1.
 // (3) The answer is exactly the state at its index.
 // (4) A server wakes its waiting queries as soon as it applies a change.
@@ -24,6 +25,7 @@ const LATE_MS = 4000;
  * row.
  */
 const EARLY_MAX = 8;
+const PREFIX = "kv prefix watch/";
 
 const kv = (prefix: string, isPrefix: boolean): Followed => ({
   concerns: (change) => change.table === "kv" && (isPrefix ? change.key.startsWith(prefix) : change.key === prefix),
@@ -64,6 +66,8 @@ interface Asked {
   dueMs: number | null;
   /** True if this server answers the query from its own store, without forwarding it. */
   readonly isOwn: boolean;
+  /** True if a server of a released version may answer. */
+  readonly mayBeReleased: boolean;
 }
 
 interface Answered {
@@ -93,7 +97,7 @@ export class Watches implements Checker {
     this.#reference = reference;
     reference.follow("kv watch/a", kv("watch/a", false));
     reference.follow("kv watch/b", kv("watch/b", false));
-    reference.follow("kv prefix watch/", kv("watch/", true));
+    reference.follow(PREFIX, kv("watch/", true));
     reference.follow("service web", service("web"));
   }
 
@@ -111,6 +115,7 @@ export class Watches implements Checker {
       floor: isStale ? (this.#shownBy(node.server).get(question) ?? 0) : (this.#current.get(question) ?? 0),
       dueMs: null,
       isOwn: isStale && index > 0,
+      mayBeReleased: (node.server === null ? sim.nodes : [node]).some(({ isReleased }) => isReleased === true),
     };
     // Other queries are checked only when they are answered.
     if (asked.isOwn && asked.server !== null) {
@@ -185,7 +190,9 @@ export class Watches implements Checker {
         `${what}: ${this.#reference.nextChange(question, index)} was committed before it was asked`,
       );
     const isSameLife = server !== null && node.server === server;
-    if (index < floor && (isSameLife || !isStale)) sim.fail("index goes back", `${what}: ${floor} was shown before`);
+    const isExempt = asked.mayBeReleased && !isStale && question === PREFIX && digest === "";
+    if (index < floor && !isExempt && (isSameLife || !isStale))
+      sim.fail("index goes back", `${what}: ${floor} was shown before`);
     if (!isStale) this.#current.set(question, Math.max(index, this.#current.get(question) ?? 0));
     else if (isSameLife) this.#shownBy(server).set(question, Math.max(index, this.#shownBy(server).get(question) ?? 0));
     if (asked.index > 0) this.#judgeWait(sim, asked, index, atMs, isSameLife, what);
