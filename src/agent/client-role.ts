@@ -4,7 +4,6 @@ import { PING_PATH } from "../rpc/forward-request.ts";
 import type { Peer, PeerClient } from "../rpc/peer-door.ts";
 import { ReadReplicaList } from "../rpc/read-replica-list.ts";
 import { ServerList } from "../rpc/server-list.ts";
-import type { Random } from "../util/random.ts";
 import { ClientCluster, type ClusteredAgent } from "./pool/client-cluster-id.ts";
 import { serverTags } from "./pool/member-tags.ts";
 import type { Role } from "./role.ts";
@@ -13,7 +12,6 @@ const PING_TIMEOUT_MS = 1000;
 
 /** The parts of the agent that the role uses. */
 export interface ClientAgent extends ClusteredAgent {
-  readonly random: Random;
   readonly network: { readonly client: PeerClient };
   readonly local: { serverUp(): void };
 }

@@ -3,18 +3,20 @@
 // id is cleared when all known agents refuse this one, or after two minutes without a server.
 import type { MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
+import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import { CLUSTER_TAG, ClusterId } from "./cluster-id.ts";
 import { serversOfBefore } from "./known-servers.ts";
 import type { LanPools } from "./choose-lan-pool.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { memberTags, serverTags } from "./member-tags.ts";
-import { ServerSeeker } from "./rejoin-without-server.ts";
+import { clientPauseMs, ServerSeeker } from "./rejoin-without-server.ts";
 
 /** The parts of the agent that `ClientCluster` uses. */
 export interface ClusteredAgent extends AgentBasics {
   readonly log: Logger;
   readonly lan: LanPools;
+  readonly random: Random;
 }
 
 const ALONE_MS = 120_000;
@@ -41,6 +43,7 @@ export class ClientCluster {
       isFound,
       seek: () => lan.seek([...serversOfBefore(lan.serverMembers), ...config.retryJoin.addresses]),
       turnedAway: () => this.#forget("all known agents refuse it"),
+      pauseMs: () => clientPauseMs(lan.size, agent.random),
     });
   }
 

@@ -2,6 +2,7 @@
 // a long partition each side considers the other dead, and gossip retries only one dead member every 30 seconds. Agents
 // started during a partition may also finish `retry_join` without learning of the other side.
 import type { Timer, Timers } from "../../host/timers.ts";
+import type { Random } from "../../util/random.ts";
 import type { JoinResult } from "./retry-join.ts";
 
 /** Dependencies of `ServerSeeker`. */
@@ -13,9 +14,22 @@ export interface ServerSeekerOptions {
   seek(): Promise<Pick<JoinResult, "contacted" | "failures">>;
   /** Called when every address replied but refused this agent. */
   turnedAway(): void;
+  /** The time until the next search. The default is the shortest. */
+  pauseMs?(): number;
 }
 
-const INTERVAL_MS = 3000;
+const PAUSE_MS_MIN = 3000;
+const PAUSE_MS_MAX = 60_000;
+const PAUSE_MS_PER_MEMBER = 10;
+
+/**
+ * The pause of a client agent. A join carries the whole state, and all agents lose their servers together, so a large
+ * pool spreads its joins. Gossip tells the others once one has succeeded.
+ */
+export function clientPauseMs(members: number, random: Random): number {
+  const longestMs = Math.min(PAUSE_MS_MAX, members * PAUSE_MS_PER_MEMBER);
+  return longestMs <= PAUSE_MS_MIN ? PAUSE_MS_MIN : PAUSE_MS_MIN + random.below(longestMs - PAUSE_MS_MIN);
+}
 
 /** Searches from a call to `lost` until a server is found. */
 export class ServerSeeker {
@@ -31,7 +45,7 @@ export class ServerSeeker {
   /** Starts searching, because the needed server may be missing. */
   lost(): void {
     if (this.#stopped || this.#isSeeking || this.#timer?.pending === true) return;
-    this.#timer = this.#options.timers.after(INTERVAL_MS, () => void this.#seek());
+    this.#timer = this.#options.timers.after(this.#options.pauseMs?.() ?? PAUSE_MS_MIN, () => void this.#seek());
   }
 
   stop(): void {

@@ -1,7 +1,9 @@
 // Agents that find other agents automatically.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { clientPauseMs } from "../../../src/agent/pool/rejoin-without-server.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { Random } from "../../../src/util/random.ts";
 import { startTestAgent } from "../../support/agent.ts";
 
 test("a server whose retry_join name resolved only to itself finds servers that appear later", async () => {
@@ -25,4 +27,13 @@ test("a server whose retry_join name resolved only to itself finds servers that 
   await agent.advance(10_000);
   assert.deepEqual([...called], ["10.0.0.2:8301"]);
   await agent.stop();
+});
+
+test("5,000 client agents without a server spread their joins, and a small pool does not wait longer", () => {
+  const random = new Random(1);
+  assert.equal(clientPauseMs(300, random), 3000);
+  const seconds = Array.from({ length: 5000 }, () => Math.floor(clientPauseMs(5000, random) / 1000));
+  assert.deepEqual([Math.min(...seconds), Math.max(...seconds)], [3, 49]);
+  for (const joins of Map.groupBy(seconds, (second) => second).values()) assert.ok(joins.length < 150);
+  assert.ok(clientPauseMs(1_000_000, random) < 60_000);
 });
