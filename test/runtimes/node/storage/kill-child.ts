@@ -5,6 +5,17 @@ import { openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
 import { KILL_CALLS, KILL_OPTIONS } from "./kill-rounds.ts";
 import { callStore, RandomCalls, seeded } from "./log-model.ts";
 
+/** The pipe is full while the parent is busy with other tests. No further call may start meanwhile. */
+function acknowledge(call: number): void {
+  for (;;) {
+    try {
+      return void fs.writeSync(1, `${call}\n`);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EAGAIN") throw error;
+    }
+  }
+}
+
 const [dir = "", seed = "", done = ""] = process.argv.slice(2);
 const calls = new RandomCalls(Number(seed), KILL_CALLS);
 let made = 0;
@@ -21,7 +32,7 @@ for (;;) {
     last = callStore(store, calls.next());
     made += 1;
     const mine = made;
-    void Promise.resolve(last).then(() => fs.writeSync(1, `${mine}\n`));
+    void Promise.resolve(last).then(() => acknowledge(mine));
   }
   if (random(3) > 0) await last;
   else await new Promise((resolve) => setImmediate(resolve));
