@@ -54,5 +54,12 @@ JSON.parse = (text, reviver) =>
       },
   );
 
-for (const file of ["client", "discovery", "json", "kv-entry", "lock", "registration", "replica", "stream", "watch"])
-  await import(`./${file}.test.ts`);
+await import("./blocking-watch.test.ts");
+await import("./client.test.ts");
+await import("./discovery.test.ts");
+await import("./json.test.ts");
+await import("./kv-entry.test.ts");
+await import("./lock.test.ts");
+await import("./registration.test.ts");
+await import("./replica.test.ts");
+await import("./watch-stream.test.ts");
