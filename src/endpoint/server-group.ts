@@ -17,9 +17,9 @@ export interface ServerHealth {
   /** A witness votes and has the log, but has no store and is not a pool member. */
   readonly witness: boolean;
   /** It runs with `read_replica`. It may still be a voter, until autopilot can demote it. */
-  readonly readReplica: boolean;
+  readonly readReplica?: boolean;
   /** Its version does not know read replicas, so it would promote them if it led. */
-  readonly outdated: boolean;
+  readonly outdated?: boolean;
   readonly leader: boolean;
   /** Milliseconds since the leader last heard from it, or Infinity if it never has. */
   readonly lastContactMs: number;
