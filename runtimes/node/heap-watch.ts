@@ -7,6 +7,8 @@ import type { HeapUse } from "../../src/platform.ts";
 const FULL = 0.8;
 const ROOM_AGAIN = 0.7;
 const MIB = 1024 * 1024;
+/** Deno ignores this flag in NODE_OPTIONS. */
+const FLAGS_VARIABLE = "Deno" in globalThis ? "DENO_V8_FLAGS" : "NODE_OPTIONS";
 
 /** V8's limit includes 3 × 64 MiB for the young generation, but only the old generation fills up. */
 const YOUNG_BYTES = 192 * MIB;
@@ -36,7 +38,7 @@ export function heapWatch(warn: (message: string) => void, facts: () => HeapFact
     isSaid = true;
     warn(
       `The heap is nearly full: ${Math.round(used / MIB)} of ${Math.round(limit / MIB)} MiB. Everything takes much longer, and the agent may run out of memory. ` +
-        "Raise the limit, for example with NODE_OPTIONS=--max-old-space-size=4096 (MiB), or store less data",
+        `Raise the limit, for example with ${FLAGS_VARIABLE}=--max-old-space-size=4096 (MiB), or store less data`,
     );
   };
 }

@@ -125,12 +125,13 @@ export function heap({ Heap }: AgentFacts): Verdict {
   const part = partOf(Heap);
   if (part < HEAP_FULL) return [];
   const limit = Math.round(Heap.Limit / MIB);
+  const flag = `--max-old-space-size=${2 * limit}`;
   return [
     {
       Severity: part >= CRITICALLY_FULL ? "critical" : "warning",
       Problem: `The heap has used ${percent(part)} of its ${limit} MiB, which makes everything slow.`,
       Remedy: "Restart the agent with this in its environment. On Bun, give the machine more memory instead.",
-      Commands: [`export NODE_OPTIONS=--max-old-space-size=${2 * limit}`],
+      Commands: [`export NODE_OPTIONS=${flag} DENO_V8_FLAGS=${flag}`],
     },
   ];
 }
