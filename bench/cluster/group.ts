@@ -82,6 +82,8 @@ export class Group {
           performance: { raft_multiplier: 1 },
           limits: { http_max_conns_per_client: 4000 },
           disable_update_check: true,
+          // Consul would open the same port in every server.
+          ports: { grpc_tls: -1 },
         }),
       );
       const profile = isProfiled ? ["--cpu-prof", `--cpu-prof-dir=${profiles}`, `--cpu-prof-name=${side}-${at}`] : [];
