@@ -13,6 +13,7 @@ import { Watches } from "../state/topic-waiters.ts";
 import { Random, seedOf } from "../util/random.ts";
 import { AclDuties } from "./acl/acl-duties.ts";
 import { AclRequests } from "./acl/acl-requests.ts";
+import { mayRevoke } from "./acl/pending-revocations.ts";
 import { AppliedStore } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { valueOf } from "./consensus/proposal-errors.ts";
@@ -120,6 +121,11 @@ export class Server implements Authority {
 
   get appliedIndex(): number {
     return this.store.appliedIndex;
+  }
+
+  /** True if an entry that is not applied yet may take rights away. It reads all such entries. */
+  mayRevoke(): boolean {
+    return mayRevoke(this.raft, this.appliedIndex);
   }
 
   get leading(): boolean {

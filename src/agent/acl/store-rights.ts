@@ -11,7 +11,6 @@ import type { AclGrants, AclLink, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { SecretCache } from "./secret-cache.ts";
 import type { ResolvedToken, TokenRights } from "./token-rights.ts";
-import { mayRevoke } from "./rights-before-catch-up.ts";
 
 const TOKENS_MAX = 16_384;
 /** How long a request with an unknown token waits for a lagging follower. */
@@ -81,7 +80,7 @@ export class StoreRights {
     const token = state.aclTokenBySecret(secret).value;
     // Without replication, a global token in this store is a leftover that the primary may have deleted.
     if (token === null || (this.#primary !== null && !token.Local)) return null;
-    if (!this.isCaughtUp && (this.#mayRevoke ??= mayRevoke(this.#host.server))) return null;
+    if (!this.isCaughtUp && (this.#mayRevoke ??= this.#host.server.mayRevoke())) return null;
     const topics = [aclTokenTopic(token.AccessorID)];
     const rights = this.#host.compile(resolvedToken(state, token, topics));
     if (rights.isExpired) return null;

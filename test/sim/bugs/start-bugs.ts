@@ -21,7 +21,7 @@ export const START_BUGS: readonly Bug[] = [
     name: "deleted-token-returns",
     what: "a restarted server accepts a token from its snapshot, although its log revokes it",
     acl: true,
-    edits: [{ file: "src/agent/acl/store-rights.ts", find: "mayRevoke(this.#host.server)", replace: "false" }],
+    edits: [{ file: "src/agent/acl/store-rights.ts", find: "this.#host.server.mayRevoke()", replace: "false" }],
   },
   {
     name: "hold-adds-to-wait",
