@@ -33,7 +33,7 @@ test("each planted bug matches the source exactly once, and the result parses", 
 const QUICK: readonly [string, string, RegExp][] = [
   ["follower-answers-default-reads", "3", /current reads|linearizability|acknowledged writes/],
   ["session-end-forgotten", "1", /store invariants/],
-  ["backlog-skipped", "2", /backups restore what was committed|a restore gives the state asked for/],
+  ["backlog-skipped", "5", /backups restore what was committed/],
   ["past-takes-back-once", "1", /the past does not change/],
   ["repeat-spends-a-use", "1", /no use is spent twice/],
   ["read-replica-promoted", "2", /a read replica never votes or leads/],
