@@ -152,7 +152,7 @@ test("every folder of src has a place in the import order", () => {
   assert.deepEqual(strangers, []);
 });
 
-test("no import goes against the order of the folders, so the core imports no feature", () => {
+test("imports follow the order of the folders, so the core never imports a feature", () => {
   const climbing = imports.filter(({ from, to }) => {
     const [above, below] = [layerOf(from), layerOf(to)];
     return below !== null && above !== below && rankOf(below) <= rankOf(above);
@@ -163,7 +163,7 @@ test("no import goes against the order of the folders, so the core imports no fe
   );
 });
 
-test("a feature imports only the features before it in the list", () => {
+test("a feature imports only features that come earlier in the feature list", () => {
   const order = /features: .* = \[([\w\s,]*)onDemand/.exec(read("src/features/all.ts"))![1]!.match(/\w+/g)!;
   const rank = (path: string): number => order.indexOf(/^src\/features\/([\w-]+)\//.exec(path)?.[1] ?? "");
   const folders = readdirSync(join(root, "src/features")).filter((name) => !name.includes("."));
@@ -185,7 +185,7 @@ test("the core mentions no feature, except in the store, the settings, the clien
   );
 });
 
-test("no import goes against the order within src/agent, not even of a type", () => {
+test("all imports within src/agent follow that folder's import order, including type imports", () => {
   const rank = (path: string): number => AGENT_ORDER.indexOf(path.split("/")[2]!);
   const inside = imports.filter(({ from, to }) => layerOf(from) === "agent" && layerOf(to) === "agent");
   const wrong = inside.filter(({ from, to }) => rank(from) === -1 || rank(to) < rank(from));
@@ -262,11 +262,11 @@ function cyclesOf(edges: readonly Import[]): string[][] {
   return cycles;
 }
 
-test("imports of values form no cycle", () => {
+test("runtime imports contain no cycle", () => {
   assert.deepEqual(cyclesOf(imports.filter(({ typeOnly }) => !typeOnly)), []);
 });
 
-test("imports of types form few cycles, and each stays within one folder", () => {
+test("type imports contain only a few cycles, each within one folder", () => {
   const cycles = cyclesOf(imports);
   assert.deepEqual(
     cycles.filter((group) => new Set(group.map(dirname)).size > 1),
@@ -282,7 +282,7 @@ test("no file in src or runtimes is longer than 500 lines", () => {
   assert.deepEqual(long, []);
 });
 
-test("every file but a test begins with a comment that says what it is", () => {
+test("every non-test file begins with a comment that describes the file", () => {
   const others = ["test", "bench", "examples", "scripts"]
     .filter((folder) => existsSync(join(root, folder)))
     .flatMap(sourcesIn);
@@ -303,7 +303,7 @@ test("file names are kebab-case", () => {
   );
 });
 
-test("tests that start agents in separate processes run once, under Node", () => {
+test("tests that start agent processes run only under Node", () => {
   const starts = new Set(["test/system/conformance/agent-process.ts", "test/support/process.ts"]);
   const tests = sourcesIn("test");
   // A file also counts as starting agents if it imports one that does.
@@ -327,7 +327,7 @@ test("test folders mirror the sources, or are suites that test/README.md lists",
   assert.deepEqual(lost, []);
 });
 
-test("no test file has a top-level hook for each test, since files share a process", () => {
+test("no test file has a top-level beforeEach or afterEach, since files share a process", () => {
   assert.deepEqual(
     sourcesIn("test").filter((path) => /^(?:before|after)Each\(/m.test(read(path))),
     [],
@@ -335,7 +335,7 @@ test("no test file has a top-level hook for each test, since files share a proce
   );
 });
 
-test("exports have a comment", () => {
+test("every export has a comment", () => {
   const counts: Record<string, string[]> = {};
   for (const path of product) {
     const lines = read(path).split("\n");
@@ -370,7 +370,7 @@ test("comments wrap at 120 columns, like code", () => {
   );
 });
 
-test("the files that comments name exist", () => {
+test("every file named in a comment exists", () => {
   const all = [...product, ...["test", "bench", "scripts"].flatMap(sourcesIn), ...readdirSync(root)].map(
     (path) => `/${path}`,
   );
@@ -397,7 +397,7 @@ test("no two classes have the same name", () => {
   );
 });
 
-test("no file contains a path of somebody's machine or the host of a package registry", () => {
+test("no file contains a developer's local path or a package registry's host", () => {
   // Put together here, so that this file does not contain them.
   const forbidden = [
     ["/wo", "rk/"],
@@ -425,7 +425,7 @@ test("no file contains a path of somebody's machine or the host of a package reg
   assert.deepEqual(found, []);
 });
 
-test("links between documents lead somewhere", () => {
+test("every link between documents has an existing target", () => {
   const pages = [...readdirSync(root), ...filesIn("docs"), ...filesIn("src"), ...filesIn("runtimes")].filter((path) =>
     path.endsWith(".md"),
   );
@@ -438,7 +438,7 @@ test("links between documents lead somewhere", () => {
   assert.deepEqual(dead, []);
 });
 
-test("the folders of Node, Bun and Deno have the required files, and no file that Node's lacks", () => {
+test("the Bun and Deno folders have the required files, and only files that Node's folder also has", () => {
   const nodes = new Set(readdirSync(join(root, "runtimes/node")));
   for (const runtime of RUNTIMES) {
     const there = readdirSync(join(root, "runtimes", runtime));
@@ -479,12 +479,12 @@ test("the package's exports, command and build agree", () => {
     assert.ok(existsSync(join(root, path)), path);
 });
 
-test("the package's version is the one that the agent reports", () => {
+test("the agent reports the same version as package.json", () => {
   const { version } = JSON.parse(read("package.json")) as PackageFile;
   assert.equal(/VERSION = "([^"]+)"/.exec(read("src/version.ts"))?.[1], version);
 });
 
-test("each platform-neutral folder is type-checked as one", () => {
+test("each platform-neutral folder is type-checked without platform types", () => {
   const pure = [...read("src/tsconfig.pure.json").matchAll(/"(\w+)"(?=[^:]*\])/g)].map(([, name]) => name);
   const folders = [
     "types",

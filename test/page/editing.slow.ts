@@ -30,7 +30,7 @@ const fail = (Service: string, Node = "outside", Output = "down"): Promise<strin
     Check: { Name: Service, ServiceID: Service, Status: "critical", Output },
   });
 
-test("web page: concurrent edits of one key merge, and neither save nor undo overwrites the other", async () => {
+test("web page: concurrent edits of a key are merged, and never overwritten by Save or Undo", async () => {
   await put("kv/db.json?flags=18446744073709551615", database(1));
   await using visitor = await open("kv/db.json?edit");
   await using onCall = await open("kv/db.json?edit");
@@ -68,7 +68,7 @@ test("web page: concurrent edits of one key merge, and neither save nor undo ove
   assert.equal(await read("kv/db.json?raw"), database(4, "other"));
 });
 
-test("web page: a folder is moved, deleted and restored without touching its neighbour", async () => {
+test("web page: moving, deleting and restoring a folder leaves the neighbouring folder unchanged", async () => {
   await Promise.all(Array.from({ length: 70 }, (_, at) => put(`kv/test/${at}`, "x")));
   await put("kv/test2/9", "kept");
   const keys = await read("kv/?keys");
@@ -96,7 +96,7 @@ test("web page: a folder is moved, deleted and restored without touching its nei
   await restored();
 });
 
-test("web page: a configuration entry is created, and undone", async () => {
+test("web page: a user can create a config entry, and undo the creation", async () => {
   await using visitor = await open("config/service-defaults/api?edit");
   await visitor.click("button", "Create");
   await visitor.sees("Saved");
@@ -105,7 +105,7 @@ test("web page: a configuration entry is created, and undone", async () => {
   await visitor.sees("service-defaults/api deleted");
 });
 
-test("web page: Undo is not offered if another write follows at once", async () => {
+test("web page: Undo is not offered if another client overwrites the change at once", async () => {
   await using visitor = await open("config/service-defaults/raced?edit");
   await visitor.page.route(/\/v1\/config\?/, async (route) => {
     const response = await route.fetch();
@@ -117,7 +117,7 @@ test("web page: Undo is not offered if another write follows at once", async () 
   assert.equal(await visitor.page.getByRole("button", { name: "Undo" }).count(), 0);
 });
 
-test("web page: maintenance is not sent to an agent that would ignore ?node=", async () => {
+test("web page: a maintenance request is not sent to an old agent that ignores ?node=", async () => {
   await using visitor = await open("nodes/server-1");
   await visitor.click("button", "Maintenance…");
   // Version 0.1.0 lacks this route.
@@ -130,7 +130,7 @@ test("web page: maintenance is not sent to an agent that would ignore ?node=", a
   assert.doesNotMatch(await read("agent/checks"), /maintenance/);
 });
 
-test("web page: a deregistered instance is shown as gone, and its service is marked as changed", async () => {
+test("web page: deregistering an instance shows its last known state, and marks its service as changed", async () => {
   for (const ID of ["mail-1", "mail-10"]) await put("agent/service/register", { ID, Name: "mail", Port: 2525 });
   await using visitor = await open("services/mail");
   await visitor.click("link", "mail-1");
@@ -143,7 +143,7 @@ test("web page: a deregistered instance is shown as gone, and its service is mar
   await visitor.sees("0 shown");
 });
 
-test("web page: reads and writes a second datacenter", async (t) => {
+test("web page: a user can read and write in a second datacenter", async (t) => {
   const second = await startPageAgent({
     dc: "dc2",
     node: "server-2",
@@ -169,7 +169,7 @@ test("web page: reads and writes a second datacenter", async (t) => {
   await visitor.sees("Run this on server-2");
 });
 
-test("web page: stored text is escaped, secrets are hidden, and ?look is read-only", async () => {
+test("web page: stored HTML is escaped, secrets are masked, and ?look disables editing", async () => {
   const odd = "<img src=x onerror=alert(1)>?#%";
   await fail(odd, "javascript:alert(1)", odd);
   await put(`kv/odd/${encodeURIComponent(odd)}`, odd);
@@ -191,7 +191,7 @@ test("web page: stored text is escaped, secrets are hidden, and ?look is read-on
   assert.deepEqual(await visitor.page.locator(".head button").allInnerTexts(), ["Copy value"]);
 });
 
-test("web page: rows do not move while the pointer is over them, and a hidden tab closes its stream", async () => {
+test("web page: rows stay still under the pointer, and a hidden tab closes its stream", async () => {
   await fail("first");
   await using visitor = await open("now");
   const { page } = visitor;
@@ -226,7 +226,7 @@ const proxy = (prefix: string, missing: RegExp) =>
     });
   });
 
-test("web page: works under a proxy's path prefix, and with Consul's links", async (t) => {
+test("the web page works under a proxy's path prefix, and opens Consul's UI links", async (t) => {
   const server = await proxy("/ops/eu", /^$/);
   t.after(() => server.close());
   await using visitor = await Visitor.open(
@@ -238,7 +238,7 @@ test("web page: works under a proxy's path prefix, and with Consul's links", asy
   assert.match(visitor.page.url(), /\/ops\/eu\/ui\/dc1\/nodes\/server-1$/);
 });
 
-test("web page: `proconsul ui` shows an agent that has only Consul's routes", async (t) => {
+test("`proconsul ui` serves the web page for an agent that has only Consul's routes", async (t) => {
   const server = await proxy("", /^\/(?:ui|v1\/(?:watch|internal\/ui\/self|operator\/replication))/);
   const [program = "", ...words] = toolCommand("node");
   const child = spawn(program, [...words, "ui", "-no-browser", `-http-addr=127.0.0.1:${server.port}`], {
@@ -258,7 +258,7 @@ test("web page: `proconsul ui` shows an agent that has only Consul's routes", as
   assert.deepEqual(await once(child, "exit"), [0, null]);
 });
 
-test("web page: shows locks and their time left, and never lists all of a very large store", async () => {
+test("the web page shows locks and their remaining time without listing a very large KV store", async () => {
   const { ID } = JSON.parse(await put("session/create", { Name: "nightly", TTL: "1h" }));
   await put(`kv/jobs/leader?acquire=${ID}`);
   await using visitor = await open("now");
@@ -276,7 +276,7 @@ test("web page: shows locks and their time left, and never lists all of a very l
   );
 });
 
-test("web page: renders only the visible rows of 5,000 instances", async () => {
+test("the web page renders only the visible rows of 5,000 instances", async () => {
   await fillCatalog(agent, { big: 5000 }, 250);
   await using visitor = await open("services/big");
   await visitor.sees("5,000 instances passing");

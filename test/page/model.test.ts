@@ -40,7 +40,7 @@ function build(...checks: CheckRow[]): CatalogBuilder {
 const summaries = (builder: CatalogBuilder): string[] =>
   problemsOf(builder.read(), () => undefined).map(({ name, summary }) => `${name}: ${summary}`);
 
-test("web page: a dead node is shown as one problem, which hides its instances' problems", () => {
+test("web page: a dead node counts as one problem, not one for each instance", () => {
   const builder = build(deadNode, check("C", "web", "critical"));
   assert.deepEqual(summaries(builder), ["c: node does not answer, and takes 2 instances with it: db, web"]);
   builder.change(deadNode, { ...deadNode, Status: "passing" });
@@ -70,7 +70,7 @@ test("web page: problems are grouped by output, with outages first and maintenan
   );
 });
 
-test("web page: a failure shows the last related change from the minute before it as a hint", () => {
+test("web page: a failing check shows the last related change of the preceding minute as a hint", () => {
   const failing = check("a", "web", "critical");
   const catalog = build(failing).read();
   const history = new History();
@@ -85,7 +85,7 @@ test("web page: a failure shows the last related change from the minute before i
   assert.deepEqual(history.outByMinute(catalog, 200_000), [0, 0, 1, 1]);
 });
 
-test("web page: an instance matches a filter only if it matches every term", () => {
+test("web page: a filter keeps only the instances that match every term", () => {
   const services = [
     ...build(check("a", "web", "critical"))
       .read()

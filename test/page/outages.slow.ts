@@ -12,7 +12,7 @@ let browser: Browser;
 before(async () => void (browser = await launchBrowser()));
 after(() => browser?.close());
 
-test("web page: follows a new leader, and says when there is no leader or no agent", async (t) => {
+test("the web page follows a leader change, and reports a missing leader or agent", async (t) => {
   const start = async (node: string, ...args: string[]) => {
     const config = { autopilot: { server_stabilization_time: "100ms", cleanup_dead_servers: false } };
     // The role "client" gives it a data directory instead of -dev.
@@ -63,7 +63,7 @@ test("web page: follows a new leader, and says when there is no leader or no age
   await visitor.sees("Edit", ".head");
 });
 
-test("web page: a Worker serves the page without the secret, and the page then asks for it", async (t) => {
+test("a Worker serves the web page without authentication, and the page then asks for the secret", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN } });
   t.after(() => worker.stop());
   await using visitor = await Visitor.open(browser, worker.base);
@@ -84,7 +84,7 @@ test("web page: a Worker serves the page without the secret, and the page then a
   await visitor.sees(/^live$/, ".live");
 });
 
-test("web page: a Worker follows ui_config", async () => {
+test("a Worker serves, moves or disables the web page as ui_config says", async () => {
   for (const [CONFIG, served] of [
     ['ui_config { content_path = "/ops/" }', ["/", "/ops/dc1/now"]],
     ["ui_config { enabled = false }", []],

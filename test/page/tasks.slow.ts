@@ -25,7 +25,7 @@ after(async () => {
 
 const read = (path: string): Promise<string> => send(scene.server, "GET", path);
 
-test("web page: axe finds no violation in any view, and no view is wider than a phone", async () => {
+test("web page: every view passes axe's accessibility checks and fits a phone's width", async () => {
   const { page } = onCall;
   for (const [path, text] of Object.values(scene.views)) {
     await onCall.goTo(path);
@@ -43,7 +43,7 @@ test("web page: axe finds no violation in any view, and no view is wider than a 
   }
 });
 
-test("web page: each token gets only the controls that it may use", async () => {
+test("the web page shows only the controls that the token may use", async () => {
   await using visitor = await Visitor.open(browser, `${scene.client.base}/ui/dc1/locks`);
   await visitor.sees("To read sessions, sign in");
   await visitor.signIn("wrong");
@@ -64,7 +64,7 @@ test("web page: each token gets only the controls that it may use", async () => 
   await visitor.sees("To read tokens, sign in");
 });
 
-test("web page: the top bar marks a read-only token, and keeps counting keys and locks", async () => {
+test("web page: the top bar labels a read-only token, and updates its key and lock counts", async () => {
   const put = (path: string, body?: object) => send(scene.server, "PUT", path, body);
   const reader = JSON.parse(
     await put("acl/token", { Description: "audit", Policies: [{ Name: "builtin/global-read-only" }] }),
@@ -85,7 +85,7 @@ test("web page: the top bar marks a read-only token, and keeps counting keys and
   assert.match(await reply.text(), /"TokenWrites": ?true/);
 });
 
-test("web page: works by keyboard", async () => {
+test("the web page can be used with only a keyboard", async () => {
   const { page } = onCall;
   await page.goto(`${scene.server.base}/ui/dc1/now`);
   await onCall.sees("3 problems");

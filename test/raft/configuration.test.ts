@@ -13,7 +13,7 @@ import type { Configuration, ConfigurationChange } from "../../src/raft/types.ts
 import { bytes, configurationOf } from "./group.ts";
 import { printConfiguration } from "./print.ts";
 
-test("a Raft configuration sorts its servers by ID, and the IDs must be unique", () => {
+test("a Raft configuration sorts its servers by ID, and rejects duplicate IDs", () => {
   const server = (id: string) => ({ id, address: id, voter: true });
   assert.deepEqual(
     makeConfiguration([server("c"), server("a"), server("b")]).servers.map((one) => one.id),
@@ -97,7 +97,7 @@ test("Raft: the last appended configuration applies, and truncation restores the
   assert.throws(() => history.append(NO_SERVERS, 0), /order/);
 });
 
-test("Raft: the configuration at an index is found, even after older ones are discarded", () => {
+test("Raft finds the configuration at a given index, even after older configurations are discarded", () => {
   const history = new ConfigurationHistory({ configuration: NO_SERVERS, index: 0 });
   ["a", "b", "c"].forEach((id, i) => history.append(configurationOf([id]), 10 * (i + 1)));
   const at = (index: number): number => history.at(index).index;

@@ -10,7 +10,7 @@ const recover = (term: number, ids: readonly string[] = ["a"]): RaftInput => ({
   term,
 });
 
-test("after a quorum recovery, the survivor leads alone in a new term, and commits its whole log", () => {
+test("after a quorum recovery, the survivor becomes sole leader and commits its whole log", () => {
   const a = new Machine({ terms: [1, 2, 2, 3] });
   a.now += 1000;
   const effects = a.step(recover(7));
@@ -58,7 +58,7 @@ test("a quorum recovery is not blocked by committed entries that only the lost s
   assert.equal(a.raft.role, "leader");
 });
 
-test("a quorum recovery is refused on a group's leader, on an empty server and with other servers listed", () => {
+test("a quorum recovery is refused on a leader, on an empty server, or with other servers listed", () => {
   const leader = new Machine();
   leader.lead("b", "c");
   const empty = new Machine({ terms: [] });

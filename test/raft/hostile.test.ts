@@ -24,7 +24,7 @@ const malformed: [string, Message][] = [
     [`hint ${value}`, ok(1, { success: false, hintIndex: value })],
   ]),
   ["a lease of a day", append({ leaseMs: 86_400_000 })],
-  ["a lease that is no number", append({ leaseMs: NaN })],
+  ["a lease that is not a number", append({ leaseMs: NaN })],
   ["term 0", append({ term: 0 })],
   ["the maximum term", append({ term: Number.MAX_SAFE_INTEGER })],
   ["a previous entry of a later term", append({ prevTerm: 3 })],
@@ -124,14 +124,14 @@ const dropped: [DropReason, string, (machine: Machine) => void][] = [
   ],
 ];
 for (const [reason, what, act] of dropped) {
-  test(`Raft: an input ${what} is dropped`, () => {
+  test(`Raft drops an input ${what}`, () => {
     const machine = new Machine();
     act(machine);
     assert.equal(machine.raft.dropped[reason], 1);
   });
 }
 
-test("Raft: no well-typed input throws or undoes a commit, in any state", () => {
+test("Raft never throws or undoes a commit on well-typed input, in any state", () => {
   const random = new Random(11);
   const small = (): number => random.below(6);
   const pick = <T>(...from: T[]): T => from[random.below(from.length)]!;

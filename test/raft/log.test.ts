@@ -43,7 +43,7 @@ for (const [lastIndex, lastTerm, expected] of [
   });
 }
 
-test("Raft: append rejects a gap, a repeated index and a lower term", () => {
+test("Raft: appending to the log rejects a gap, a repeated index and a lower term", () => {
   const log = logOf(start, [1, 2]);
   const entry = (index: number, term: number): Entry => ({ index, term, kind: "command", data: new Uint8Array() });
   assert.throws(() => log.append(entry(4, 2)), /does not follow/);
@@ -53,7 +53,7 @@ test("Raft: append rejects a gap, a repeated index and a lower term", () => {
   assert.equal(log.lastTerm, 5);
 });
 
-test("Raft: truncation removes the tail, but never the base", () => {
+test("Raft: log truncation removes the tail, but never the base entry", () => {
   const log = logOf({ index: 2, term: 1 }, [1, 2, 3]);
   log.truncate(6);
   assert.equal(log.lastIndex, 5);
@@ -71,7 +71,7 @@ for (const [from, entriesMax, bytesMax, last] of [
   [5, 100, 5, 5],
   [4, 1, 1000, 4],
 ] as const) {
-  test(`Raft entries from ${from}, limited to ${entriesMax} and to ${bytesMax} bytes, end at ${last}`, () => {
+  test(`Raft: a read from index ${from}, limited to ${entriesMax} entries and ${bytesMax} bytes, ends at ${last}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 1, 1]).lastWithin(from, entriesMax, bytesMax), last);
   });
 }
@@ -93,7 +93,7 @@ for (const [index, term, found] of [
   });
 }
 
-test("Raft: a search below the base returns the index that it was given", () => {
+test("Raft: a log search below the base index returns its starting index", () => {
   const log = logOf({ index: 10, term: 4 }, [5]);
   assert.equal(log.lastNotAbove(6, 2), 6);
   assert.equal(log.lastNotAbove(11, 3), 9);
@@ -114,7 +114,7 @@ for (const [entriesMax, bytesMax, index] of [
   });
 }
 
-test("Raft: compaction keeps later entries, and a reset keeps none", () => {
+test("Raft: log compaction keeps the later entries, and a log reset drops every entry", () => {
   const log = logOf(start, [1, 2, 2, 3]);
   log.compact(3);
   assert.deepEqual([log.baseIndex, log.lastIndex, ...termsOf(log)], [3, 4, 2, 3]);

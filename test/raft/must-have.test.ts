@@ -41,14 +41,14 @@ test("Raft durability: a candidate's own vote counts only once that vote is on d
   assert.equal(raft.role, "leader");
 });
 
-test("Raft durability: a vote in the current term is also persisted", () => {
+test("Raft durability: a server persists its vote even if the term does not change", () => {
   const machine = new Machine({ hardState: { term: 2, vote: null } });
   machine.now += 100;
   const effects = machine.from("b", voteFor(2));
   assert.deepEqual(only(effects, "persist")[0]?.hardState, { term: 2, vote: "b" });
 });
 
-test("Raft: a sole voter with a full disk keeps the entries that it has sent, and leads again in a new term", () => {
+test("Raft: a sole voter whose disk fills keeps the entries already sent, and is re-elected", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["b"]) });
   const { raft } = machine;
   machine.from("b", ok(2, { term: raft.term }));
@@ -83,7 +83,7 @@ test("hashicorp/raft #695: an acknowledgement carries the term in which the entr
   assert.equal(machine.raft.stableIndex, 2);
 });
 
-test("a Raft follower ignores a candidate's request and term while it hears from a leader", () => {
+test("a Raft follower with a live leader ignores a candidate's vote request and term", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   machine.now += 49;
@@ -93,7 +93,7 @@ test("a Raft follower ignores a candidate's request and term while it hears from
   assert.equal(sent(machine.from("c", voteFor(9))).length, 1);
 });
 
-test("a Raft leader ignores candidates only while it hears from a majority", () => {
+test("a Raft leader ignores candidates only while a majority responds to its heartbeats", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -104,7 +104,7 @@ test("a Raft leader ignores candidates only while it hears from a majority", () 
   assert.deepEqual([machine.raft.role, machine.raft.term], ["follower", 9]);
 });
 
-test("a Raft follower that hears from a leader still answers a vote request for a leadership transfer", () => {
+test("a Raft follower with a live leader still answers a leadership transfer's vote request", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   assert.equal(sent(machine.from("c", voteFor(3, true))).length, 1);
@@ -124,7 +124,7 @@ test("Raft: a follower honours a lease that is longer than its own election time
   assert.equal(machine.raft.term, 9);
 });
 
-test("Raft: a lease starts with its heartbeat round, and lasts only while a majority responds", () => {
+test("Raft: a leader's lease runs from the start of the last heartbeat round that a majority acknowledged", () => {
   const machine = new Machine();
   machine.lead("b");
   const electedMs = machine.now;
@@ -141,7 +141,7 @@ test("Raft: a lease starts with its heartbeat round, and lasts only while a majo
   assert.equal(machine.raft.canReadLocally(electedMs + 50), false);
 });
 
-test("Raft: with a lease of 0, every read needs a majority", () => {
+test("Raft: with leases disabled, a majority must confirm every read", () => {
   const machine = new Machine({ timings: { leaseMs: 0 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -193,7 +193,7 @@ test("read index (etcd #20418): a response to an earlier round does not confirm 
   );
 });
 
-test("read index: a follower fails a read at once, and names its leader", () => {
+test("read index: a follower rejects a read at once, and returns the leader's ID", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   assert.deepEqual(machine.step({ type: "read-index", ref: 1 }), [{ type: "read-failed", refs: [1], leader: "b" }]);
@@ -295,7 +295,7 @@ test("data loss: entries that a voter has lost no longer count toward a commit",
   );
 });
 
-test("data loss: a delayed rejection from before an acknowledgement is ignored", () => {
+test("data loss: the leader ignores a delayed rejection that predates the follower's last acknowledgement", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -303,7 +303,7 @@ test("data loss: a delayed rejection from before an acknowledgement is ignored",
   assert.equal(machine.raft.progress[0]!.state, "replicate");
 });
 
-test("data loss: a non-voter that lost its log gets it again", () => {
+test("data loss: the leader resends the log to a non-voter that lost its data", () => {
   const machine = new Machine({ configuration: configurationOf(["a"], ["d"]) });
   machine.from("d", ok(2, { term: machine.raft.term }));
   machine.after(10);
@@ -313,7 +313,7 @@ test("data loss: a non-voter that lost its log gets it again", () => {
   assert.deepEqual([again.prevIndex, again.entries.length], [0, 2]);
 });
 
-test("Raft: proposals are rejected above the uncommitted limit, but one batch always fits", () => {
+test("a Raft leader rejects proposals over the limit of uncommitted bytes, but always allows one batch", () => {
   const machine = new Machine({ limits: { maxUncommittedBytes: 10 } });
   machine.lead("b");
   machine.from("b", ok(2));
@@ -355,7 +355,7 @@ test("Raft: a stalled follower handles queued messages before it starts an elect
   assert.equal(machine.raft.role, "pre-candidate");
 });
 
-test("Raft: a clock that goes backwards counts as no elapsed time", () => {
+test("Raft treats a backward clock jump as zero elapsed time", () => {
   const machine = new Machine();
   machine.from("b", append({}));
   const { deadline } = machine.raft;
@@ -364,7 +364,7 @@ test("Raft: a clock that goes backwards counts as no elapsed time", () => {
   assert.equal(machine.raft.deadline, deadline);
 });
 
-test("Raft: last contact is the time since the leader was last heard", () => {
+test("Raft: last contact is the time since the leader's last message", () => {
   const machine = new Machine();
   assert.equal(machine.raft.lastContact(machine.now), Infinity);
   machine.from("b", append({}));

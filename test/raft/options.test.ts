@@ -17,7 +17,7 @@ const snapshotAt = (index: number, term: number): SnapshotPoint => ({
   configurationIndex: 1,
 });
 
-test("Raft: a log that matches the snapshot is kept", () => {
+test("Raft keeps a stored log that matches the snapshot at start-up", () => {
   const stored = { base: { index: 0, term: 0 }, entries };
   for (const snapshot of [null, snapshotAt(2, 1), snapshotAt(5, 3)]) {
     assert.deepEqual(reconcileLog({ hardState, ...stored }, snapshot), { ...stored, reset: false });
@@ -26,7 +26,7 @@ test("Raft: a log that matches the snapshot is kept", () => {
   assert.deepEqual(reconcileLog({ hardState, ...compacted }, snapshotAt(2, 1)), { ...compacted, reset: false });
 });
 
-test("Raft: a log that does not match the snapshot is reset, as after a crash during an install", () => {
+test("Raft resets a stored log that conflicts with the snapshot at start-up", () => {
   const stored = { base: { index: 0, term: 0 }, entries };
   for (const snapshot of [snapshotAt(9, 3), snapshotAt(4, 3)]) {
     const { index, term } = snapshot;
@@ -64,7 +64,7 @@ const good: RaftOptions = {
   ...RAFT_DEFAULTS,
 };
 
-test("a new Raft machine starts with the state in its options", () => {
+test("a new Raft instance starts from the state given in its options", () => {
   const raft = new Raft(good);
   assert.deepEqual([raft.term, raft.commitIndex, raft.lastIndex, raft.snapshotIndex], [3, 2, 5, 2]);
   assert.deepEqual(raft.configuration, configuration);
@@ -124,7 +124,7 @@ for (const [what, why, changed] of [
   });
 }
 
-test("a Raft machine must be started before any other input, and only once", () => {
+test("a Raft instance must be started exactly once, before any other input", () => {
   const raft = new Raft(good);
   assert.deepEqual(raft.step(0, { type: "campaign" }), []);
   assert.equal(raft.dropped.unexpected, 1);

@@ -125,7 +125,7 @@ test("Raft §3.4: a candidate wins with a majority of votes, including its own",
   assert.notEqual(other.raft.role, "leader");
 });
 
-test("Raft §3.4: a candidate that a majority rejects becomes a follower", () => {
+test("Raft §3.4: a candidate becomes a follower when a majority rejects its vote request", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -143,7 +143,7 @@ test("Raft §3.4: a vote from an earlier election does not count", () => {
   assert.equal(machine.raft.role, "candidate");
 });
 
-test("Raft §3.4: a candidate that hears a leader of its term becomes a follower", () => {
+test("Raft §3.4: a candidate becomes a follower on a message from its term's leader", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 2, preVote: true, granted: true });
@@ -182,7 +182,7 @@ test("Raft §3.4: granting a vote resets the election timer, but seeing a later 
 
 // ------------------------------------------------------------------------------------------- §3.5 Log replication
 
-test("Raft §3.5: the leader replicates a command while it writes it to its own disk", () => {
+test("Raft §3.5: the leader replicates a command in parallel with its own disk write", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -206,7 +206,7 @@ test("Raft §3.5: followers at the same index share one message object", () => {
   assert.equal(new Set(messages).size, 1);
 });
 
-test("Raft §3.5: an entry on a majority is committed, along with all earlier entries", () => {
+test("Raft §3.5: an entry stored on a majority is committed, along with all earlier entries", () => {
   const machine = new Machine({ configuration: five });
   machine.lead("b", "c");
   machine.propose("x", "y");
@@ -249,7 +249,7 @@ for (const [what, terms, prev, entries, after] of [
   });
 }
 
-test("Raft §3.5: after a rejection, the leader uses the hint to find where the logs may match", () => {
+test("Raft §3.5: after a rejection, the leader uses the follower's hint to find the matching index", () => {
   const machine = new Machine({ terms: [1, 1, 1, 3, 3] });
   machine.lead("b");
   const refusal = ok(5, { term: machine.raft.term, success: false, hintIndex: 5, hintTerm: 2, lastIndex: 5 });
@@ -339,7 +339,7 @@ test("Raft §3.8: even a heartbeat response waits until its term is durable", ()
   assert.equal(sent(machine.write()).length, 1);
 });
 
-test("Raft §10.2.1: the leader counts itself only after its own write, and can commit without it", () => {
+test("Raft §10.2.1: the leader counts itself only after its disk write, but followers alone can commit", () => {
   const machine = new Machine();
   machine.lead("b");
   machine.from("b", ok(2));
@@ -354,7 +354,7 @@ test("Raft §10.2.1: the leader counts itself only after its own write, and can 
 
 // ------------------------------------------------------------------------------------------- chapters 4 and 5
 
-test("Raft §4.1: a server uses its log's latest configuration, even uncommitted, and can roll it back", () => {
+test("Raft §4.1: a server uses the latest configuration in its log, until that entry is truncated", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b"]) });
   const entry = {
     ...commands(2, 2)[0]!,
@@ -379,7 +379,7 @@ test("Raft §4.1: requests from servers outside the configuration are still answ
 
 const snapshot = { index: 3, term: 1, configuration: five, configurationIndex: 1 };
 
-test("Raft §5.3: a snapshot replaces a log that does not match it, and brings its configuration", () => {
+test("Raft §5.3: a snapshot replaces a conflicting log, and sets the configuration", () => {
   const machine = new Machine({ configuration: configurationOf(["a", "b"]), terms: [1, 1] });
   const effects = machine.step({ type: "snapshot-received", from: "b", term: 4, snapshot });
   assert.deepEqual(only(effects, "install-snapshot").length, 1);
@@ -460,7 +460,7 @@ test("Raft §9.6: granting a pre-vote does not change a server's state", () => {
   assert.equal(sent(machine.from("c", ask)).length, 1);
 });
 
-test("Raft §9.6: a rejected pre-candidate adopts the later term and does not campaign in it", () => {
+test("Raft §9.6: a pre-candidate that is rejected with a later term adopts that term without campaigning", () => {
   const machine = new Machine();
   machine.after(50, { type: "campaign" });
   machine.from("b", { type: "vote-response", term: 7, preVote: true, granted: false });

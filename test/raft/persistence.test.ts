@@ -51,7 +51,7 @@ test("Raft: a step persists entries, term and vote in one write before it sends 
   assert.deepEqual([persistence.stableIndex, persistence.isHardStateDurable], [4, true]);
 });
 
-test("Raft: a message waits for the pending write that it depends on", () => {
+test("Raft: an outgoing message waits until the disk write it depends on completes", () => {
   const { log, persistence, flush } = setUp(0);
   append(log, persistence, 1);
   flush();
@@ -98,7 +98,7 @@ test("Raft: a disk write cannot be confirmed twice, or before it starts", () => 
   assert.equal(persistence.confirm(1, []), false);
 });
 
-test("Raft: refused writes are retried as one after a delay, without their messages", () => {
+test("Raft: refused disk writes are merged and retried after a delay, and their messages are dropped", () => {
   const { log, persistence, flush } = setUp(1);
   append(log, persistence, 1);
   flush();
@@ -121,7 +121,7 @@ test("Raft: refused writes are retried as one after a delay, without their messa
   assert.equal(persistence.stableIndex, 5);
 });
 
-test("Raft: a snapshot install supersedes earlier writes, and later writes wait for it", () => {
+test("Raft: a snapshot install supersedes earlier disk writes, and delays later writes until it completes", () => {
   const { log, persistence, flush } = setUp(3);
   append(log, persistence, 1);
   flush();

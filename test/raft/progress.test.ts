@@ -7,14 +7,14 @@ import { Rounds } from "../../src/raft/heartbeat-rounds.ts";
 
 const limits = { ...RAFT_DEFAULTS.limits, maxInflight: 2, maxInflightBytes: 100 };
 
-test("Raft: in the probe state, the leader sends one message and waits", () => {
+test("Raft: the leader sends only one message at a time to a follower in the probe state", () => {
   const progress = new Progress("b", 8, 0, limits);
   assert.equal(progress.isBlocked, false);
   progress.sent(9, 10, 1);
   assert.deepEqual([progress.next, progress.isBlocked], [8, true]);
 });
 
-test("Raft: in the replicate state, the leader sends until the window is full", () => {
+test("Raft: the leader fills the in-flight window of a follower in the replicate state", () => {
   const progress = new Progress("b", 8, 0, limits);
   progress.acknowledge(7, 1);
   progress.becomeReplicate();
@@ -33,7 +33,7 @@ for (const [index, isNews, match, next] of [
   [9, true, 9, 10],
   [12, true, 12, 13],
 ] as const) {
-  test(`Raft: with match 7 and 9 sent, acknowledging ${index} gives match ${match} and next ${next}`, () => {
+  test(`Raft: with match index 7 and entry 9 sent, acknowledging ${index} gives match ${match} and next ${next}`, () => {
     const progress = new Progress("b", 8, 0, limits);
     progress.acknowledge(7, 1);
     progress.becomeReplicate();
@@ -43,7 +43,7 @@ for (const [index, isNews, match, next] of [
   });
 }
 
-test("Raft: a change of state empties the window", () => {
+test("Raft: changing a follower's replication state empties its in-flight window", () => {
   const progress = new Progress("b", 8, 0, limits);
   progress.acknowledge(7, 1);
   progress.becomeReplicate();
@@ -57,7 +57,7 @@ test("Raft: a change of state empties the window", () => {
   assert.throws(() => progress.becomeProbe(7), /after the match index/);
 });
 
-test("Raft: the window is limited by both message count and bytes", () => {
+test("Raft: the in-flight window is limited by both message count and bytes", () => {
   const inflights = new Inflights(3, 100);
   inflights.add(5, 60);
   assert.equal(inflights.isFull, false);
@@ -74,7 +74,7 @@ test("Raft: the window is limited by both message count and bytes", () => {
   assert.deepEqual([inflights.count, inflights.isFull], [0, false]);
 });
 
-test("Raft: the start times of recent heartbeat rounds are kept", () => {
+test("a Raft leader remembers the start times of only the recent heartbeat rounds", () => {
   const rounds = new Rounds();
   for (let round = 1; round <= 300; round += 1) assert.equal(rounds.begin(round * 10), round);
   assert.deepEqual(

@@ -22,12 +22,12 @@ for (const [values, reached] of [
   [[-Infinity, 10, 20], 10],
   [[-Infinity, -Infinity, 20], -Infinity],
 ] as const) {
-  test(`Raft: the quorum value of [${values.join(", ")}] is ${reached}`, () => {
+  test(`Raft: the highest value reached by a majority of [${values.join(", ")}] is ${reached}`, () => {
     assert.equal(reachedByMajority([...values]), reached);
   });
 }
 
-test("Raft: the quorum value is correct for every combination of five small values", () => {
+test("Raft finds the highest value reached by a majority for every combination of five small values", () => {
   for (let code = 0; code < 5 ** 5; code += 1) {
     const values = [0, 1, 2, 3, 4].map((place) => Math.floor(code / 5 ** place) % 5);
     const reached = reachedByMajority([...values]);
@@ -55,7 +55,7 @@ for (const [granted, refused, result] of [
   });
 }
 
-test("Raft: only a server's first vote counts", () => {
+test("a Raft election counts only the first vote from each server", () => {
   const tally = new VoteTally();
   tally.record("a", true);
   tally.record("a", false);

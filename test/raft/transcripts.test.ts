@@ -7,7 +7,7 @@ import { runTranscript } from "./transcript.ts";
 const folder = fileURLToPath(new URL("./testdata/", import.meta.url));
 
 for (const name of readdirSync(folder).sort()) {
-  test(`Raft follows the transcript ${name.replace(".txt", "")}`, () => {
+  test(`Raft behaves as recorded in the transcript ${name.replace(".txt", "")}`, () => {
     const text = readFileSync(folder + name, "utf8");
     const output = runTranscript(text);
     if (process.env["RAFT_REWRITE"] === "1") writeFileSync(folder + name, output);

@@ -43,14 +43,14 @@ test("a witness has no election timer", () => {
   assert.equal(w.raft.role, "follower");
 });
 
-test("a witness can vote right after a start, since no lease depends on it", () => {
+test("a witness can vote right after starting, without waiting for a lease to expire", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
   const [answer] = sent(w.from("b", asked({ preVote: false, lastIndex: 2, lastTerm: 2 })), "b");
   assert.deepEqual(answer, { type: "vote-response", term: 3, preVote: false, granted: true });
   assert.equal(w.raft.deadline, null);
 });
 
-test("a witness does not vote while it hears from a leader", () => {
+test("a witness grants no vote while it has a live leader", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2] });
   w.from("a", append({ prevIndex: 2, prevTerm: 2 }));
   w.now += T - 1;
@@ -73,7 +73,7 @@ test("a witness starts a pre-vote when a candidate's log is older than its own",
   assert.equal(w.raft.deadline, null);
 });
 
-test("entries committed with only the witness survive the loss of the leader", () => {
+test("entries stored on only the leader and the witness survive the loss of the leader", () => {
   const group = new Group();
   group.add("a", diskOf(configuration, [1, 2, 2, 2], { term: 2, vote: "a" }));
   group.add("w", diskOf(configuration, [1, 2, 2, 2], { term: 2, vote: "a" }));
@@ -88,7 +88,7 @@ test("entries committed with only the witness survive the loss of the leader", (
   assert.equal(group.member("w").raft.role, "follower");
 });
 
-test("a server whose log is behind still asks the witness for a vote, even if the witness is a non-voter", () => {
+test("a lagging server asks the witness for a vote, even if its configuration lists the witness as a non-voter", () => {
   const b = new Machine({ id: "b", configuration: configurationOf(["a", "b"], ["w"]) });
   b.from("a", append({ prevIndex: 9, prevTerm: 2, commit: 9 }));
   let said: ReturnType<typeof sent> = [];
@@ -100,7 +100,7 @@ test("a server whose log is behind still asks the witness for a vote, even if th
   assert.equal(b.raft.role, "follower");
 });
 
-test("a witness that leads refuses proposals, membership changes and lease reads", () => {
+test("a witness acting as leader refuses proposals, membership changes and lease reads", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2, 2] });
   w.lead("b");
   assert.equal(w.raft.role, "leader");
@@ -112,7 +112,7 @@ test("a witness that leads refuses proposals, membership changes and lease reads
   assert.equal(w.raft.canReadLocally(w.now), false);
 });
 
-test("a witness that leads sends TimeoutNow on every response from a caught-up server", () => {
+test("a witness acting as leader sends TimeoutNow on every response from a caught-up server", () => {
   const w = new Machine({ id: "w", configuration, terms: [1, 2, 2] });
   w.lead("b");
   assert.deepEqual(
@@ -149,7 +149,7 @@ test("while all servers respond, the leader rarely contacts the witness", () => 
   assert.equal(told, 1);
 });
 
-test("the leader turns to the witness soon enough to stay in office when the other server stops responding", () => {
+test("the leader contacts the witness in time to keep its quorum when the other server fails", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   let beats = 1;
@@ -159,7 +159,7 @@ test("the leader turns to the witness soon enough to stay in office when the oth
   assert.deepEqual(sent(a.propose("x"), "w").length, 1);
 });
 
-test("the leader uses the witness when a server responds but lags", () => {
+test("the leader commits through the witness when the other server responds but lags", () => {
   const a = leader();
   for (let i = 0; i < 5; i += 1) heartbeat(a, true);
   a.propose("x");
@@ -180,7 +180,7 @@ test("a witness's responses count for a read index, but not for a lease", () => 
   assert.equal(a.raft.canReadLocally(a.now), true);
 });
 
-test("a witness cannot be the only voter, and stays a witness when its address changes", () => {
+test("a witness cannot be the only voter, and remains a witness after an address change", () => {
   const two = configurationOf(["a", "w"]);
   assert.equal(applyChange(two, { kind: "remove", id: "a" }), null);
   assert.equal(applyChange(two, { kind: "demote", id: "a" }), null);

@@ -33,7 +33,7 @@ const TABLE: readonly (readonly [string, ConfigEntry[], ConfigEntry[], string[]]
 for (const [title, remote, local, expected] of TABLE)
   test(`config entry replication: ${title}`, () => assert.deepEqual(said(entriesBatch(remote, local)), expected));
 
-test("config entry replication: an overwritten local entry is reported with its content", () => {
+test("config entry replication reports the content of a local entry that it overwrites", () => {
   const batch = entriesBatch([entry("a", "grpc")], [entry("a"), entry("b")]);
   assert.deepEqual(
     batch?.replaced.map(({ Name, Protocol }) => [Name, Protocol]),
@@ -44,7 +44,7 @@ test("config entry replication: an overwritten local entry is reported with its 
   );
 });
 
-test("config entry replication: batches are limited in count and size, and together cover the whole diff", () => {
+test("config entry replication splits the whole diff into batches of limited count and size", () => {
   const remote = Array.from({ length: 150 }, (_, i) => entry(`n${i}`));
   let local: ConfigEntry[] = [entry("gone")];
   const sizes: number[] = [];

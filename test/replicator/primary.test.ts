@@ -23,10 +23,17 @@ interface Row {
 }
 
 const TABLE: readonly Row[] = [
-  { title: "an empty one is ignored", here: "dc3", known: primary("dc1", 0), from: "dc1", told: null, does: "nothing" },
+  {
+    title: "an empty announcement is ignored",
+    here: "dc3",
+    known: primary("dc1", 0),
+    from: "dc1",
+    told: null,
+    does: "nothing",
+  },
   { title: "a move", here: "dc3", known: primary("dc1", 0), from: "dc1", told: primary("dc2", 1), does: "follow dc2" },
   {
-    title: "a move that a third datacenter reports is followed",
+    title: "a datacenter follows a move that a third datacenter reports",
     here: "dc3",
     known: primary("dc1", 0),
     from: "dc2",
@@ -34,7 +41,7 @@ const TABLE: readonly Row[] = [
     does: "follow dc2",
   },
   {
-    title: "an older epoch is ignored",
+    title: "an announcement with an older epoch is ignored",
     here: "dc3",
     known: primary("dc2", 2),
     from: "dc1",
@@ -42,7 +49,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "the known primary changes nothing",
+    title: "an announcement of the known primary changes nothing",
     here: "dc3",
     known: primary("dc2", 1),
     from: "dc1",
@@ -66,7 +73,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "a datacenter takes over when the old primary names it",
+    title: "a datacenter takes over when the old primary announces it as successor",
     here: "dc2",
     known: primary("dc1", 0),
     from: "dc1",
@@ -74,7 +81,7 @@ const TABLE: readonly Row[] = [
     does: "take over from dc1",
   },
   {
-    title: "a datacenter does not take over on a third datacenter's word",
+    title: "a third datacenter's announcement cannot make a datacenter take over",
     here: "dc2",
     known: primary("dc1", 0),
     from: "dc3",
@@ -82,7 +89,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "a datacenter takes over from a newer primary that it had not heard of",
+    title: "a datacenter takes over from a newer, previously unknown primary",
     here: "dc2",
     known: primary("dc1", 1),
     from: "dc3",
@@ -90,7 +97,7 @@ const TABLE: readonly Row[] = [
     does: "take over from dc3",
   },
   {
-    title: "the old primary follows one that took over by force",
+    title: "the old primary follows a datacenter that took over by force",
     here: "dc1",
     known: primary("dc1", 0),
     from: "dc2",
@@ -98,7 +105,7 @@ const TABLE: readonly Row[] = [
     does: "follow dc2",
   },
   {
-    title: "one from another federation is ignored",
+    title: "an announcement from another federation is ignored",
     here: "dc3",
     known: primary("dc3", 0, "dc3"),
     from: "dc1",
@@ -106,7 +113,7 @@ const TABLE: readonly Row[] = [
     does: "nothing",
   },
   {
-    title: "one from another federation is followed if our own primary sends it",
+    title: "another federation's primary is accepted if the current primary announces it",
     here: "dc4",
     known: primary("dc2", 0, "dc2"),
     from: "dc2",
@@ -116,7 +123,7 @@ const TABLE: readonly Row[] = [
 ];
 
 for (const { title, here, known, from, told, does } of TABLE)
-  test(`announcing the primary datacenter: ${title}`, () => {
+  test(`tracking the primary datacenter: ${title}`, () => {
     const batch = primaryBatch({ datacenter: here, primary: () => known }, from, told);
     const done =
       batch === null

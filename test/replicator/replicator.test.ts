@@ -70,7 +70,7 @@ class Play {
   }
 }
 
-test("the replicator writes an answer in bounded batches, then waits for changes", () => {
+test("the replicator writes fetched changes in bounded batches, then waits for more", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
   assert.deepEqual(play.take(), ["ask from 0", "write 1 2"]);
   assert.equal(play.machine.status.isCaughtUp, false);
@@ -86,7 +86,7 @@ test("the replicator writes an answer in bounded batches, then waits for changes
   );
 });
 
-test("the replicator limits its rate of queries when empty answers return at once", () => {
+test("the replicator rate-limits its queries when empty answers return at once", () => {
   const play = new Play().step({ type: "start" }).answer();
   assert.deepEqual(play.take(), ["ask from 0"]);
   assert.equal(play.machine.deadline, 50);
@@ -119,7 +119,7 @@ test("the replicator reports a failure once, and retries with capped, jittered b
   assert.equal(play.machine.status.lastError, "no way");
 });
 
-test("the replicator never gives up, and keeps reporting a lasting failure", () => {
+test("the replicator retries forever, and keeps reporting a persistent failure", () => {
   const play = new Play().step({ type: "start" });
   for (let i = 0; i < 40; i += 1) play.fail("down").wait();
   assert.equal(play.take().filter((line) => line.startsWith("warn")).length, 3);
@@ -138,7 +138,7 @@ test("the replicator times out an unanswered query, and drops its late answer", 
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("the replicator reads its position again after a failed write", () => {
+test("the replicator resumes from its stored position after a failed write", () => {
   const play = new Play().step({ type: "start" }).answer(1, 2, 3);
   // The write succeeded, but its acknowledgement was lost.
   play.kind.here.push(1, 2);
@@ -157,7 +157,7 @@ test("the replicator reports an unusable answer as a failure, with the reason", 
   assert.deepEqual(play.take(), ["ask from 0", "warn: replication failed (the source is odd)"]);
 });
 
-test("the replicator can be told to stop waiting, to stop altogether and to start again", () => {
+test("the replicator can skip its backoff, stop and restart on request", () => {
   const play = new Play().step({ type: "start" }).step({ type: "hurry" }).fail("down");
   play.take();
   play.step({ type: "hurry" });
@@ -171,7 +171,7 @@ test("the replicator can be told to stop waiting, to stop altogether and to star
   assert.deepEqual(play.take(), ["ask from 0"]);
 });
 
-test("a replicator in resting mode queries again only when it is told to, or after a failure", () => {
+test("a caught-up replicator in resting mode queries again only on request or after a failure", () => {
   const play = new Play({ ...TIMINGS, rests: true });
   play.step({ type: "start" }).answer(1, 2).written([1, 2]).answer(1, 2);
   assert.equal(play.machine.deadline, null);

@@ -81,7 +81,7 @@ test("answer cache: identical queries share one request and one blocking query",
   assert.deepEqual(setting.asked, ["a 0", "a 7"]);
 });
 
-test("answer cache: an answer ages while the servers are unreachable, and is fresh when they return", async () => {
+test("answer cache: a cached answer ages while the servers are unreachable, and is refreshed when they return", async () => {
   const setting = new Setting();
   await setting.ask("a");
   await setting.time.advance(60_000);
@@ -94,7 +94,7 @@ test("answer cache: an answer ages while the servers are unreachable, and is fre
   assert.equal(await setting.told("a"), 0);
 });
 
-test("answer cache: a blocking query returns when its wait ends, when its index is unknown, or when the agent stops", async () => {
+test("answer cache: a blocking query returns on timeout, on an unknown index, or at shutdown", async () => {
   const setting = new Setting();
   await setting.ask("a");
   const waits = (index: number): { ms: number | null } => {
@@ -114,7 +114,7 @@ test("answer cache: a blocking query returns when its wait ends, when its index 
   assert.equal(last.ms, 5000);
 });
 
-test("answer cache: a datacenter that sleeps is queried each time, with no background watch", async () => {
+test("the answer cache queries a sleeping datacenter on every request, with no background watch", async () => {
   const setting = new Setting(false);
   assert.deepEqual([await setting.told("a"), await setting.told("a")], ["new", "new"]);
   void setting.ask("a", { index: 7, waitMs: 1000 });
@@ -161,7 +161,7 @@ test("answer cache: total size is limited, and the least recently used answers a
   }
 });
 
-test("answer cache: a cached answer that grows counts at its new size", async () => {
+test("the answer cache counts the new size of an answer that grows", async () => {
   const setting = new Setting();
   for (let at = 0; at < 100; at += 1) await setting.ask(`q${at}`);
   setting.records = 1600;
@@ -169,7 +169,7 @@ test("answer cache: a cached answer that grows counts at its new size", async ()
   assert.ok(setting.cache.size <= 21, `${setting.cache.size}`);
 });
 
-test("answer cache: the cached answer is used if the servers are slow, and is evicted if they refuse the query", async () => {
+test("the answer cache serves a cached answer if servers are slow, but not if they refuse the query", async () => {
   const setting = new Setting(false);
   await setting.ask("a");
   setting.slownessMs = 20_000;
@@ -195,7 +195,7 @@ test("answer cache: the cached answer is used if the servers are slow, and is ev
   assert.equal(await setting.told("a"), "unreachable");
 });
 
-test("answer cache: max-age and stale-if-error limit the age of a simple answer", async () => {
+test("answer cache: max-age and stale-if-error limit the age of answers without background refresh", async () => {
   const setting = new Setting();
   const told = (maxAge: number, staleIfError = -1): Promise<string | number> =>
     setting.told("a", { maxAgeMs: maxAge * 1000, staleIfErrorMs: staleIfError * 1000 }, true);

@@ -32,7 +32,7 @@ function makeServers(first: readonly KnownServer[], answers: (peer: Peer) => boo
 
 const settled = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 0));
 
-test("remote datacenter: a server that gossip marks as failed stays in use if it responds", async () => {
+test("a remote datacenter's server stays in use while it responds, even if gossip marks it failed", async () => {
   const { servers, tell } = makeServers([server("s1", true)], () => true);
   const peer = (await servers.choose()) as Peer;
   servers.answered(peer);
@@ -44,7 +44,7 @@ test("remote datacenter: a server that gossip marks as failed stays in use if it
   assert.equal((await servers.choose()).id, "s1");
 });
 
-test("remote datacenter: a server that gossip marks as failed is lost if it does not respond", async () => {
+test("a remote datacenter's server is abandoned if gossip marks it failed and it does not respond", async () => {
   const { servers, tell } = makeServers([server("s1", true)], () => false);
   const peer = (await servers.choose()) as Peer;
   tell([server("s1", false)]);
@@ -54,7 +54,7 @@ test("remote datacenter: a server that gossip marks as failed is lost if it does
   await assert.rejects(async () => servers.choose(), /s1\.dc2 at 10\.0\.0\.1:8300: no answer in time/);
 });
 
-test("remote datacenter: a live member is preferred to a failed member that still responds", async () => {
+test("a remote datacenter's live server is preferred to a responding server that gossip marks failed", async () => {
   const { servers, tell } = makeServers([server("s1", true)], () => true);
   servers.answered((await servers.choose()) as Peer);
   tell([server("s1", false), server("s2", true)]);
@@ -65,7 +65,7 @@ test("remote datacenter: a live member is preferred to a failed member that stil
   assert.equal((await servers.choose()).id, "s1", "its own answer is worth more than the pool's word");
 });
 
-test("remote datacenter: a server's earlier failure does not abort a request that was sent to it later", async () => {
+test("remote datacenter: a server's earlier failure does not abort a later request", async () => {
   const { servers, state } = makeServers([server("s1", true)], () => false);
   const peer = (await servers.choose()) as Peer;
   servers.failed(peer, "connection refused");
@@ -80,7 +80,7 @@ test("remote datacenter: a server's earlier failure does not abort a request tha
   assert.match(servers.lost(peer, 40_000) ?? "", /no answer in time/);
 });
 
-test("remote datacenter: a timeout is ignored if the server has responded since", async () => {
+test("remote datacenter: a timeout does not count against a server that has responded since", async () => {
   let answers = true;
   const { servers, state } = makeServers([server("s1", true)], () => answers);
   const peer = (await servers.choose()) as Peer;

@@ -24,7 +24,7 @@ test("request IDs are recognizable, and unique within and across processes", () 
     assert.equal(isRequestId(other), false, JSON.stringify(other));
 });
 
-test("write IDs are unique across processes, and each says which earlier write is the oldest still pending", () => {
+test("a write ID is unique across processes, and identifies the sender's oldest pending write", () => {
   const ids = source();
   const [first, second, third] = [ids.nameWrite(), ids.nameWrite(), ids.nameWrite()];
   assert.deepEqual(
@@ -71,7 +71,7 @@ test("RPC: a repeated command runs once and gets the same result, even while it 
   assert.deepEqual([done, outcomes.repeated], [1, 2]);
 });
 
-test("RPC: a refused command is refused again without being run", async () => {
+test("RPC: a retry of a refused command gets the same refusal without running again", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const id = source().next();
   let done = 0;
@@ -84,7 +84,7 @@ test("RPC: a refused command is refused again without being run", async () => {
   assert.equal(done, 1);
 });
 
-test("remembered call results expire after a minute, and a later retry gets an unknown outcome", async () => {
+test("RPC deduplication: a result expires after a minute, and a later retry gets an unknown outcome", async () => {
   let nowMs = 0;
   const outcomes = new RequestOutcomes(() => nowMs);
   const ids = source();
@@ -103,7 +103,7 @@ test("remembered call results expire after a minute, and a later retry gets an u
   assert.equal(await outcomes.once(source().next(), () => 5), 5);
 });
 
-test("the number of remembered call results is limited, and eviction does not wait for calls in flight", async () => {
+test("RPC deduplication keeps a limited number of results, and may evict calls still in flight", async () => {
   const outcomes = new RequestOutcomes(() => 0);
   const ids = source();
   const stuck = ids.next();

@@ -29,7 +29,7 @@ async function repliesDuringStop(cluster: Cluster, caller: Node): Promise<string
 
 const options = { seed: 5, latencyMs: [2, 20] } as const;
 
-test("writes from a client agent do not fail while a server stops", async (t) => {
+test("writes from a client agent keep succeeding while a server shuts down", async (t) => {
   const cluster = await Cluster.start(3, options);
   t.after(() => cluster.stop());
   await cluster.untilLeader();
@@ -38,14 +38,14 @@ test("writes from a client agent do not fail while a server stops", async (t) =>
   assert.deepEqual(await repliesDuringStop(cluster, client), ["true"]);
 });
 
-test("writes from another datacenter do not fail while a server stops", async (t) => {
+test("writes from another datacenter keep succeeding while a server shuts down", async (t) => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, options);
   t.after(() => cluster.stop());
   await cluster.untilFederated();
   assert.deepEqual(await repliesDuringStop(cluster, cluster.leaderOf("dc2") as Node), ["true"]);
 });
 
-test("RPC: a write that cannot finish delays the stop by about three seconds", async (t) => {
+test("a stuck forwarded write delays a server's shutdown by about three seconds", async (t) => {
   const cluster = await Cluster.start(3, options);
   t.after(() => cluster.stop());
   await cluster.untilLeader();

@@ -75,7 +75,7 @@ describe("long lists between agents", () => {
     assert.notEqual(await text(server!, "GET", "kv/k/?recurse"), expected);
   });
 
-  test("paged RPC: a caller whose answer has expired repeats the query, and gets one whole answer", async () => {
+  test("paged RPC: a caller repeats the query if its pages expire, and gets a complete answer", async () => {
     betweenPages(async () => {
       await server!.fetch("PUT", "/v1/kv/k/0", "new");
       await new Promise<void>((resolve) => cluster.at(cluster.nowMs + 16_000, resolve));
@@ -107,7 +107,7 @@ describe("long lists between agents", () => {
     assert.deepEqual(value.slice(8, 10), (await page(await open())).value);
   });
 
-  test("only the agent and the token that opened a paged answer can read or close it", async () => {
+  test("paged RPC: only the original agent and token can read or close a paged answer", async () => {
     const id = await open();
     await assert.rejects(page(id, { token: "other" }), /not open/);
     await assert.rejects(page(id, {}, "b"), /not open/);
@@ -119,7 +119,7 @@ describe("long lists between agents", () => {
     await assert.rejects(page(id), /not open/);
   });
 
-  test("at most 64 paged answers are open, and unread ones expire", async () => {
+  test("paged RPC: a server holds at most 64 paged answers, and expires unread answers", async () => {
     onCall = () => {};
     await cluster.advance(16_000);
     // A caller that has read all pages leaves nothing open.
@@ -137,7 +137,7 @@ describe("long lists between agents", () => {
   });
 });
 
-test("an empty, oversized or malformed page is an error, not a shorter answer", async () => {
+test("paged RPC: an empty, oversized or malformed page fails the query instead of shortening the answer", async () => {
   const more: More = ["id", 5];
   for (const value of [[], [1, 2], null])
     await assert.rejects(

@@ -79,7 +79,7 @@ describe("forwarded lists", () => {
   });
   after(() => cluster.stop());
 
-  test("a forwarded list is fetched page by page as the client reads it, on every way to a server", async () => {
+  test("a forwarded list is fetched page by page as the client reads, within and across datacenters", async () => {
     for (const path of LISTS) {
       const expected = await read(server!, path);
       for (const node of [client!, farServer!, farClient!]) {

@@ -104,7 +104,7 @@ async function answer(agent: TestAgent, path: string, bytes: Uint8Array): Promis
   }
 }
 
-test("malformed RPC: random bytes of any length get a reply", async () => {
+test("malformed RPC: a server replies to random bytes of any length", async () => {
   await withAgent(async (agent) => {
     const random = new Random(3);
     for (let i = 0; i < 700; i += 1) {
@@ -164,7 +164,7 @@ test("malformed RPC: keys such as __proto__ do not pollute prototypes", async ()
   });
 });
 
-test("malformed RPC: the number of partial snapshots from new senders is limited", async () => {
+test("malformed RPC: a server keeps a limited number of partial snapshots from unknown senders", async () => {
   let open = 0;
   let most = 0;
   const agent = await startTestAgent();

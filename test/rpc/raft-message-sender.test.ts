@@ -12,7 +12,7 @@ function append(prevIndex: number, bytes: number | null): AppendEntries {
   return { type: "append-entries", term: 1, prevIndex, prevTerm: 1, commit: 0, round: 1, leaseMs: 0, entries };
 }
 
-test("Raft heartbeats do not wait for a large entry, even right after another one", async () => {
+test("Raft heartbeats are not delayed by a large entry that directly follows another entry", async () => {
   const calls: { first: number; answer: () => void }[] = [];
   const limits = { timeoutMs: 1000, hangsMs: 100 };
   const sender = new MessageSender({

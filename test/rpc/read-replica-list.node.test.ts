@@ -71,7 +71,7 @@ test("client agents spread their reads over the read replicas, and write to vote
   );
 });
 
-test("a stale read shows the agent's own write, though the read replica is behind", async (t) => {
+test("a stale read through a client agent sees that agent's write, even if the read replica lags", async (t) => {
   const { cluster, client, replicas, leader } = await start(t, 1, 1);
   await cluster.read(client, "stale");
   for (const [ms, at] of [
@@ -85,7 +85,7 @@ test("a stale read shows the agent's own write, though the read replica is behin
   }
 });
 
-test("a read replica that hears the leader but gets no entries loses its reads", async (t) => {
+test("a client agent stops reading from a read replica that gets heartbeats but no entries", async (t) => {
   const { cluster, client, replicas, leader } = await start(t, 1, 1);
   // Wait for the agent's own first writes.
   await cluster.advance(5000);
@@ -101,7 +101,7 @@ test("a read replica that hears the leader but gets no entries loses its reads",
   assert.equal(replicas[0]!.server.leader, leader.id);
 });
 
-test("reads move on at once from a dead read replica, and return to one that is back", async (t) => {
+test("reads fail over from a dead read replica at once, and return after its restart", async (t) => {
   const { cluster, client, replicas, leader } = await start(t, 1, 2);
   const first = (await cluster.read(client, "")).at;
   const second = replicas.find((node) => node !== first)!;
@@ -118,7 +118,7 @@ test("reads move on at once from a dead read replica, and return to one that is 
   assert.equal((await cluster.read(client, "")).at.name, first.name);
 });
 
-test("reads and blocking queries leave a read replica that is cut off from the leader", async (t) => {
+test("reads and blocking queries fail over from a read replica that is partitioned from the leader", async (t) => {
   const { cluster, client, replicas, leader } = await start(t, 1, 1);
   const replica = replicas[0]!;
   const idle = await cluster.client();
@@ -134,7 +134,7 @@ test("reads and blocking queries leave a read replica that is cut off from the l
   for (const reply of await cluster.run(Promise.all(blocked), 3000)) assert.equal(reply.text, "2");
 });
 
-test("a read replica that stalls costs one read two seconds, and the next ones nothing", async (t) => {
+test("a stalled read replica delays only the first read, by two seconds", async (t) => {
   const { cluster, client, replicas, leader } = await start(t, 1, 1);
   cluster.cutPair(client, replicas[0]!);
   assert.ok((await cluster.read(client, "")).tookMs < 2100);
@@ -145,7 +145,7 @@ test("a read replica that stalls costs one read two seconds, and the next ones n
   }
 });
 
-test("a read replica is the last resort: for writes without a way to the voters, and for stale reads without voters", async (t) => {
+test("a client agent falls back to a read replica for writes and stale reads when voters are unreachable", async (t) => {
   const { cluster, client, replicas, leader } = await start(t, 1, 1);
   const replica = replicas[0]!;
   const write = async (): Promise<string> => {
@@ -167,7 +167,7 @@ test("a read replica is the last resort: for writes without a way to the voters,
   }
 });
 
-test("a read replica that is not in the group sends every caller on", async (t) => {
+test("a read replica that has not joined the Raft group refuses calls, so callers try another server", async (t) => {
   const { cluster, client, leader } = await start(t, 1, 0);
   const [replica] = cluster.make(1, true) as [Node];
   cluster.cutPair(replica, leader);

@@ -5,13 +5,13 @@ import { Random } from "../../src/util/random.ts";
 
 const WIDTH = 16_384;
 
-test("replay protection: each number is accepted once, in any order", () => {
+test("replay protection accepts each sequence number once, in any order", () => {
   const window = new ReplayWindow();
   for (const counter of [5, 0, 31, 32, 4, 33, 1]) assert.equal(window.take(counter), true, String(counter));
   for (const counter of [5, 0, 31, 32, 4, 33, 1]) assert.equal(window.take(counter), false, String(counter));
 });
 
-test("replay protection: a number older than the window counts as already seen", () => {
+test("replay protection rejects a sequence number older than the window", () => {
   const window = new ReplayWindow();
   assert.equal(window.take(WIDTH + 100), true);
   assert.equal(window.take(100), false);
@@ -19,7 +19,7 @@ test("replay protection: a number older than the window counts as already seen",
   assert.equal(window.take(-1), false);
 });
 
-test("replay protection: a large jump clears the window", () => {
+test("replay protection clears its window after a large jump in sequence numbers", () => {
   const window = new ReplayWindow();
   for (let counter = 0; counter < 1000; counter += 1) window.take(counter);
   const far = 2 ** 47;
@@ -28,7 +28,7 @@ test("replay protection: a large jump clears the window", () => {
   assert.equal(window.take(far - WIDTH), false);
 });
 
-test("replay protection agrees with a set of all seen numbers on random sequences", () => {
+test("replay protection matches a simple reference model on random sequences", () => {
   const random = new Random(7);
   for (let round = 0; round < 20; round += 1) {
     const window = new ReplayWindow();

@@ -57,7 +57,7 @@ test("RPC: a read times out if no server answers", async () => {
   assert.deepEqual([ended, calls], ["timeout", 2]);
 });
 
-test("a server that reconnects to the same leader does not wait for calls lost in the partition", async () => {
+test("a server abandons calls lost in a partition when it reconnects to the same leader", async () => {
   const time = new VirtualTime();
   const { timers } = time;
   const leader: Peer = { id: "b", address: "b:8300" };

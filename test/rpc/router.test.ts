@@ -13,7 +13,7 @@ const ends: [string, OperationalError][] = [
   ["is shutting down", new OperationalError("shutting-down", "server is shutting down", { isAnswer: true })],
 ];
 for (const [how, error] of ends)
-  test(`RPC: a long read is retried on another server if the first one ${how}`, async () => {
+  test(`RPC: a long read is retried on another server if the first server ${how}`, async () => {
     const time = new VirtualTime();
     const asked: string[] = [];
     const call = async ({ id }: Peer, path: string): Promise<Uint8Array> => {

@@ -116,7 +116,7 @@ test("encrypted RPC: a replayed call is refused and not run twice", async () => 
   assert.equal(b.logs[0]?.fields.address, "203.0.113.9");
 });
 
-test("encrypted RPC: a replayed call is refused even after old calls from many other agents", async () => {
+test("encrypted RPC: a flood of old calls from other agents does not disable replay protection", async () => {
   const { network, b, sent } = await acquainted();
   clock.nowMs = -3_600_000;
   const recorded: Uint8Array[] = [];
@@ -129,7 +129,7 @@ test("encrypted RPC: a replayed call is refused even after old calls from many o
   assert.equal(b.handled.length, 0);
 });
 
-test("encrypted RPC: if a replayed copy arrives first, the call runs once and its sender gets an unknown outcome", async () => {
+test("encrypted RPC: a call overtaken by its replay runs once, and the sender gets an unknown outcome", async () => {
   const { network, a, b } = await acquainted();
   network.onRequest = (bytes) => {
     void b.door(PATH, bytes, "203.0.113.9");
@@ -202,7 +202,7 @@ for (const [name, offMs, passes] of [
     }
   });
 
-test("encrypted RPC: a delayed call is refused, and a large call is allowed more time", async () => {
+test("encrypted RPC: a call delayed in transit is refused, with a longer limit for large calls", async () => {
   for (const [bytes, heldUpMs, passes] of [
     [10, 60_001, false],
     [20_000_000, 75_000, true],
@@ -220,7 +220,7 @@ test("encrypted RPC: a delayed call is refused, and a large call is allowed more
   }
 });
 
-test("encrypted RPC: agents with different keys refuse each other, and both sides say what to do", async () => {
+test("encrypted RPC: agents with different keys refuse each other, and both explain the fix", async () => {
   const { network, b } = pair();
   const stranger = new SealedAgent(network, "x", { keys: [OTHER_KEY] });
   await assert.rejects(
@@ -312,7 +312,7 @@ test("encrypted RPC: without incoming verification, a plaintext call gets a plai
   assert.deepEqual([...(await a.peers.call("b", PATH, BODY, TIMEOUT_MS))], [5, 1, 2, 3, 4, 9]);
 });
 
-test("encrypted RPC: an agent without a key says that it has none", async () => {
+test("encrypted RPC: an agent without a key refuses an encrypted call, and reports the missing key", async () => {
   const { network, a } = pair();
   network.doors.set("b", (_path, bytes) => noKeyHere(bytes) ?? Promise.resolve(Uint8Array.of(1)));
   await assert.rejects(
@@ -324,7 +324,7 @@ test("encrypted RPC: an agent without a key says that it has none", async () => 
   assert.equal(noKeyHere(Uint8Array.of(0x50, 1, 0)), null);
 });
 
-test("encrypted RPC: a failure before the call is sent is reported as not delivered", async () => {
+test("encrypted RPC: a call that fails before sending is reported as not delivered", async () => {
   const { network, a } = pair();
   network.failure = new OperationalError("outcome-unknown", "b: cut");
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("unreachable", /cut/));
@@ -334,7 +334,7 @@ test("encrypted RPC: a failure before the call is sent is reported as not delive
   await assert.rejects(a.peers.call("b", PATH, BODY, TIMEOUT_MS), refusedWith("outcome-unknown", /cut/));
 });
 
-test("encrypted RPC: a call to several agents behind one address fails instead of looping", async () => {
+test("encrypted RPC: a call fails instead of looping when several agents share one address", async () => {
   const { network, a } = pair();
   const doors = [1, 2].map((seed) => new SealedAgent(network, "b", { seed }));
   let turn = 0;
@@ -358,7 +358,7 @@ test("encrypted RPC: repeated refusals are logged only a few times, with a count
   assert.equal(b.refusals.count, 1101);
 });
 
-test("encrypted RPC: no state is kept for callers without a key, and the number of tracked peers is limited", async () => {
+test("encrypted RPC: an agent tracks a limited number of peers, and no callers without a key", async () => {
   const { network, b, sent } = await acquainted();
   const before = b.seal.lives;
   for (let i = 0; i < 500; i += 1) {

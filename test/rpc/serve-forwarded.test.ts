@@ -21,7 +21,7 @@ async function call({ running }: TestAgent, by: "port" | "gateway", request: obj
   );
 }
 
-test("RPC: an agent's local actions cannot be run by another agent", async () => {
+test("RPC: an agent refuses calls to its local-only actions from other agents", async () => {
   const agent = await startTestAgent();
   for (const { name } of [agentSelf, agentLeave, localCheckRegister, recoveryRun])
     await assert.rejects(call(agent, "port", { name, args: null, local: true }), { code: "unsupported" });
@@ -39,7 +39,7 @@ test("RPC: a gateway gives access to the gossip keys of its own datacenter only"
   await agent.stop();
 });
 
-test("RPC: malformed tokens and arguments of actions are refused as invalid", async () => {
+test("RPC: an action call with a malformed token or arguments is refused as invalid", async () => {
   const agent = await startTestAgent();
   for (const request of [
     { name: "datacenter.list", args: null, token: 7 },

@@ -34,14 +34,14 @@ function make(known: KnownServer[], seed = 1) {
   return { servers, clock, answering, pings, known };
 }
 
-test("choosing a server: near servers come first, and callers spread across them", async () => {
+test("callers prefer the nearest servers, and spread across them", async () => {
   const known = [server("far", 80), server("a", 20), server("b", 21), server("c", null)];
   const chosen = new Set<string>();
   for (let seed = 1; seed < 40; seed += 1) chosen.add((await make(known, seed).servers.choose()).id);
   assert.deepEqual([...chosen].sort(), ["a", "b", "c"]);
 });
 
-test("choosing a server: a caller keeps one server until it fails, then avoids it for a while", async () => {
+test("a caller uses one server until it fails, then avoids that server for a while", async () => {
   const { servers, clock } = make([server("a"), server("b")]);
   const before = await servers.choose();
   for (let i = 0; i < 10; i += 1) assert.equal(await servers.choose(), before);
@@ -54,7 +54,7 @@ test("choosing a server: a caller keeps one server until it fails, then avoids i
   assert.equal((await servers.choose()).id, before.id);
 });
 
-test("choosing a server: if no server responds, all are pinged and the error lists each failure", async () => {
+test("a caller pings all servers if none responds, and the error lists each failure", async () => {
   const { servers, clock, answering, pings } = make([server("a"), server("b", null, false)]);
   servers.failed(await servers.choose(), "a:8300: connection refused");
   await assert.rejects(Promise.resolve(servers.choose()), {
@@ -72,7 +72,7 @@ test("choosing a server: if no server responds, all are pinged and the error lis
   assert.equal(pings.length, 4);
 });
 
-test("choosing a server: a slow server triggers pings to all servers, unless it just responded", async () => {
+test("a caller pings all servers when its server is slow and has not responded recently", async () => {
   const { servers, pings, answering, clock } = make([server("a"), server("b"), server("c")]);
   const used = await servers.choose();
   servers.answered(used);
@@ -88,7 +88,7 @@ test("choosing a server: a slow server triggers pings to all servers, unless it 
   assert.equal((await servers.choose()).id, "c");
 });
 
-test("choosing a server: a server that left or changed its address counts as lost for pending calls", async () => {
+test("a caller abandons pending calls to a server that left or changed its address", async () => {
   const { servers, known } = make([server("a")]);
   const { peer } = known[0] as KnownServer;
   known[0] = { ...(known[0] as KnownServer), peer: { ...peer, address: "elsewhere:8300" } };

@@ -25,7 +25,7 @@ function makeList(seed: number, now: Clock = { ms: 0, wakeAtMs: null }, ping: ()
   return { list: new ServerList({ timers, random: new Random(seed), ping }), timers };
 }
 
-test("a client agent's server list starts empty, then keeps one server while others come and go", () => {
+test("a client agent keeps using the same server while other servers join and leave", () => {
   const { list } = makeList(1);
   assert.deepEqual(list.peers, []);
   list.update(three);
@@ -40,7 +40,7 @@ test("a client agent's server list starts empty, then keeps one server while oth
   assert.notEqual(list.peer?.id, used.id);
 });
 
-test("server list: a failed server moves to the end, unless it is the only one", () => {
+test("a failed server moves to the end of the server list, unless it is the only server", () => {
   const { list } = makeList(1);
   list.update(three);
   const seen = new Set<string>();
@@ -58,7 +58,7 @@ test("server list: a failed server moves to the end, unless it is the only one",
   assert.equal(list.peer?.id, used.id);
 });
 
-test("server list: when a server moves, its old address counts as lost", () => {
+test("the server list abandons a server's old address when the address changes", () => {
   const { list } = makeList(1);
   list.update([peer("s1")]);
   list.update([{ id: "s1", address: "10.9.9.9:8300" }]);
@@ -66,7 +66,7 @@ test("server list: when a server moves, its old address counts as lost", () => {
   assert.equal(list.peer?.address, "10.9.9.9:8300");
 });
 
-test("server list: clients spread across the servers, and use a new one after a rebalance", () => {
+test("server list: clients spread across the servers, and pick up a new server after a rebalance", () => {
   const counts = new Map<string, number>();
   const later = new Map<string, number>();
   for (let seed = 0; seed < 300; seed += 1) {
@@ -88,7 +88,7 @@ test("server list: clients spread across the servers, and use a new one after a 
   for (const { id } of three) assert.ok((later.get(id) ?? 0) > 60, `${id} has ${later.get(id)} of 300 clients`);
 });
 
-test("server list: listeners are notified of real changes only", async () => {
+test("the server list notifies its listeners only when something changes", async () => {
   const { list } = makeList(1);
   let told = 0;
   const forget = list.onChange(() => (told += 1));
@@ -104,7 +104,7 @@ test("server list: listeners are notified of real changes only", async () => {
   assert.equal(told, 2);
 });
 
-test("server list: a suspect server counts as lost until it answers a ping", async () => {
+test("the server list treats a suspect server as unreachable until it answers a ping", async () => {
   let isSilent = true;
   let pings = 0;
   const { list } = makeList(1, undefined, async () => {

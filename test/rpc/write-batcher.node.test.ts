@@ -41,7 +41,7 @@ const creates = (prefix: string, value = "x"): Write[] =>
   [1, 2, 3].map((n) => ["PUT", `/v1/kv/${prefix}${n}?cas=0`, value]);
 const ALL_TRUE = ["200 true", "200 true", "200 true"];
 
-test("batched writes: random writes give the same results batched as alone, even with duplicate calls", async () => {
+test("random writes give the same results with and without batching, even with duplicate calls", async () => {
   const [together, alone] = [await group(1), await group(1)];
   together.cluster.doubling = 1;
   const random = new Random(7);
@@ -66,14 +66,14 @@ test("batched writes: random writes give the same results batched as alone, even
   await alone.cluster.stop();
 });
 
-test("batched writes: a leader without batch support gets single writes from then on", async () => {
+test("batched writes: an agent falls back to single writes for a leader without batch support", async () => {
   const { cluster, calls, send } = await group(2, async () => encodeError(unknownEndpoint(BATCH)));
   assert.deepEqual([await send(creates("a")), await send(creates("b"))], [ALL_TRUE, ALL_TRUE]);
   assert.deepEqual(calls, [BATCH, ...Array(6).fill("kv.put")]);
   await cluster.stop();
 });
 
-test("batched writes: writes that are retried after they were applied keep their first results", async () => {
+test("batched writes: retrying an already applied batch returns the original results", async () => {
   let batches = 0;
   const { cluster, send } = await group(3, async (deliver) => {
     const reply = await deliver();
@@ -83,7 +83,7 @@ test("batched writes: writes that are retried after they were applied keep their
   await cluster.stop();
 });
 
-test("batched writes: a lost reply fails every write, and none is sent again", async () => {
+test("batched writes: a lost reply fails every write in the batch, without a retry", async () => {
   const { cluster, calls, send } = await group(4, () =>
     Promise.reject(new OperationalError("outcome-unknown", "lost")),
   );

@@ -52,7 +52,7 @@ for (const [kind, path, beats, closedWithin] of [
   ["requests", "/rpc/1/forward", 10, 12],
   ["Raft", "/raft/1/message", 30, 4],
 ] as const)
-  test(`an idle stream for ${kind} has ${beats} heartbeats in 30 s, and closes ${closedWithin} s after a cut`, async (t) => {
+  test(`an idle stream for ${kind} sends ${beats} heartbeats in 30 s, and closes ${closedWithin} s after a partition`, async (t) => {
     const { peers, wire, pass } = await openStream(t, path);
     await pass(30);
     assert.deepEqual([wire.writes / 2, peers.open], [beats, 1]);

@@ -90,7 +90,7 @@ test("writes resume within two seconds of a leader crash, and the old leader cat
   });
 });
 
-test("a partitioned server serves only stale reads, and the others keep working", async () => {
+test("a partitioned server serves only stale reads, while the other servers keep working", async () => {
   await withCluster(3, { seed: 3 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "old");
@@ -185,7 +185,7 @@ test("any server can request a leadership transfer, and no write fails", async (
   });
 });
 
-test("a server joins as a non-voter, is promoted, takes part, and is removed again", async () => {
+test("a new server joins as a non-voter, is promoted to voter, and can be removed", async () => {
   await withCluster(3, { seed: 8 }, async (cluster) => {
     const leader = await cluster.untilLeader();
     for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));
@@ -310,7 +310,7 @@ for (const isWiped of [false, true]) {
   });
 }
 
-test("a leader announces its new address, and joining servers forward requests to it", async () => {
+test("a leader that restarts at a new address receives forwarded writes from a joining server", async () => {
   await withCluster(1, { seed: 15 }, async (cluster) => {
     const first = await cluster.untilLeader();
     await first.crash();
@@ -336,7 +336,7 @@ test("servers that all restart at new addresses find each other and elect a lead
   });
 });
 
-test("a single server that restarts at a new address is found there", async () => {
+test("a single server that restarts at a new address advertises that address", async () => {
   await withCluster(1, { seed: 17 }, async (cluster) => {
     const server = await cluster.untilLeader();
     await put(cluster, server, "a", "1");
@@ -357,7 +357,7 @@ test("a single server that restarts at a new address is found there", async () =
   });
 });
 
-test("a single server that lost its node ID leads under the new one, or says what to do", async () => {
+test("a single server with a new node ID becomes leader, or explains how to recover", async () => {
   for (const isMoved of [false, true])
     await withCluster(1, { seed: 18 }, async (cluster) => {
       const server = await cluster.untilLeader();
@@ -391,7 +391,7 @@ test("a single server that lost its node ID leads under the new one, or says wha
     });
 });
 
-test("a server that lost its disk cannot take part under its old ID", async () => {
+test("a server that lost its disk cannot rejoin under its old ID", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 11 });
   try {
     const leader = await cluster.untilLeader();
@@ -439,7 +439,7 @@ test("a large restore replicates over a slow link, and writes continue", async (
   });
 });
 
-test("the last server keeps working after the others leave one by one", async () => {
+test("the last server keeps working after the other servers leave one by one", async () => {
   await withCluster(3, { seed: 17 }, async (cluster) => {
     for (const size of [2, 1]) {
       const leaver = await cluster.untilLeader();

@@ -36,7 +36,7 @@ test("a duplicated forwarded write is applied once, and does not undo a later wr
   }
 });
 
-test("a call that is repeated after a restart and a leader change returns its first result", async () => {
+test("a call retried after a restart and a leader change returns its original result", async () => {
   const cluster = await Cluster.start(3, { seed: 32 });
   try {
     await cluster.untilLeader();

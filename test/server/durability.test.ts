@@ -30,7 +30,7 @@ test("a restart keeps all acknowledged writes and their indexes", async () => {
   await agent.stop();
 });
 
-test("enough writes trigger a snapshot and compaction, and a restart loads snapshot and log", async () => {
+test("a server snapshots and compacts after enough writes, and restarts from the snapshot and log", async () => {
   const log = new MemoryLogStore();
   const blobs = new MemoryBlobs();
   const settings = { raft_snapshot_threshold: 20, raft_snapshot_interval: "5s", raft_trailing_logs: 5 };
@@ -51,7 +51,7 @@ test("enough writes trigger a snapshot and compaction, and a restart loads snaps
   await agent.stop();
 });
 
-test("enough written bytes trigger a snapshot, even in few entries", async () => {
+test("a server takes a snapshot after enough written bytes, even with few entries", async () => {
   const blobs = new MemoryBlobs();
   const agent = await startTestAgent({ flags: SERVER, blobs });
   const large = "x".repeat(512 * 1024);
@@ -63,7 +63,7 @@ test("enough written bytes trigger a snapshot, even in few entries", async () =>
   await agent.stop();
 });
 
-test("two snapshots are kept, and the older one is used if the newest is damaged", async () => {
+test("a server keeps two snapshots, and loads the older if the newer is damaged", async () => {
   const log = new MemoryLogStore();
   const blobs = new MemoryBlobs();
   const settings = { raft_snapshot_threshold: 10, raft_snapshot_interval: "5s", raft_trailing_logs: 1000 };
@@ -94,7 +94,7 @@ class BadLog extends MemoryLogStore {
   }
 }
 
-test("a full disk refuses writes with an error, loses nothing, and recovers when there is room", async () => {
+test("a server with a full disk refuses writes, keeps its data, and recovers when space is freed", async () => {
   const log = new BadLog();
   const agent = await startTestAgent({ flags: SERVER, log });
   await put(agent, "a", "1");
@@ -112,7 +112,7 @@ test("a full disk refuses writes with an error, loses nothing, and recovers when
   await agent.stop();
 });
 
-test("a compaction that fails on a full disk stops nothing, and is retried later", async () => {
+test("a server keeps running when compaction fails on a full disk, and retries later", async () => {
   let refusals = 3;
   class FullLog extends MemoryLogStore {
     override compact(index: number, term: number): void {
@@ -136,7 +136,7 @@ test("a compaction that fails on a full disk stops nothing, and is retried later
   await agent.stop();
 });
 
-test("a failed sync stops the server, which acknowledges nothing more and asks to exit", async () => {
+test("a server stops acknowledging writes and requests an exit after a failed disk sync", async () => {
   const log = new BadLog();
   const agent = await startTestAgent({ flags: SERVER, log, mayStop: true });
   await put(agent, "a", "1");
@@ -179,7 +179,7 @@ test("a restore replaces the store, and no index goes backwards", async () => {
   await agent.stop();
 });
 
-test("a snapshot that is restored into a cluster with a lower index continues above the snapshot's index", async () => {
+test("a cluster's index jumps above the index of a snapshot restored from a longer-running cluster", async () => {
   const old = await startTestAgent({ flags: SERVER });
   for (let i = 0; i < 200; i++) await put(old, "a", `v${i}`);
   const parts: Uint8Array[] = [];

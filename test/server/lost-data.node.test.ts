@@ -63,7 +63,7 @@ const idsOf = (cluster: Cluster): string =>
     .sort()
     .join();
 
-test("a wiped server with its old ID gets no entries, does not count for commits, and is reported", async () => {
+test("the leader reports a wiped server with its old ID, and excludes it from replication and commits", async () => {
   await withWiped(41, async (cluster, leader, other, wiped) => {
     await wiped.restart();
     await cluster.until(() => errors(leader).includes("lost its data"), "the leader says so");
@@ -133,7 +133,7 @@ for (const [how, downMs] of [
   ["before its failure is noticed", 100],
   ["after its failure is noticed", 20_000],
 ] as const) {
-  test(`a wiped server that starts with a new ID ${how} replaces its old entry`, async () => {
+  test(`a wiped server that starts with a new ID ${how} replaces its old Raft peer entry`, async () => {
     await withWiped(44, async (cluster, leader, other, wiped) => {
       const before = wiped.id;
       wiped.renew();

@@ -82,7 +82,7 @@ const registers: readonly [string, boolean, readonly Call[]][] = [
   ],
 ];
 
-test("the linearizability checker tells valid from invalid histories of a register", () => {
+test("the linearizability checker distinguishes valid and invalid histories of a register", () => {
   for (const [name, expected, history] of registers) assert.equal(isLinearizable(history), expected, name);
 });
 
@@ -135,7 +135,7 @@ const tables: readonly [string, boolean, readonly Call<TxnOperation>[]][] = [
   ],
 ];
 
-test("the linearizability checker tells valid from invalid histories of a key-value table", () => {
+test("the linearizability checker distinguishes valid and invalid histories of a key-value table", () => {
   for (const [name, expected, history] of tables)
     assert.equal(new Search(TABLE, history).run(Infinity) === "linearizable", expected, name);
 });
@@ -212,7 +212,7 @@ const locks: readonly [string, boolean, readonly Call<LockOperation>[]][] = [
   ],
 ];
 
-test("the linearizability checker tells valid from invalid histories of a lock", () => {
+test("the linearizability checker distinguishes valid and invalid histories of a lock", () => {
   for (const [name, expected, history] of locks)
     assert.equal(new Search(LOCK, history).run(Infinity) === "linearizable", expected, name);
 });
@@ -260,7 +260,7 @@ const lists: readonly [string, boolean, boolean, readonly Call<ListOperation>[]]
   ],
 ];
 
-test("the linearizability checker tells valid from invalid histories of lists and sets", () => {
+test("the linearizability checker distinguishes valid and invalid histories of lists and sets", () => {
   for (const [name, asList, asSet, history] of lists) {
     assert.equal(listProblem(history) === null, asList, `list: ${name}: ${listProblem(history)}`);
     assert.equal(setProblem(history) === null, asSet, `set: ${name}: ${setProblem(history)}`);

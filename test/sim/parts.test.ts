@@ -39,7 +39,7 @@ test("simulator: events run in time order, and ties run in the order they were s
   assert.equal(events.now, 5);
 });
 
-test("simulator: rest() waits for promise chains of any length", async () => {
+test("the simulator's rest() waits until promise chains of any length have settled", async () => {
   // On Bun, the very first `rest` resolves too early.
   await rest();
   let isDone = false;
@@ -67,7 +67,7 @@ test("simulator: exponential delays have the requested mean", () => {
   assert.ok(Math.abs(sum / 20_000 - 10) < 0.3, String(sum / 20_000));
 });
 
-test("simulator: guarded globals block access to the real world, and are restored afterwards", () => {
+test("the simulator blocks real-world globals during a run, and restores them afterwards", () => {
   const before = [globalThis.setTimeout, Date, Date.now, Math.random, globalThis.fetch];
   const release = guardGlobals();
   try {
@@ -89,7 +89,7 @@ test("simulator: guarded globals block access to the real world, and are restore
   assert.equal(typeof performance.now(), "number");
 });
 
-test("simulator: a disk keeps acknowledged writes, and a crash drops whole batches from the end", async () => {
+test("a simulated disk keeps acknowledged writes, and a crash drops whole batches from the end", async () => {
   let lost = 0;
   for (let seed = 1; seed <= 50; seed += 1) {
     const events = new EventQueue();
@@ -115,7 +115,7 @@ test("simulator: a disk keeps acknowledged writes, and a crash drops whole batch
   assert.ok(lost > 0, "nothing was ever lost");
 });
 
-test("simulator: a full disk refuses entries and the writes queued behind them, then recovers", async () => {
+test("a simulated full disk refuses entries and the writes queued behind them, then recovers", async () => {
   const events = new EventQueue();
   const fired: string[] = [];
   const disk = diskOf(events, fired);
@@ -137,7 +137,7 @@ test("simulator: a full disk refuses entries and the writes queued behind them, 
   await later;
 });
 
-test("simulator: after a failed sync, nothing is written until a restart", async () => {
+test("a simulated disk writes nothing after a failed sync until a restart", async () => {
   const events = new EventQueue();
   const disk = diskOf(events);
   const { log } = disk.open(now);
@@ -155,7 +155,7 @@ test("simulator: after a failed sync, nothing is written until a restart", async
   await again;
 });
 
-test("simulator: log damage is detected and reported on read", async () => {
+test("a simulated disk detects and reports log damage on read", async () => {
   const events = new EventQueue();
   const disk = diskOf(events);
   disk.damage = "a record";
@@ -164,7 +164,7 @@ test("simulator: log damage is detected and reported on read", async () => {
   await load;
 });
 
-test("simulator: a fast or slow clock fires its timer by its own time", () => {
+test("a simulated fast or slow clock fires its timer according to its own time", () => {
   const events = new EventQueue();
   let wokenAt = -1;
   const clock: NodeClock = new NodeClock(events, () => (wokenAt = clock.now()));

@@ -27,11 +27,11 @@ test("simulator: a seed with ACLs on passes all checks", async () => {
   await passes(makeScenario(1, faultKinds, { acl: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
-test("simulator: long lists that are sent in tiny pages are consistent with the store at their index", async () => {
+test("simulator: long lists sent in tiny pages match the store at the list's index", async () => {
   await passes(makeScenario(1, faultKinds, { wide: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 
-test("simulator: read replicas never vote, and every server ends in its role", async () => {
+test("simulator: read replicas never vote, and every server ends with its configured role", async () => {
   await passes(makeScenario(1, faultKinds, { readReplicas: true, chaosMs: CHAOS_MS / 2, opsPerSecond: 10 }));
 });
 

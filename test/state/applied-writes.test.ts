@@ -11,7 +11,7 @@ function set(log: Log, value: string, once: WriteName): CommandResult {
 }
 const valueOf = (store: StateStore): string => new TextDecoder().decode(store.kvGet("k").value?.Value);
 
-test("a repeated write is not applied again, and returns its first result", () => {
+test("the store applies a repeated write only once, and returns the original result", () => {
   const log = new Log();
   assert.equal(set(log, "1", [sender("a"), 1, 0]).ok, true);
   set(log, "2", [sender("b"), 1, 0]);
@@ -29,7 +29,7 @@ test("a repeated write is not applied again, and returns its first result", () =
   assert.equal(valueOf(log.store), "2");
 });
 
-test("a late write is not applied if its sender has already given up on it", () => {
+test("the store rejects a late write that its sender has already abandoned", () => {
   const log = new Log();
   set(log, "7", [sender("a"), 7, 2]);
   for (const number of [1, 4]) {
@@ -40,7 +40,7 @@ test("a late write is not applied if its sender has already given up on it", () 
   assert.equal(valueOf(log.store), "5");
 });
 
-test("the list that deduplicates writes is saved in snapshots, and survives a restore of an older backup", () => {
+test("the write deduplication list is saved in snapshots, and survives restoring an older backup", () => {
   const log = new Log();
   const backup = [...log.store.snapshot().records()];
   set(log, "1", [sender("a"), 1, 0]);
@@ -53,7 +53,7 @@ test("the list that deduplicates writes is saved in snapshots, and survives a re
   }
 });
 
-test("the list that deduplicates writes is bounded, and a restored copy evicts entries in the same order", () => {
+test("the write deduplication list is bounded, and evicts in the same order after a restore", () => {
   const log = new Log();
   for (let number = 1; number <= 9000; number += 1) set(log, "", [sender("busy"), number, number - 1]);
   for (let i = 0; i < 16_383; i += 1) set(log, "", [sender(i), 1, 0]);

@@ -56,7 +56,7 @@ test("the store keeps the fields of nodes, services and checks in order, and det
   }
 });
 
-test("catalog: an update advances the index of its record and of the services that include it", () => {
+test("a catalog update advances the index of the record and of every affected service", () => {
   const log = new Log();
   log.value(register("n", { service: service("web"), checks: [check("c", { ServiceID: "web" })] }));
   log.value(register("m", { service: service("db") }));
@@ -179,7 +179,7 @@ test("catalog: a healthy node's name cannot be taken by another ID", () => {
   );
 });
 
-test("a healthy node without an ID can be given one, but another node cannot be renamed to its name", () => {
+test("a healthy node without an ID can get an ID, but its name stays reserved", () => {
   const log = new Log();
   log.value(register("n", { checks: [check("serfHealth")] }));
   log.value(register(node("m", { ID: ID_B })));
@@ -238,7 +238,7 @@ test("a node is found by name, by ID and by ID prefix", () => {
   assert.deepEqual(log.store.nodeServices("none").value, null);
 });
 
-test("the service list has the sorted union of tags, and ignores unrelated changes", () => {
+test("the catalog's service list has the sorted union of tags, and ignores unrelated changes", () => {
   const log = new Log();
   log.value(register("n", { service: service("redis", { Tags: ["v1", "primary"] }) }));
   log.value(register("m", { service: service("redis", { Tags: ["v1", "replica"] }) }));
@@ -349,7 +349,7 @@ test("catalog: a name that contains NUL matches nothing", () => {
   assert.deepEqual(found, [[], [], [], [], [], []]);
 });
 
-test("a change that does not affect a service does not wake its watchers", () => {
+test("an unrelated catalog change does not wake a service's watchers", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   const { index } = log.store.healthService("web");

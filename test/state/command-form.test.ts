@@ -220,7 +220,7 @@ test("a log command may have fields from newer versions, but unknown commands ar
     assert.throws(() => checkCommand({ ...newer, type } as never, 1), /field type is missing or of the wrong type/);
 });
 
-test("a new log command is kept out of the log until every server supports it", () => {
+test("a new command type enters the Raft log only after every server supports it", () => {
   const command: Command = { type: "timeline.start", id: "a" };
   assert.throws(() => checkCommand(command, 1), {
     code: "refused",
@@ -229,7 +229,7 @@ test("a new log command is kept out of the log until every server supports it", 
   checkCommand(command, 2);
 });
 
-test("an entry from a newer version stops the server with advice, without showing its content", () => {
+test("a log entry from a newer version stops the server with advice that omits the entry's content", () => {
   const secret = "a user's secret";
   for (const entry of [
     { type: "kv.shred", key: secret },

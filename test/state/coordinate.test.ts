@@ -7,7 +7,7 @@ function at(node: string, x: number, segment = ""): NodeCoordinate {
   return { Node: node, Segment: segment, Coord: { Vec: [x, 0], Error: 1.5, Adjustment: 0, Height: 1e-5 } };
 }
 
-test("coordinates need a known node and finite numbers, and a repeat advances no index", () => {
+test("the store ignores coordinate updates with an unknown node, a non-finite number or an unchanged value", () => {
   const log = new Log();
   log.value(register("a"));
   log.value(register("b"));

@@ -20,7 +20,7 @@ const replicate = (epoch: number, commands: Command[], more: Primary | null = nu
   primary: more,
 });
 
-test("federation: a newer primary datacenter replaces an older one, but never the reverse", () => {
+test("federation: a newer record of the primary datacenter replaces an older record, never the reverse", () => {
   const log = new Log();
   const now = (): string => {
     const known = log.store.federation().value?.Primary;
@@ -84,7 +84,7 @@ test("federation: replicated data is accepted only from the current primary data
   );
 });
 
-test("federation: a config entry write is refused if the datacenter stopped being the primary before it is applied", () => {
+test("federation: a pending config entry write is refused once the datacenter is no longer the primary", () => {
   const log = new Log();
   log.value(set({ primary: primary("dc2", 1) }));
   log.value(entry("a"));
@@ -96,14 +96,14 @@ test("federation: a config entry write is refused if the datacenter stopped bein
   }
 });
 
-test("federation: a new primary datacenter takes over and stores the old primary's last data in one log entry", () => {
+test("federation: one log entry promotes a new primary datacenter and stores the old primary's final data", () => {
   const log = new Log();
   assert.equal(log.value(replicate(0, [entry("a")], primary("dc2", 1))), true);
   assert.deepEqual(log.store.federation().value?.Primary, primary("dc2", 1));
   assert.notEqual(log.store.configEntry("service-defaults", "a").value, null);
 });
 
-test("an unchanged KV replication rule keeps its start index, and a removed one loses its state", () => {
+test("an unchanged KV replication rule keeps its start index, and a removed rule loses its state", () => {
   const log = new Log();
   const rule = { From: "dc1", Prefix: "a/", ToPrefix: "a/", Mode: "two-way" };
   const other = { From: "dc1", Prefix: "b/", ToPrefix: "b/", Mode: "two-way" };

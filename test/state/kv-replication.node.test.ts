@@ -33,7 +33,7 @@ test("KV change feed: changes and deletions come in order, in pages", () => {
   assert.equal(shown(log.store.kvChanges({ prefix: "a/", index, after, ...LIMITS }).value), "");
 });
 
-test("KV change feed: one command's changes are paged by key, and none is missed", () => {
+test("KV change feed: one command's changes can span pages without skipping a key", () => {
   const log = new Log();
   for (let i = 0; i < 8; i += 1) log.value(kv.set(`k${i}`));
   const since = log.index;
@@ -48,7 +48,7 @@ test("KV change feed: one command's changes are paged by key, and none is missed
   assert.deepEqual(seen, ["k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"]);
 });
 
-test("the KV change feed reports when deletions that a reader has not seen have been reaped", () => {
+test("the KV change feed tells a reader when unread deletions have been reaped", () => {
   const log = new Log();
   log.value(kv.set("a"));
   const since = log.index;
@@ -78,7 +78,7 @@ test("KV change feed: a reader can continue after a full scan, even if many keys
   assert.equal(log.store.kvChanges({ prefix: "", index: since, after: "", ...LIMITS }).value.Known, true);
 });
 
-test("KV replication: an answer respects its byte limit, but always has at least one version", () => {
+test("KV replication: a page respects its byte limit, but always holds at least one key", () => {
   const log = new Log();
   for (const key of ["a", "b", "c"]) log.value(kv.set(key, "x".repeat(100)));
   const feed = (bytesMax: number): string =>
@@ -89,7 +89,7 @@ test("KV replication: an answer respects its byte limit, but always has at least
   assert.deepEqual([feed(1), feed(250), feed(1000)], ["a", "ab", "abc"]);
 });
 
-test("KV replication: a full scan returns keys in name order, and includes deleted keys that have a version stamp", () => {
+test("KV replication: a full scan returns keys in name order, including deleted keys with a version stamp", () => {
   const log = new Log();
   log.value({
     type: "federation.set",
@@ -108,7 +108,7 @@ test("KV replication: a full scan returns keys in name order, and includes delet
   assert.deepEqual(parts, ["s/1=s/1 s/2=s/2", "s/3=- s/4=s/4", "s/5=s/5"]);
 });
 
-test("KV replication: a key deleted by its session counts as a local write, but a lock alone does not", () => {
+test("KV replication counts a session's deletion of a key as a local write, but not a lock", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n", { Behavior: "delete" }) });
@@ -130,7 +130,7 @@ test("KV replication: a key deleted by its session counts as a local write, but 
   assert.equal(stamp(), "dc1 300 -");
 });
 
-test("KV replication: a write's stamp is later than the one it replaces, whatever the clock says", () => {
+test("KV replication: a key's version stamp always increases, even if the clock goes backwards", () => {
   const log = new Log();
   log.value({
     type: "federation.set",
@@ -411,9 +411,9 @@ function schedule(seed: number, froms: Readonly<Record<string, readonly string[]
 
 const SHAPES: readonly (readonly [string, Readonly<Record<string, readonly string[]>>])[] = [
   ["two datacenters", { dc1: ["dc2"], dc2: ["dc1"] }],
-  ["three in a full mesh", { dc1: ["dc2", "dc3"], dc2: ["dc1", "dc3"], dc3: ["dc1", "dc2"] }],
-  ["three in a ring", { dc1: ["dc3"], dc2: ["dc1"], dc3: ["dc2"] }],
-  ["three in a chain", { dc1: ["dc2"], dc2: ["dc1", "dc3"], dc3: ["dc2"] }],
+  ["three datacenters in a full mesh", { dc1: ["dc2", "dc3"], dc2: ["dc1", "dc3"], dc3: ["dc1", "dc2"] }],
+  ["three datacenters in a ring", { dc1: ["dc3"], dc2: ["dc1"], dc3: ["dc2"] }],
+  ["three datacenters in a chain", { dc1: ["dc2"], dc2: ["dc1", "dc3"], dc3: ["dc2"] }],
 ];
 
 for (const [title, froms] of SHAPES)
@@ -469,7 +469,7 @@ test("KV replication: a newer version with an unchanged value still propagates t
   assert.deepEqual([dc1, dc2, dc3].map(content), ["s/k=on/0", "s/k=on/0", "s/k=on/0"]);
 });
 
-test("a KV copy converges on its source despite leader changes, stray writes and reaped tombstones", () => {
+test("a replicated KV prefix converges on its source despite leader changes, stray writes and reaped tombstones", () => {
   const rule: KVRuleInput = { From: "dc1", Prefix: "s/", ToPrefix: "copy/", Mode: "one-way" };
   for (let seed = 1; seed <= 150; seed += 1) {
     const random = new Random(seed);

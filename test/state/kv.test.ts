@@ -34,9 +34,9 @@ const lock: Step = { do: kv.lock("k", "s1", "mine"), gives: true, shows: "mine f
 const current = (log: Log): number => log.store.kvGet("k").index;
 
 const scripts: { name: string; steps: Step[] }[] = [
-  { name: "repeating a set advances the index only once", steps: [set, { ...set, moves: false }] },
+  { name: "repeating a KV set advances the index only once", steps: [set, { ...set, moves: false }] },
   {
-    name: "a set with new flags or a new value advances the index",
+    name: "a KV set with new flags or a new value advances the index",
     steps: [
       set,
       { do: kv.set("k", "v", 8), gives: true, shows: "v flags 8 lock 0 -", moves: true },
@@ -98,7 +98,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     ],
   },
   {
-    name: "a lock is acquired once, counted, and refused to other sessions",
+    name: "acquiring a lock raises its lock index once, and excludes other sessions",
     steps: [
       lock,
       { do: kv.lock("k", "s2", "theirs"), gives: false, shows: "mine flags 0 lock 1 s1", moves: false },
@@ -115,7 +115,7 @@ const scripts: { name: string; steps: Step[] }[] = [
     steps: [set, { do: kv.lock("k", "s1", "x"), gives: true, shows: "x flags 0 lock 1 s1", moves: true }],
   },
   {
-    name: "a set of a locked key succeeds and keeps the lock",
+    name: "writing a locked key succeeds and keeps the lock",
     steps: [lock, { do: kv.set("k", "over"), gives: true, shows: "over flags 0 lock 1 s1", moves: true }],
   },
   {
@@ -197,7 +197,7 @@ test("key lists are cut at the separator, as in Consul", () => {
   );
 });
 
-test("a key's index is that of its last write or deletion, and at least 1 for a missing key", () => {
+test("a key's index comes from its last write or deletion, and is at least 1 if missing", () => {
   const log = new Log();
   assert.equal(log.store.kvGet("none").index, 1);
   log.value(kv.set("a"));
@@ -209,7 +209,7 @@ test("a key's index is that of its last write or deletion, and at least 1 for a 
   assert.equal(log.store.kvGet("a").index, 4, "what others do does not move it");
 });
 
-test("a prefix's index is that of the last write or deletion under it", () => {
+test("a prefix's index comes from the last write or deletion under that prefix", () => {
   const log = new Log();
   log.value(kv.set("a/1"));
   log.value(kv.set("a/2"));
@@ -229,7 +229,7 @@ test("the store shares a key's value instead of copying it", () => {
   assert.equal(log.store.kvGet("k").value?.Value, value);
 });
 
-test("a lock command is refused if the previous holder's session ended after the leader checked the lock delay", () => {
+test("a lock command is refused if the previous holder's session ended after the leader's lock delay check", () => {
   const take = (seen: LockSeen): Command => ({
     type: "kv.lock",
     key: "k",

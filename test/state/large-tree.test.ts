@@ -50,7 +50,7 @@ test("deleting a tree gives the same result, changes and state as deleting each 
   assert.deepEqual(contents(bulk), contents(single));
 });
 
-test("a failed transaction that deletes large trees leaves them, their locks and the hash as they were", () => {
+test("a failed transaction rolls back large tree deletes, including locks and the state hash", () => {
   const [failed, untouched] = [filled(), filled()];
   const { changes, topics } = transact(failed, [...inBulk, op.kv("get", "a/3")]);
   assert.deepEqual([changes, topics], [[], []]);
@@ -78,7 +78,7 @@ test("a tree delete and its rollback need far fewer map writes than there are ke
   assert.ok(writes > 0 && writes < 500, String(writes));
 });
 
-test("deleting a tree wakes only the watchers in and above it", () => {
+test("deleting a tree wakes only the watchers of its keys and of enclosing prefixes", () => {
   const [log, watches] = [filled(), new Watches()];
   const inside = [kvTopic("a/5"), ...["", "a", "a/", "a/24"].map(kvPrefixTopic)];
   const outside = [...["a", "a0", "b/5"].map(kvTopic), ...["a0", "b/"].map(kvPrefixTopic), "nodes"];

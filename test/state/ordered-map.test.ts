@@ -142,7 +142,7 @@ test("an ordered map's prefix searches treat the prefix as plain text", () => {
   assert.equal(hasPrefix(createOrderedMap<number>(), ""), false);
 });
 
-test("a visit of an ordered map stops when its callback says so", () => {
+test("iterating an ordered map stops when the callback returns false", () => {
   const map = createOrderedMap<number>();
   for (let i = 0; i < 500; i++) map.set(String(i).padStart(3, "0"), i);
   const seen: number[] = [];
@@ -154,7 +154,7 @@ test("a visit of an ordered map stops when its callback says so", () => {
 });
 
 for (const seed of [1, 2, 3])
-  test(`setting, deleting and restoring key ranges matches single-key operations, seed ${seed}`, () => {
+  test(`an ordered map's range operations match single-key operations, seed ${seed}`, () => {
     const next = random(seed);
     const map = new BPlusTree<Item>((item) => item.weight);
     let model = new Map<string, Item>();

@@ -42,7 +42,7 @@ test("a refused prepared query returns Consul's error", () => {
   log.value(set(query("t", "", { ...template, DNS: { TTL: "1s" } })));
 });
 
-test("a prepared query is found by ID, then by name, then as the template with the longest prefix", () => {
+test("a prepared query is looked up by ID, then by name, then by the longest template prefix", () => {
   const log = new Log();
   log.value(set(query("a", "geo-exact")));
   log.value(set(query("b", "geo-", template)));

@@ -24,7 +24,7 @@ function bound(more: Parameters<typeof session>[2] = {}): Log {
   return log;
 }
 
-test("a new session needs its node, and checks that exist and are not critical", () => {
+test("creating a session requires an existing node, and existing checks that are not critical", () => {
   const log = new Log();
   const create = (more: Parameters<typeof session>[2], name = "n"): Command => ({
     type: "session.create",
@@ -67,7 +67,7 @@ test("a session ends when a check in either its legacy Checks or its NodeChecks 
   assert.deepEqual(log.store.sessions().value, []);
 });
 
-test("creating a session twice succeeds if it is identical, and conflicts otherwise", () => {
+test("creating a session twice succeeds only if both definitions are identical", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n") });
@@ -153,7 +153,7 @@ test("a session survives when its check turns to warning", () => {
   assert.notEqual(log.store.session("s").value, null);
 });
 
-test("a lock delay is capped at 60 s, and is skipped after an unlock or if it is zero", () => {
+test("a lock delay is capped at 60 s, and is skipped after an unlock or when zero", () => {
   const log = bound();
   assert.deepEqual(releasedLocks(log.apply(kv.unlock("held/1", "s")).changes), []);
   assert.deepEqual(releasedLocks(log.apply(destroy("s")).changes), [{ key: "held/2", lockDelayNs: 15e9 }]);
@@ -167,7 +167,7 @@ test("a lock delay is capped at 60 s, and is skipped after an unlock or if it is
   assert.equal(releasedLocks(long)[0]?.lockDelayNs, 60e9);
 });
 
-test("queries that are bound to a session are deleted with it", () => {
+test("destroying a session deletes the prepared queries bound to that session", () => {
   const log = bound();
   log.value({ type: "query.set", query: query("q1", "bound", { Session: "s" }) });
   log.value({ type: "query.set", query: query("q2", "free") });
@@ -200,7 +200,7 @@ test("a check of type session passes while its node has a session with the confi
   assert.deepEqual(state(), ["critical", "Session 's3' is invalid"]);
 });
 
-test("sessions that depend on each other through checks all end in one apply", () => {
+test("one command invalidates a whole chain of sessions that are linked through checks", () => {
   const log = new Log();
   for (let i = 0; i < 300; i++) {
     const held = check(`c${i}`, { Status: "critical", Type: "session", Definition: { SessionName: `s${i}` } });

@@ -53,7 +53,7 @@ test("field order and undefined fields do not affect the state hash", () => {
   assert.equal(hashOf(Object.assign(Object.create(null) as object, { a: 1 })), hashOf({ a: 1 }));
 });
 
-test("adding and removing values in any order restores the state hash", () => {
+test("adding values and removing them in any order returns the state hash to its original value", () => {
   const hash = new StateHash();
   const entry = (key: string) => ({ Kind: "k", Name: key, CreateIndex: 1, ModifyIndex: 1 });
   const empty = hash.toString();

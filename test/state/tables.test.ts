@@ -89,7 +89,7 @@ function newStorage(): StateStorage & { dump(): unknown[][] } {
 const tablesAt = (level: number, storage: StateStorage | null = null) => Object.assign(new Tables(storage), { level });
 const recordsOf = (store: StateStore) => [...store.snapshot().records()];
 
-test("every state table's file is listed, and the tables' names and positions do not clash", () => {
+test("every state table is registered, with a unique name and position", () => {
   const files = readdirSync(new URL("../../src/state/tables/", import.meta.url));
   const listed = TABLES.map(({ name }) => `${name.replaceAll(/[A-Z]/g, "-$&").toLowerCase()}.ts`);
   assert.deepEqual(files.sort(), [...listed, "index.ts"].sort());
@@ -102,7 +102,7 @@ test("every state table's file is listed, and the tables' names and positions do
 });
 
 for (const table of TABLES) {
-  test(`table ${table.name}: its key function and validation accept the rows that commands write`, () => {
+  test(`the ${table.name} table's key function and validation accept the rows that commands write`, () => {
     const { key, after } = firstChange(table);
     assert.equal(table.key(after!), key);
     checkSnapshotRecord({ table: table.name, record: after } as SnapshotRecord);
@@ -112,7 +112,7 @@ for (const table of TABLES) {
     }
   });
 
-  test(`table ${table.name}: a write updates the hash, storage and topics, and can be undone`, () => {
+  test(`a write to the ${table.name} table updates the hash, storage and topics, and can be undone`, () => {
     const change = firstChange(table);
     const storage = newStorage();
     const tables = tablesAt(table.level, storage);
@@ -144,7 +144,7 @@ for (const table of TABLES) {
     );
   });
 
-  test(`table ${table.name}: it refuses rows until the cluster has reached the table's level`, () => {
+  test(`the ${table.name} table refuses rows until the cluster reaches the required feature level`, () => {
     const { key, after } = firstChange(table);
     assert.throws(() => tablesAt(table.level - 1).writeRow(table, key, null, after), /reached its level/);
     if (table.level === 1) return;
@@ -164,7 +164,7 @@ test("all state tables survive a restore onto storage and a restart, and STATE_T
   assert.deepEqual(storage.dump(), []);
 });
 
-test("at level 1, the store's rows, snapshot and metadata have the same bytes as in version 0.1.0", async () => {
+test("at feature level 1, the store's rows, snapshot and metadata are byte-identical to version 0.1.0", async () => {
   const versions = [{ StateStore, encode, decode }, await loadRelease()];
   const [own, released] = versions.map(({ StateStore, encode, decode }) => {
     const storage = { ...newStorage(), encode, decode };

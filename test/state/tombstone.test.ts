@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ReapQueue } from "../../src/state/tombstone.ts";
 import { deregister, kv, Log, register, service, session } from "./fixtures.ts";
 
-test("reaping drops tombstones up to the index, and no index goes backwards", () => {
+test("reaping drops tombstones up to the given index, and no query's index decreases", () => {
   const log = new Log();
   for (const key of ["a/1", "a/2", "b/1"]) log.value(kv.set(key));
   log.value(kv.delete("a/1"));
@@ -27,14 +27,14 @@ test("reaping drops tombstones up to the index, and no index goes backwards", ()
   assert.deepEqual(indexes(), [7, 7, 7, 7, 7, 7]);
 });
 
-test("reaping no tombstones advances no index", () => {
+test("a reap that finds no tombstones leaves all indexes unchanged", () => {
   const log = new Log();
   log.value(kv.set("a"));
   assert.deepEqual(log.apply({ type: "tombstone.reap", index: 2 }).topics, []);
   assert.equal(log.store.kvGet("never").index, 1);
 });
 
-test("a recreated key loses its tombstone, and gets a new one when it is deleted again", () => {
+test("recreating a key removes its tombstone, and deleting the key again adds a new tombstone", () => {
   const log = new Log();
   log.value(kv.set("a"));
   log.value(kv.delete("a"));
@@ -48,7 +48,7 @@ test("a recreated key loses its tombstone, and gets a new one when it is deleted
   assert.equal(log.value({ type: "tombstone.reap", index: 6 }), 1);
 });
 
-test("a deleted record's index is kept until it is reaped, and a live record's index is always kept", () => {
+test("reaping forgets the indexes of deleted records, but keeps the indexes of live records", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   log.value(register("m", { service: service("db") }));

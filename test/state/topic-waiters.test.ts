@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { kvPrefixTopic, kvTopic } from "../../src/state/topic.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 
-test("a waiter is woken once by any of its topics, and then removed", () => {
+test("a watch waiter wakes once for any of its topics, and is then removed", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes", "service:web"], 0, () => woken++);
@@ -16,7 +16,7 @@ test("a waiter is woken once by any of its topics, and then removed", () => {
   assert.equal(woken, 1);
 });
 
-test("a waiter for an index ignores changes up to that index", () => {
+test("a watch waiter ignores changes at or below its index", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes"], 10, () => woken++);
@@ -27,7 +27,7 @@ test("a waiter for an index ignores changes up to that index", () => {
   assert.equal(woken, 1);
 });
 
-test("a waiter for a prefix of any length is woken by keys under it", () => {
+test("a watch waiter on a prefix of any length wakes for keys under that prefix", () => {
   const table: [prefix: string, key: string, wakes: boolean][] = [
     ["", "a", true],
     ["", "", true],
@@ -49,7 +49,7 @@ test("a waiter for a prefix of any length is woken by keys under it", () => {
   }
 });
 
-test("a waiter is not woken if it is cancelled, even during the same notify", () => {
+test("a cancelled watch waiter never wakes, even if cancelled during the same notification", () => {
   const watches = new Watches();
   const woken: string[] = [];
   const first = watches.add(["nodes"], 0, () => woken.push("first"));
@@ -64,7 +64,7 @@ test("a waiter is not woken if it is cancelled, even during the same notify", ()
   assert.deepEqual([woken, watches.size], [["second"], 0]);
 });
 
-test("waiters wake in order, and one added during a notify waits for the next", () => {
+test("watch waiters wake in order, and a waiter added during a notification waits for the next", () => {
   const watches = new Watches();
   const woken: number[] = [];
   for (let i = 0; i < 5; i++) {
@@ -79,7 +79,7 @@ test("waiters wake in order, and one added during a notify waits for the next", 
   assert.deepEqual(woken, [0, 1, 2, 3, 4, 100]);
 });
 
-test("a listener for all changes is called once per notification, before any waiter, until cancelled", () => {
+test("a listener for all changes runs once per notification, before any watch waiter, until cancelled", () => {
   const watches = new Watches();
   const calls: string[] = [];
   watches.add(["nodes"], 0, () => calls.push("wake"));
@@ -94,7 +94,7 @@ test("a listener for all changes is called once per notification, before any wai
   assert.deepEqual([calls.length, watches.size], [3, 0]);
 });
 
-test("notifying all waiters wakes each one, whatever its index", () => {
+test("notifying all watch waiters wakes every waiter, regardless of its index", () => {
   const watches = new Watches();
   let woken = 0;
   watches.add(["nodes"], 1e12, () => woken++);
@@ -104,7 +104,7 @@ test("notifying all waiters wakes each one, whatever its index", () => {
   assert.deepEqual([woken, watches.size], [3, 1]);
 });
 
-test("all waiters on a touched topic wake once, and waiters on other topics do not", () => {
+test("a change wakes each waiter on its topic once, and no waiter on other topics", () => {
   const watches = new Watches();
   let one = 0;
   let own = 0;

@@ -33,7 +33,7 @@ function filled(): Log {
 
 const succeeding: [name: string, operations: TxnOperation[], results: string[]][] = [
   [
-    "set and get, and only get returns the value",
+    "a set and a get, where only the get returns the value",
     [op.kv("set", "x", { value: "v" }), op.kv("get", "x")],
     ["kv x null 10", "kv x v 10"],
   ],
@@ -198,7 +198,7 @@ test("a failed transaction restores a key that it wrote several times", () => {
   assert.deepEqual([...log.store.snapshot().records()].slice(1), before);
 });
 
-test("a session that one operation ends is gone for the next operation", () => {
+test("a session destroyed by one operation of a transaction is gone for the next operation", () => {
   const log = filled();
   const outcome = txn(log, op.node("delete", node("n")), op.kv("lock", "x", { session: "s" }));
   assert.deepEqual(outcome.Errors, [{ OpIndex: 1, What: 'invalid session "s"' }]);

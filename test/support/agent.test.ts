@@ -51,11 +51,11 @@ const unsupported =
   };
 
 for (const [name, flags, settings, says] of REFUSED)
-  test(`the test helper's agent refuses ${name} rather than ignoring it`, async () => {
+  test(`the tests' helper agent refuses the unsupported setting for ${name}`, async () => {
     await assert.rejects(startTestAgent({ flags, settings }), unsupported(says));
   });
 
-test("the test helper's agent refuses unsupported settings even when given bootstrap servers", async () => {
+test("the tests' helper agent refuses unsupported settings even when given bootstrap servers", async () => {
   for (const [settings, says] of [[{ ...FILES, verify_incoming: true }, /^tls.verify_incoming:/]] as const) {
     const config = testConfig({ settings });
     const made = createAgent({ config, platform: new TestPlatform({}), bootstrap: { servers: [] }, stopped: () => {} });
@@ -63,7 +63,7 @@ test("the test helper's agent refuses unsupported settings even when given boots
   }
 });
 
-test("the test helper's agent refuses unsupported settings on a reload, as at a start", async () => {
+test("the tests' helper agent also refuses unsupported settings on a reload", async () => {
   const { running, stop } = await startTestAgent();
   try {
     const config = testConfig({ settings: { ...FILES, verify_outgoing: true } });

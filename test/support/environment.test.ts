@@ -8,7 +8,7 @@ import "./environment.ts";
 
 const node = fileURLToPath(new URL("../../node_modules/.bin/node", import.meta.url));
 
-test("programs that tests start inherit no colour, agent or proxy settings", () => {
+test("programs started by tests inherit no colour, agent or proxy settings", () => {
   const program = `console.log(8500, true, Object.keys(process.env).filter((name) => /^CONSUL_|_PROXY$|^npm_config_json/i.test(name)))`;
   const out = execFileSync(node, ["-e", program], { encoding: "utf8" });
   assert.equal(out, "8500 true []\n");

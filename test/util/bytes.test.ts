@@ -35,7 +35,7 @@ test("bytes are formatted as hex and as UUIDs, and UUIDs are recognized", () => 
   }
 });
 
-test("the UTF-8 encoder for long texts matches the plain one wherever a multi-byte character falls", () => {
+test("the UTF-8 encoder for long texts matches the simple encoder for multi-byte characters at any position", () => {
   for (const wide of ["", "é", "€", "😀", "é😀€😀"])
     for (const before of [0, 1, 40, 5000])
       for (let after = 0; after < 8; after += 1) {

@@ -16,7 +16,7 @@ for (const [name, bytes, expected] of vectors) {
   test(`CRC-32C has the known value for ${name}`, () => assert.equal(crc32c(bytes), expected));
 }
 
-test("crc32c: an incremental checksum matches the whole at every split", () => {
+test("an incremental CRC-32C matches the one-shot checksum for every split of the input", () => {
   const bytes = Uint8Array.from({ length: 67 }, (_, i) => (i * 37 + 11) & 255);
   const whole = crc32c(bytes);
   for (let at = 0; at <= bytes.length; at++) {

@@ -96,7 +96,7 @@ test("request decoding: unknown fields are an error only when strict", () => {
   });
 });
 
-test("a decoded map inherits no keys", () => {
+test("a map decoded from a request inherits no prototype keys", () => {
   const meta = decode(map(string), JSON.parse('{"__proto__":"x","constructor":"y"}'));
   assert.equal(meta["__proto__"], "x");
   assert.equal(meta["constructor"], "y");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { reasonOf } from "../../src/util/error-reason.ts";
 
-test("the reason for any thrown value is its innermost message", () => {
+test("the reason reported for any thrown value is the message of its innermost cause", () => {
   const looped = new Error("outer");
   looped.cause = looped;
   const rows: [unknown, string][] = [

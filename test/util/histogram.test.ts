@@ -24,12 +24,12 @@ test("an empty histogram has no quantiles", () => {
   assert.ok(Number.isNaN(none.quantile(0.5, new Histogram())));
 });
 
-test("two histograms can be read as one", () => {
+test("a quantile can be computed across two histograms", () => {
   assert.ok(of([1]).quantile(0.99, of([100])) > 90);
   assert.ok(of([1]).quantile(0.5, of([100])) < 2);
 });
 
-test("values beyond a histogram's buckets count in the outermost ones", () => {
+test("a histogram counts out-of-range values in its first or last bucket", () => {
   const cases: [number, (found: number) => boolean][] = [
     [0, (found) => found === 0],
     [-5, (found) => found === 0],

@@ -154,7 +154,7 @@ test("the JSON writer escapes what Go escapes for HTML", () => {
   assert.equal(stringifyJson({ "<k>": "a&b\u2028\u2029" }), '{"\\u003ck\\u003e":"a\\u0026b\\u2028\\u2029"}');
 });
 
-test("the fast JSON writer gives the same text as the general one, with and without a bigint", () => {
+test("the fast JSON writer matches the general writer, with and without a bigint", () => {
   for (const TTL of [5, 2n ** 60n])
     for (const pretty of [false, true]) {
       const rows = [{ Output: "<a> & \u2028", Definition: { TTL }, Absent: undefined }];

@@ -26,7 +26,7 @@ test("a packed snapshot archive reads back in chunks of any size", () => {
   }
 });
 
-test("a snapshot archive holds Consul's three files and sums that sha256sum can check", () => {
+test("a snapshot archive holds Consul's three files, with checksums that sha256sum can verify", () => {
   const files = unpackTar(archive);
   assert.deepEqual([...files.keys()], ["meta.json", "state.bin", "SHA256SUMS"]);
   const line = (name: string): string => `${hex(sha256(files.get(name) ?? new Uint8Array(0)))}  ${name}\n`;

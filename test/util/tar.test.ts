@@ -34,13 +34,13 @@ const files = [
   { name: "block", bytes: new Uint8Array(512).fill(1) },
 ];
 
-test("a tar archive gives back the files it was packed from", () => {
+test("files round-trip through a tar archive", () => {
   const found = unpackTar(join(packTar(files)));
   assert.deepEqual([...found.keys()], ["meta.json", "empty", "state.bin", "block"]);
   for (const { name, bytes } of files) assert.deepEqual(found.get(name), bytes);
 });
 
-test("a tar archive consists of whole blocks and ends with two empty ones", () => {
+test("a tar archive consists of whole blocks and ends with two empty blocks", () => {
   const archive = join(packTar(files));
   assert.equal(archive.length % 512, 0);
   assert.ok(archive.subarray(-1024).every((byte) => byte === 0));
@@ -58,7 +58,7 @@ test("a tar header follows the ustar format", () => {
   assert.match(field(148, 8), /^[0-7]{6}\0 $/);
 });
 
-test("a tar archive that arrives in pieces of any size is read the same", () => {
+test("the tar reader gives the same result for input chunks of any size", () => {
   const archive = join(packTar(files));
   for (const step of [1, 7, 511, 512, 513, 4096]) {
     const reader = new TarReader();
@@ -75,7 +75,7 @@ test("a tar archive that arrives in pieces of any size is read the same", () => 
   }
 });
 
-test("the names and sizes in extended tar headers replace those of the entry", () => {
+test("the tar reader prefers the names and sizes in extended headers", () => {
   const long = `${"d/".repeat(120)}file`;
   const flag = (letter: string) => (block: Uint8Array) => {
     block[156] = letter.charCodeAt(0);
@@ -167,7 +167,7 @@ test("the tar reader accepts a missing end mark, and bytes after the end mark", 
   assert.equal(unpackTar(join([whole, text("rest of a tape block")])).size, 4);
 });
 
-test("a name or size that no tar header can hold is refused", () => {
+test("the tar writer refuses a name or size that does not fit a header", () => {
   assert.throws(() => tarHeader("", 1), refused);
   assert.throws(() => tarHeader("n".repeat(101), 1), refused);
   assert.throws(() => tarHeader("n", 8 ** 11), refused);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TwoGenerationCache } from "../../src/util/two-generation-cache.ts";
 
-test("the two-generation cache keeps used entries, and evicts and reports unused ones", () => {
+test("the two-generation cache keeps used entries, and evicts and reports unused entries", () => {
   const dropped: string[] = [];
   const map = new TwoGenerationCache<number, string>(8, (value) => dropped.push(value));
   map.set(0, "used");

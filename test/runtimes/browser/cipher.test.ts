@@ -19,7 +19,7 @@ test("the web and native ciphers are interoperable, and both leave room for a he
   }
 });
 
-test("a modified or truncated message does not decrypt", async () => {
+test("the web cipher refuses to decrypt a modified or truncated message", async () => {
   const key = webCipher.key(secret);
   const sealed = await key.seal(nonce, aad, bytes(100, 4), 0);
   assert.equal(await key.open(nonce, bytes(5, 4), sealed), null);

@@ -95,7 +95,7 @@ test("AWS credentials are cached, renewed early, and survive an outage until the
   await assert.rejects(at(60), /connection refused/);
 });
 
-test("a nested setting is not read as the AWS profile's region", async () => {
+test("the AWS profile's region is not read from a nested setting", async () => {
   assert.equal(await configuredRegion(mockCloud(config("[default]\nregion = a\ns3 =\n  region = b"))), "a");
 });
 

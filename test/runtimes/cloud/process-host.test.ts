@@ -12,7 +12,7 @@ import { processHost } from "../../../runtimes/cloud/process-host.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";
 
-test("a kubeconfig's authority, client certificate and exec plugin work over TLS", async () => {
+test("a kubeconfig's CA, client certificate and exec plugin work over TLS", async () => {
   const dir = temporaryDir();
   const [authority, stranger] = [await testAuthority(dir.path), await testAuthority(dir.path)];
   const { cert, key, files } = await authority.issue("kubernetes");

@@ -44,7 +44,7 @@ test("Worker: calls between agents need the agents' secret or the Worker's secre
       assert.equal((await acl.status(token, path)) !== 403, token === own || token === SECRET, `${path} ${token}`);
 });
 
-test("Worker: a replica gives each token its own view, and follows permission changes", async () => {
+test("Worker: a replica filters answers by each token's permissions, and follows permission changes", async () => {
   const path = "/v1/kv/r/?keys&stale";
   for (const key of ["a", "b"]) await acl.manage(`/v1/kv/r/${key}`, 1);
   const [wide, narrow] = [await acl.token(readKeys("r/")), await acl.token(readKeys("r/a"))];

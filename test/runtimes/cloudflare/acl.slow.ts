@@ -44,7 +44,7 @@ const sleep = ({ worker }: AclWorker): Promise<void> => worker.sleepThrough();
 
 // The timeout is shorter than the wait of a blocking query.
 describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
-  test("Worker: blocking queries end when their token expires while the object sleeps", async (t) => {
+  test("Worker: a blocking query ends if its token expires while the Durable Object sleeps", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     await acl.manage("/v1/kv/k/a", 1);
     const { secret } = await acl.token(readKeys("k/"), { ExpirationTTL: "1m" });
@@ -54,7 +54,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     assert.equal(await acl.status(secret, "/v1/kv/k/?keys&stale"), 403);
   });
 
-  test("Worker: blocking queries obey a token change or deletion after a sleep", async (t) => {
+  test("Worker: blocking queries obey a token change or deletion after the Durable Object has slept", async (t) => {
     const acl = await start(t, { REPLICA_REGIONS: "enam" });
     for (const key of ["a", "b"]) await acl.manage(`/v1/kv/k/${key}`, 1);
     const [changed, deleted] = [await acl.token(readKeys("k/")), await acl.token(readKeys("k/"))];
@@ -97,7 +97,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     [ACL_ON, ""],
     ["", ACL_ON],
   ] as const)
-    test(`Worker: nothing is served if only the ${own === "" ? "object" : "Worker"} has ACLs`, async (t) => {
+    test(`requests get 503 if only the ${own === "" ? "Durable Object" : "Worker"} has ACLs enabled`, async (t) => {
       const others = { code: await bundle(HARNESS), classes: ["DatacenterObject"], bindings: { CONFIG: other } };
       const acl = await start(t, { CONFIG: own, REPLICA_REGIONS: "enam" }, { others });
       const reads = ["/v1/kv/a", "/v1/kv/a?stale", "/v1/kv/a?index=1", "/v1/watch/kv/a"];
@@ -105,7 +105,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
         assert.equal(await acl.status(SECRET, path), 503, path);
     });
 
-  test("objects that still run 0.1.0 serve nothing to a Worker with ACLs", async (t) => {
+  test("Durable Objects that still run 0.1.0 refuse requests from a Worker with ACLs", async (t) => {
     const others = { code: releasedWorker(), classes: ["DatacenterObject", "ReplicaObject"], bindings: { CONFIG: "" } };
     const acl = await start(t, { REPLICA_REGIONS: "enam" }, { others });
     const reads = ["", "?stale", "?index=1"].map((query) => `/v1/catalog/nodes${query}`);
@@ -113,7 +113,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
       assert.equal(await acl.status("", path), 404, path);
   });
 
-  test("a leaf agent joins a Worker with the gateway secret, but that secret is not a valid ACL token", async (t) => {
+  test("the gateway secret lets a client agent join a Worker, but is not a valid ACL token", async (t) => {
     const token = "the-gateway-secret";
     const acl = await start(t, { PROCONSUL_GATEWAY_TOKEN: token });
     await acl.manage("/v1/kv/a", 1);
@@ -127,7 +127,7 @@ describe("ACLs on Cloudflare", { concurrency: 3, timeout: 220_000 }, () => {
     assert.match(await leaf.text(`/v1/kv/a?token=${token}`), /ACL not found/);
   });
 
-  test("a remote datacenter without ACLs is not exposed to anonymous clients", async (t) => {
+  test("a Worker with ACLs denies anonymous clients access to a remote datacenter without ACLs", async (t) => {
     const token = "the-far-secret-text";
     const far = await start(t, { DATACENTERS: "far", CONFIG: "", PROCONSUL_TOKEN: token });
     assert.equal(await far.status(token, "/v1/kv/a"), 404);

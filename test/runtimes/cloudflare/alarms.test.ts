@@ -13,7 +13,7 @@ const stateOf = (storage: FakeStorage): ObjectState =>
   ({ storage, id: {}, getWebSockets: () => [], abort: () => {} }) as unknown as ObjectState;
 const ask = (headers: Record<string, string> = {}): Request => new Request("https://dc1/v1/status/leader", { headers });
 
-test("a Worker datacenter that cannot start reports why, and retries if an alarm woke it", async () => {
+test("a Durable Object that fails to start reports the cause, and reschedules its alarm", async () => {
   const storage = new FakeStorage();
   const environment = { DATACENTERS: "dc1", CONFIG: "nonsense = 1" } as unknown as Environment;
   const object = new DatacenterObject(stateOf(storage), environment, []);
@@ -26,7 +26,7 @@ test("a Worker datacenter that cannot start reports why, and retries if an alarm
   assert.ok(storage.alarm !== null && storage.alarm >= before + 60_000);
 });
 
-test("Worker: a checker that cannot start is woken again", async () => {
+test("a checker Durable Object that fails to start reschedules its alarm", async () => {
   const storage = new FakeStorage();
   const object = new CheckerObject(stateOf(storage), { DATACENTERS: "dc1" } as unknown as Environment);
   await object.alarm();
@@ -36,7 +36,7 @@ test("Worker: a checker that cannot start is woken again", async () => {
   assert.ok(storage.alarm !== null);
 });
 
-test("Worker: checks over an alarm's request limit run in the next alarm, and are not marked critical", async (t) => {
+test("Worker: checks beyond an alarm's subrequest limit wait for the next alarm, without turning critical", async (t) => {
   const SUBREQUESTS = 50;
   const CHECKS = 120;
   const reports: CheckerReport[] = [];

@@ -51,7 +51,7 @@ test("the Worker bundle fits its size limit, and has no CLI, gossip or Node code
   assert.doesNotMatch(rest.join("\n"), /Lists intentions|Creates a token|The shortest session TTL/);
 });
 
-test("no Worker module creates an Error while it loads, since that slows the start", async () => {
+test("Worker modules create no Error objects at load time, which would slow the start", async () => {
   const program = `
     let made = 0;
     globalThis.Error = new Proxy(Error, { construct: (...call) => (made++, Reflect.construct(...call)) });
@@ -62,7 +62,7 @@ test("no Worker module creates an Error while it loads, since that slows the sta
   assert.equal(stdout, "0\n");
 });
 
-test("a Worker serves ordinary requests without its lazily loaded modules, and other requests fail with 500", async () => {
+test("a Worker serves common requests without loading its lazy modules", async () => {
   const all = codeIn(dir);
   const entries = Object.keys(all).filter((name) => /^(?:index|datacenter-object|agent-settings|server)\b/.test(name));
   const kept = new Set(entries.flatMap((name) => [...loadedBy(all, name)]));
@@ -100,7 +100,7 @@ test("a Durable Object loads RE2 and the OpenAPI document when they are first ne
   assert.equal(await worker.text("/v1/openapi.json"), JSON.stringify(document));
 });
 
-test("the Wrangler settings allow fetches to other Workers and past Cloudflare's cache", () => {
+test("the Wrangler settings let fetch reach other Workers and bypass Cloudflare's cache", () => {
   for (const path of ["wrangler.toml", "examples/worker/wrangler.jsonc"]) {
     const written = readFileSync(join(root, path), "utf8");
     assert.match(written, /^ *"?compatibility_flags(?: =|":) \[[^\]]*"global_fetch_strictly_public"/m, path);

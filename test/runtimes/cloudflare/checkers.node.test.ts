@@ -140,7 +140,7 @@ test("Worker: a flapping service ends with the right status despite random evict
   await world.until("web", "passing");
 });
 
-test("Worker: failures_before_critical keeps its count while a checker sleeps", async (t) => {
+test("Worker: the failures_before_critical count survives while a checker Durable Object sleeps", async (t) => {
   let status = 200;
   const failed: number[] = [];
   const web = createHttpServer((_request, response) => {
@@ -164,7 +164,7 @@ test("Worker: failures_before_critical keeps its count while a checker sleeps", 
   await world.until("web", "critical");
 });
 
-test("a Worker datacenter sleeps while its checkers run checks", async (t) => {
+test("a datacenter's Durable Object sleeps while its checker objects run the health checks", async (t) => {
   let asked = 0;
   const web = createHttpServer((_request, response) => {
     asked += 1;
@@ -193,7 +193,7 @@ test("a Worker datacenter sleeps while its checkers run checks", async (t) => {
   assert.equal(Number(await world.checker("instances")), made + 1);
 });
 
-test("a check that a Worker cannot run is refused at registration", async (t) => {
+test("a Worker refuses to register a check that it cannot run", async (t) => {
   const world = await World.start(t, "weur");
   const refused: [Record<string, unknown>, RegExp][] = [
     [{ GRPC: "a:1", Interval: "10s" }, /grpc checks cannot be run on Cloudflare/],
@@ -260,7 +260,7 @@ test("a Worker's HTTP checks have limits on redirects, body size and time", asyn
   assert.match(outputs[4]?.Output ?? "", /302 Found/);
 });
 
-test("Worker: 400 checks are split evenly over two checkers, which run five at a time", async (t) => {
+test("Worker: two checker objects share 400 checks evenly, and each runs five at a time", async (t) => {
   let open = 0;
   let most = 0;
   const web = createHttpServer((_request, response) => {
@@ -286,7 +286,7 @@ test("Worker: 400 checks are split evenly over two checkers, which run five at a
   assert.ok(most <= 10, `${most} at a time`);
 });
 
-test("without regions, a Worker datacenter runs all checks itself and the checkers drop theirs", async (t) => {
+test("Worker: removing the check regions moves all checks from the checker objects to the datacenter", async (t) => {
   let tcp = tcpServer();
   const TCP = `127.0.0.1:${await listen(tcp)}`;
   t.after(() => tcp.close());

@@ -72,7 +72,7 @@ test("?dc= works both ways between Node and a Worker over HTTP, and needs the ri
   assert.equal(refused.status, 403);
 });
 
-test("a Worker's gateway obeys http_config, and its own datacenters still write to each other", async (t) => {
+test("a Worker's gateway enforces http_config, without blocking writes between the Worker's own datacenters", async (t) => {
   const http_config = { block_endpoints: ["/v1/kv/secret"], allow_write_http_from: ["192.0.2.1/32"] };
   const CONFIG = JSON.stringify({ http_config, primary_datacenter: "edge" });
   const bindings = { DATACENTERS: "edge,second", PROCONSUL_TOKEN: TOKEN, CONFIG };

@@ -30,7 +30,7 @@ async function ask(method: string, failures: readonly object[]) {
   }
 }
 
-test("the Worker repeats a read with a fresh stub, but only a few times", async () => {
+test("the Worker retries a failed read a few times, with a new Durable Object stub", async () => {
   assert.deepEqual(await ask("GET", [{ retryable: true }, { durableObjectReset: true }]), [200, 3]);
   assert.deepEqual(
     await ask(
@@ -41,7 +41,7 @@ test("the Worker repeats a read with a fresh stub, but only a few times", async 
   );
 });
 
-test("the Worker never retries a write, or a call that hit an overload or a bug", async () => {
+test("the Worker never retries a write, or a call that failed from overload or a bug", async () => {
   assert.deepEqual(await ask("PUT", [{ retryable: true }]), [503, 1]);
   assert.deepEqual(await ask("GET", [{ retryable: true, overloaded: true }]), [429, 1]);
   assert.deepEqual(await ask("GET", [{}]), [503, 1]);

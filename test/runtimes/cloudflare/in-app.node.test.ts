@@ -25,7 +25,7 @@ function appWith(bindings: Record<string, string>): () => LocalWorker {
 describe("in an app without a secret", () => {
   const app = appWith({ CONFIG: "the app's own", PROCONSUL_CONFIG: "", CORS_ORIGIN: "*", PROCONSUL_CORS_ORIGIN: "" });
 
-  test("a datacenter mounted in an app serves its API there, and the app's middleware can add headers", async () => {
+  test("an app serves a mounted datacenter's API under the mount path, through the app's middleware", async () => {
     const put = await app().put(`${BASE}/v1/kv/a%20b/c?flags=3`, "one");
     assert.deepEqual([await put.text(), put.headers.get("x-frame-options")], ["true", "SAMEORIGIN"]);
     const [entry] = await app().json<{ Key: string; Flags: number }[]>(`${BASE}/v1/kv/a%20b/c`);
@@ -46,7 +46,7 @@ describe("in an app without a secret", () => {
     assert.match((await fetch(script)).headers.get("content-type") ?? "", /javascript/);
   });
 
-  test("in a mounted datacenter, a stream, a WebSocket and a blocking query see a change", async () => {
+  test("a mounted datacenter delivers a change to a stream, a WebSocket and a blocking query", async () => {
     await app().put(`${BASE}/v1/kv/watched`, "first");
     const index = (await app().fetch(`${BASE}/v1/kv/watched`)).headers.get("x-consul-index");
     const blocked = app().text(`${BASE}/v1/kv/watched?raw&index=${index}`);
@@ -64,7 +64,7 @@ describe("in an app without a secret", () => {
     assert.ok(streamed.includes(btoa("second")));
   });
 
-  test("a deployed app without a secret refuses outside requests to its datacenter, but its own code has access", async () => {
+  test("without a secret, a deployed app's datacenter accepts only requests from the app's own code", async () => {
     for (const path of [`${BASE}/v1/kv/own`, "/v1/kv/own"]) {
       const refused = await app().fetch(path, { headers: VISITOR });
       assert.equal(refused.status, 403, path);
@@ -73,7 +73,7 @@ describe("in an app without a secret", () => {
     assert.equal(await app().text("/own/own", { method: "POST", headers: VISITOR }), "from the app");
   });
 
-  test("the app's CORS_ORIGIN does not open the datacenter when PROCONSUL_CORS_ORIGIN is set", async () => {
+  test("a mounted datacenter uses PROCONSUL_CORS_ORIGIN instead of the app's own CORS_ORIGIN", async () => {
     const headers = { origin: "https://elsewhere.example" };
     assert.equal((await app().fetch(`${BASE}/v1/kv/own`, { headers })).status, 403);
   });
@@ -98,7 +98,7 @@ describe("in an app without a secret", () => {
 describe("in an app with a secret", () => {
   const app = appWith({ PROCONSUL_TOKEN: SECRET });
 
-  test("an app's code uses its mounted datacenter without the secret, but outside requests and agent calls need it", async () => {
+  test("a mounted datacenter requires the secret for outside requests and agent calls, but not from app code", async () => {
     assert.equal(await app().text("/own/key", { method: "POST" }), "from the app");
     assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);
     assert.equal(await app().text(`${BASE}/v1/kv/key?raw`, { headers: { "x-consul-token": SECRET } }), "from the app");
@@ -110,7 +110,7 @@ describe("in an app with a secret", () => {
 describe("in an app with ACLs", () => {
   const app = appWith({ PROCONSUL_TOKEN: SECRET, PROCONSUL_CONFIG: "acl { enabled = true }" });
 
-  test("an app that mounts a datacenter with ACLs has only the rights of its token", async () => {
+  test("an app has only its token's permissions in a mounted datacenter with ACLs", async () => {
     assert.match(await app().text("/own/key", { method: "POST" }), /403 \(Permission denied/);
     assert.equal(await app().text(`/own/key?as=${SECRET}`, { method: "POST" }), "from the app");
     assert.equal((await app().fetch(`${BASE}/v1/kv/key`)).status, 403);

@@ -103,7 +103,7 @@ for (const runtime of ["node", "bun", "deno"] as const)
     });
   });
 
-test("Worker: a killed agent turns critical and recovers on restart, and a removed agent disappears", async (t) => {
+test("Worker: a client agent turns critical when killed, recovers on restart, and disappears when removed", async (t) => {
   const worker = await startWorker(t);
   const [leaf, other] = [
     await makeLeaf(t, { anchor: worker.base }),
@@ -133,7 +133,7 @@ test("Worker: a killed agent turns critical and recovers on restart, and a remov
   assert.equal((await other.put("/v1/agent/force-leave/nobody")).ok, false);
 });
 
-test("agents reconnect to a reset Durable Object before any is marked as failed", async (t) => {
+test("client agents reconnect to a reset Durable Object before they are marked as failed", async (t) => {
   const worker = await startWorker(t);
   const leaf = await makeLeaf(t, { anchor: worker.base });
   await leaf.start();
@@ -152,7 +152,7 @@ test("agents reconnect to a reset Durable Object before any is marked as failed"
   assert.equal(after.ModifyIndex, ModifyIndex, "its health was never anything else");
 });
 
-test("connected agents and their pings let the Durable Object sleep, and still get later changes", async (t) => {
+test("a Durable Object sleeps despite its agents' connections and pings, and still delivers later changes", async (t) => {
   // Use one datacenter, because federated objects keep each other awake.
   const worker = await startWorker(t, { datacenters: "edge" });
   const leaf = await makeLeaf(t, { anchor: worker.base });
@@ -171,7 +171,7 @@ test("connected agents and their pings let the Durable Object sleep, and still g
   assert.equal(leaf.log.includes("lost the connection"), false);
 });
 
-test("Worker: a restarted Worker gets its agents and their services back", async (t) => {
+test("client agents and their services reappear after a Worker restarts", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-edge-"));
   t.after(() => rmSync(dir, { recursive: true, force: true }));
   const [port] = (await freePorts(1)) as [number];
@@ -190,7 +190,7 @@ test("Worker: a restarted Worker gets its agents and their services back", async
   assert.equal(await (await leaf.put("/v1/kv/a", "b")).text(), "true");
 });
 
-test("Worker: a failed join names the cause: wrong token or datacenter, no server, or a taken name", async (t) => {
+test("a failed join to a Worker reports the cause, such as a wrong token or duplicate name", async (t) => {
   const worker = await startWorker(t);
   const refused = async (options: Partial<LeafOptions>, why: RegExp): Promise<void> => {
     const leaf = await makeLeaf(t, { anchor: worker.base, node: "m9", ...options });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readCallBody } from "../../../runtimes/cloudflare/datacenter/datacenter-calls.ts";
 
-test("Worker: a call without Content-Length is read only up to the limit", async () => {
+test("a Worker stops reading a body without Content-Length at the size limit", async () => {
   const mebibyte = new Uint8Array(1024 * 1024);
   let left = 64;
   const body = new ReadableStream({ pull: (stream) => (left-- > 0 ? stream.enqueue(mebibyte) : stream.close()) });

@@ -73,7 +73,7 @@ for (const target of [
   });
 }
 
-test("Worker: a list stays consistent with its index while its keys are written", async () => {
+test("Worker: a streamed key list matches its index despite concurrent writes", async () => {
   const expected = (await agent.fetch("GET", "/v1/kv/k/?recurse")).text;
   const { reader, first } = await opened("/v1/kv/k/?recurse");
   await agent.fetch("PUT", "/v1/kv/k/2000", "changed");
@@ -84,7 +84,7 @@ test("Worker: a list stays consistent with its index while its keys are written"
   assert.ok(whole === expected);
 });
 
-test("Worker: a list of the past includes keys changed or deleted since, but not newer keys", async () => {
+test("Worker: a key list with ?at= shows the keys as they were at that index", async () => {
   for (const key of ["k/0/old", "k/1500/a", "k/1500/b", "k/z"]) await agent.fetch("PUT", `/v1/kv/${key}`, "old");
   const { lastIndex } = agent.agent.server!.state;
   const forms = ["k/?recurse", "k/?keys", "k/?keys&separator=/", "k/1500?recurse", "k/new?recurse", "k/new?keys"];

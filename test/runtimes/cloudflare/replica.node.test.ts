@@ -80,7 +80,7 @@ test("a replica's blocking query on an empty prefix ignores other keys, even acr
   await until(path, "");
 });
 
-test("a replica keeps datacenters apart, and forwards invalid queries and those with oversized answers", async () => {
+test("a replica separates datacenters, and forwards invalid queries and oversized answers to the datacenter", async () => {
   await worker.put("/v1/kv/where", "dc1");
   await worker.put("/v1/kv/where?dc=dc2", "dc2");
   for (const dc of ["dc1", "dc2"]) {

@@ -22,7 +22,7 @@ import { SharedBodies } from "../../../runtimes/cloudflare/replica/shared-bodies
 
 const ANY = Number.POSITIVE_INFINITY;
 
-test("Worker replica: a URL is parsed into a replica query", () => {
+test("a Worker parses a request's URL into a query for a replica", () => {
   const of = (path: string): unknown => {
     const question = staleQuestionOf(new URL(path, "https://worker"), "dc1");
     return question && [question.target, question.index, question.waitMs, question.maxStaleMs];
@@ -49,7 +49,7 @@ test("Worker replica: a URL is parsed into a replica query", () => {
   for (const [path, expected] of table) assert.deepEqual(of(path), expected, path);
 });
 
-test("Worker replica: the region nearest to the client is chosen", () => {
+test("a Worker chooses the replica region nearest to the client", () => {
   const all = ["weur", "enam", "wnam", "apac", "oc", "sam"];
   const at = (latitude: string, longitude: string): object => ({ latitude, longitude });
   const table: [readonly string[], object | undefined, string][] = [
@@ -68,7 +68,7 @@ test("Worker replica: the region nearest to the client is chosen", () => {
     assert.equal(nearestRegion(regions, asker), expected, JSON.stringify(asker));
 });
 
-test("Worker replica: a stale read goes to the nearest replica or datacenter, and a bad setting is reported", async () => {
+test("a Worker routes a stale read to the nearest replica or datacenter, and reports invalid settings", async () => {
   const asked: string[] = [];
   const objects = (kind: string): ObjectNamespace => ({
     idFromName: (name) => name,
@@ -205,7 +205,7 @@ describe("a replica", () => {
       assert.equal(await again, null);
     });
 
-  test("a replica sends identical queries once, then follows the updates", async () => {
+  test("a replica subscribes once for identical queries, then follows the updates", async () => {
     const world = new World();
     const both = [world.ask("/v1/kv/a?stale"), world.ask("/v1/kv/a?dc=dc1&stale")];
     await settled();
@@ -224,7 +224,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["two", 0, true]);
   });
 
-  test("a replica answers a blocking query on a change or timeout, and forwards one whose index is newer than its own", async () => {
+  test("a replica answers a blocking query on a change or timeout, but forwards an unknown index", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale&index=3");
     await settled();
@@ -245,7 +245,7 @@ describe("a replica", () => {
     assert.equal(await world.ask("/v1/kv/a?stale&index=7"), null);
   });
 
-  test("a replica keeps answering while disconnected, reports staleness and still blocks queries", async () => {
+  test("a disconnected replica keeps serving reads and blocking queries, and reports its staleness", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();
@@ -295,7 +295,7 @@ describe("a replica", () => {
     assert.deepEqual(await world.ask("/v1/kv/a?stale"), ["one", 0, true]);
   });
 
-  test("a replica drops unused queries, and closes its connection after the last one", async () => {
+  test("a replica drops unused queries, and closes its connection when no query remains", async () => {
     const world = new World();
     const refused = world.ask("/v1/kv/a?stale&filter=bad");
     const kept = world.ask("/v1/kv/a?stale");

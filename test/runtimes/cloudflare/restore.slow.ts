@@ -34,7 +34,7 @@ function largeCatalog(): Uint8Array {
   return stateOf(log.store);
 }
 
-test("a Worker survives failed restores, and 0.1.0 can read a successful one", async (t) => {
+test("a Worker survives failed restores, and version 0.1.0 can read the restored data", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-restore-"));
   const code = await bundle(HARNESS);
   let worker = await LocalWorker.start({ code, dir });
@@ -78,7 +78,7 @@ test("a Worker survives failed restores, and 0.1.0 can read a successful one", a
   }
 });
 
-test("a client agent forwards a restore to its Worker, and says where to send one that is too large", async (t) => {
+test("a client agent forwards a restore to its Worker, and refuses an oversized snapshot with advice", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
   t.after(() => worker.stop());
   const leaf = await Leaf.make({ anchor: worker.base, node: "m1", dc: "dc1" });

@@ -65,7 +65,7 @@ async function assertWhole(agent: TestAgent): Promise<void> {
   assert.equal((await agent.fetch("PUT", "/v1/snapshot", bytes)).status, 200);
 }
 
-test("Worker: a restore stores rows as they arrive without logging them, while the old state is served", async () => {
+test("Worker: a restore stages rows outside the Raft log while reads see the old state", async () => {
   const { agent, storage } = await withOldKey();
   let heldMax = 0;
   const reply = await upload(agent, file, async (at) => {
@@ -107,7 +107,7 @@ test("Worker: a restore keeps the history, and can be undone", async () => {
   assert.deepEqual([undone.text.trim(), keysOf(agent)], ["true", ["old"]]);
 });
 
-test("Worker: a restore of a large catalog discards the earlier history, instead of holding every row in memory", async () => {
+test("Worker: restoring a large catalog discards the earlier history to save memory", async () => {
   const { agent } = await withOldKey();
   const before = (await agent.fetch("GET", "/v1/kv/old")).header("x-consul-index");
   const log = new Log();
@@ -142,7 +142,7 @@ const REFUSED: [string, (agent: TestAgent) => Promise<string>, RegExp][] = [
   ],
 ];
 for (const [name, send, reason] of REFUSED)
-  test(`Worker: a restore of ${name} leaves the old state, and no staged rows`, async () => {
+  test(`Worker: a failed restore of ${name} keeps the old state, and deletes the staged rows`, async () => {
     const { agent, storage } = await withOldKey();
     assert.match(await send(agent), reason);
     assert.deepEqual([keysOf(agent), stagedRows(storage)], [["old"], 0]);
@@ -161,7 +161,7 @@ test("Worker: a stalled upload times out, so that the next restore can run", asy
   await assertWhole(agent);
 });
 
-test("Worker: a save that overlaps a restore fails instead of mixing two states", async (t) => {
+test("Worker: a snapshot save that overlaps a restore fails instead of mixing two states", async (t) => {
   const { agent } = await withOldKey();
   const { blobs } = agent.platform;
   const create = blobs.create.bind(blobs);
@@ -187,7 +187,7 @@ function copyOf({ sql }: FakeStorage): FakeStorage {
   return copy;
 }
 
-test("Worker: a reset at any point in a restore leaves either the old state or the new one", async () => {
+test("Worker: a Durable Object reset during a restore leaves either the old or the new state", async () => {
   const storage = new FakeStorage();
   const copies: FakeStorage[] = [];
   let depth = 0;

@@ -145,7 +145,7 @@ test("an idle Durable Object sleeps, and sets no alarm if nothing is due", async
   assert.equal(Buffer.from(Value, "base64").toString(), "kept");
 });
 
-test("after many large values, the log still fits in memory on wake-up", async (t) => {
+test("a Durable Object's Raft log stays small enough to load after many large writes", async (t) => {
   const dc = await Datacenter.start(t);
   const value = "x".repeat(500_000);
   for (let key = 0; key < 100; key++) await dc.json(`/v1/kv/large/${key}`, "PUT", value);

@@ -9,7 +9,7 @@ before(async () => {
   code = await bundle(HARNESS);
 });
 
-test("Worker: a socket and its attachment survive hibernation, and messages wake the object but pings do not", async (t) => {
+test("a Durable Object's WebSocket survives hibernation, and pings do not wake the object", async (t) => {
   const worker = await LocalWorker.start({ code });
   t.after(() => worker.stop());
   const base = worker.base.replace("http", "ws");

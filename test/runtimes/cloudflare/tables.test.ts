@@ -58,7 +58,7 @@ function sameLookUps(stored: StateStore, memory: StateStore): void {
 }
 
 for (const seed of [1, 2, 3]) {
-  test(`the SQLite store matches the in-memory one, also after reopening, seed ${seed}`, () => {
+  test(`the SQLite store matches the in-memory store, also after reopening, seed ${seed}`, () => {
     const storage = fake();
     const next = random(seed);
     const memory = new StateStore();
@@ -136,7 +136,7 @@ test("Worker: a stored map and its views match the in-memory map for all kinds o
   assert.ok(views.length > 3 && memory.size > 100, "there was something to compare");
 });
 
-test("Worker: a view stays unchanged while its map is written during a scan", () => {
+test("Worker: a scan of a stored map's view does not see concurrent writes", () => {
   const stored = new StoredMap<number>(over(fake()), "map");
   for (let at = 0; at < 200; at++) stored.set(`k${String(at).padStart(3, "0")}`, at);
   const view = stored.snapshot();
@@ -181,7 +181,7 @@ test("Worker: a key range scan decodes only the values that it needs", () => {
   assert.equal(decoded, 3);
 });
 
-test("Worker: a record over the row size limit reads back whole, and leaves no rows when deleted", () => {
+test("Worker: a record over SQLite's row size limit reads back whole, and is deleted completely", () => {
   const storage = fake();
   const table = new SqlTables(storage).table("kv");
   const large = new Uint8Array(3 * PART_BYTES + 7).map((_, at) => at % 251);
@@ -254,7 +254,7 @@ test("Worker: a scan of large values keeps only a few in memory at a time", () =
   assert.equal(seen, 9);
 });
 
-test("a Durable Object that wakes finds a token and the next expiry without reading all tokens", (t) => {
+test("a Durable Object finds a token and the next expiry after waking, without reading all tokens", (t) => {
   const storage = over(fake());
   const before = Object.assign(new Tables(storage), { level: 2 });
   for (let n = 0; n < 500; n++) {

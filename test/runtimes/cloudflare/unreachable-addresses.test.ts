@@ -10,7 +10,7 @@ import type { CheckSpec } from "../../../src/check/spec.ts";
 
 const NO_IP = /cannot fetch from an IP address .*: use a DNS name/;
 
-test("a Worker's checks can fetch host names, and loopback addresses in local development", () => {
+test("a Worker's HTTP checks accept host names and loopback addresses, but no other IP addresses", () => {
   const refused = [
     "http://192.0.2.1/",
     "https://192.0.2.1:8443/health",

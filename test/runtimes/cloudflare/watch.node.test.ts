@@ -67,7 +67,7 @@ async function untilSockets(worker: LocalWorker, count: number): Promise<void> {
   while ((await worker.json<number>("/test/sockets")) < count) await sleep(20);
 }
 
-test("a write wakes the Durable Object and reaches a stream, a WebSocket and a blocking query once each", async (t) => {
+test("a write to a sleeping Durable Object notifies each stream, WebSocket and blocking query once", async (t) => {
   const worker = await start(t);
   await worker.put("/v1/kv/app/a", "1");
   const events = new Events(worker, "/v1/watch/kv/app/?recurse");
@@ -132,7 +132,7 @@ test("a Durable Object writes to its storage to confirm each consistent read, al
   assert.deepEqual(proofs, [1, 1, 3, 5]);
 });
 
-test("a service watch survives the Durable Object's sleep, and can resume from its ID", async (t) => {
+test("a service watch survives the Durable Object's sleep, and can resume from its last event ID", async (t) => {
   const worker = await start(t);
   const register = (ID: string): Promise<Response> =>
     worker.put("/v1/catalog/register", { Node: ID, Address: "10.0.0.1", Service: { Service: "web", Port: 80 } });
@@ -149,7 +149,7 @@ test("a service watch survives the Durable Object's sleep, and can resume from i
   events.close();
 });
 
-test("a watch's WebSocket gets one message per request, and no backlog is kept", async (t) => {
+test("a watch's WebSocket sends one message per client request, and skips intermediate changes", async (t) => {
   const worker = await start(t);
   const socket = new TestSocket(`${worker.base.replace("http", "ws")}/v1/watch/kv/?recurse`);
   assert.equal(shown(JSON.parse(await socket.next())), "state");
@@ -165,7 +165,7 @@ test("a watch's WebSocket gets one message per request, and no backlog is kept",
   }, /closed: 1003/);
 });
 
-test("a Worker refuses an unsupported watch as other runtimes do", async (t) => {
+test("a Worker refuses an unsupported watch in the same way as other runtimes", async (t) => {
   const worker = await start(t);
   const refused = await worker.fetch("/v1/watch/kv/a?since=nonsense");
   assert.equal(refused.status, 400);

@@ -39,7 +39,7 @@ async function healthOf(server: ServerProcess): Promise<Health> {
   return JSON.parse((await server.send("GET", "/v1/operator/autopilot/health")).text) as Health;
 }
 
-test("a Worker acts as witness for its listed datacenters, needs its secret, and can be reset", async (t) => {
+test("a Worker acts as a witness only for listed datacenters with its secret, and can be reset", async (t) => {
   const worker = await startWorker();
   t.after(() => worker.stop());
   const headers = { Authorization: `Bearer ${TOKEN}` };
@@ -128,7 +128,7 @@ async function lostAt(server: ServerProcess, prefix: string, acknowledged: reado
   return acknowledged.filter((key) => !there.has(key));
 }
 
-test("two servers with a witness lose no write when each of the three is killed in turn", async (t: TestContext) => {
+test("two servers and a witness lose no write when they are killed one at a time", async (t: TestContext) => {
   const worker = await startWorker();
   t.after(() => worker.stop());
   const group = await GroupProcesses.start(["node", "node"], { words: settings(worker.base) });

@@ -144,7 +144,7 @@ describe("the Worker: the API of a datacenter", () => {
     assert.equal(await worker.text("/v1/kv/kept?raw"), "before");
   });
 
-  test("Worker: each listed datacenter is a separate object, and unlisted ones are unreachable", async () => {
+  test("a Worker has one Durable Object per listed datacenter, and refuses unlisted datacenters", async () => {
     await worker.put("/v1/kv/where", "one");
     await worker.put("/v1/kv/where?dc=dc2", "two");
     assert.equal(await worker.text("/v1/kv/where?raw"), "one");
@@ -162,7 +162,7 @@ describe("the Worker: the API of a datacenter", () => {
 });
 
 describe("the Worker: an eviction", () => {
-  test("an evicted Durable Object loses no acknowledged write, and its index continues", async () => {
+  test("an evicted Durable Object keeps every acknowledged write and its Raft index", async () => {
     for (let at = 0; at < 20; at++) {
       assert.equal(await (await worker.put(`/v1/kv/evicted/${at}`, String(at))).text(), "true");
       if (at % 5 === 4) await worker.evict();
@@ -230,7 +230,7 @@ describe("the Worker: access control", () => {
     await guarded?.stop();
   });
 
-  test("a Worker with a secret requires it on every request", async () => {
+  test("a Worker that has a secret requires that secret on every request", async () => {
     const paths = ["/v1/kv/a", "/v1/status/leader", "/dns-query?name=a.consul", "/rpc/1/call", "/v1/agent/self"];
     for (const path of paths) {
       assert.equal((await guarded.fetch(path)).status, 403, path);

@@ -7,7 +7,7 @@ import { mayClimb, publicLocation, splitPath } from "../../../runtimes/hono/path
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { text } from "../../../src/client/index.ts";
 
-test("hono: each request's own execution context keeps its refreshes alive", async () => {
+test("the Hono middleware passes background refreshes to each request's own waitUntil", async () => {
   await using agent = await startTestAgent();
   const options = { background: false, freshMs: 0 };
   const app = new Hono().use(consul(agent.client)).get("/:key", (c) => {
@@ -30,7 +30,7 @@ test("hono: each request's own execution context keeps its refreshes alive", asy
   assert.equal((await app.request("/c")).status, 200);
 });
 
-test("hono: the options are made from the environment once", async () => {
+test("the Hono middleware builds its options from the environment only once", async () => {
   await using agent = await startTestAgent();
   let calls = 0;
   const app = new Hono()
@@ -41,7 +41,7 @@ test("hono: the options are made from the environment once", async () => {
   assert.equal(calls, 1);
 });
 
-test("hono: the proxy calls a service through a binding, and leaves its encoded body alone", async () => {
+test("the Hono proxy calls a service through a binding, and passes a compressed body through unchanged", async () => {
   await using agent = await startTestAgent();
   await agent.client.agent.registerService({ Name: "api", Address: "api.invalid", Port: 443 });
   const fetch = async (url: string, init: RequestInit) =>
@@ -53,26 +53,26 @@ test("hono: the proxy calls a service through a binding, and leaves its encoded 
   assert.equal((await app.request("/api@other.invalid/")).status, 404);
 });
 
-test("hono: a proxy without the middleware says what is missing", async () => {
+test("the Hono proxy reports an error if the consul middleware is missing", async () => {
   const app = new Hono().all("*", proxy("api")).onError((error, c) => c.text(error.message, 500));
   assert.match(await (await app.request("/")).text(), /app\.use\(consul\(\)\)/);
 });
 
-test("hono: a path is treated as a traversal if it has a .. segment in any encoding", () => {
+test("the Hono proxy detects a .. path segment in any encoding", () => {
   for (const path of ["/..", "/a/%2E./b", "/..%2fa", "/a%5c..%5cb", "/..;x/a", "/%25%32%65%252e/", "/..%20/", "/..?a"])
     assert.equal(mayClimb(`http://host${path}`), true, path);
   for (const path of ["/", "/a..b", "/..a", "/.../a", "/./a", "/a?b=/../", "/100%25", "/%zz"])
     assert.equal(mayClimb(`http://host${path}`), false, path);
 });
 
-test("hono: a prefix matches whole segments, however they are encoded", () => {
+test("the Hono proxy's prefix matches whole path segments in any encoding", () => {
   assert.deepEqual(splitPath("/%61pi/a%2Fb", "/api/"), { prefix: "/%61pi", rest: "/a%2Fb" });
   assert.deepEqual(splitPath("/shops/7", "/shops/:shop"), { prefix: "/shops/7", rest: "/" });
   assert.equal(splitPath("/shops", "/shops/:shop"), null);
   assert.equal(splitPath("/apis", "/api"), null);
 });
 
-test("hono: a rewritten redirect cannot name another host", () => {
+test("the Hono proxy never rewrites a redirect to point at another host", () => {
   const location = publicLocation("http://service//other.invalid/", "http://service/a", { prefix: "", rest: "/a" });
   assert.equal(new URL(location, "https://shop.example/a").host, "shop.example");
 });

@@ -74,14 +74,14 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
     };
     const arrivals = (path: string): number => services.arrived.filter((each) => each.endsWith(path)).length;
 
-    test("the middleware's client keeps a key fresh, although the handler never waits for it", async () => {
+    test("the Hono middleware refreshes a followed key in the background, without blocking the handler", async () => {
       for (const value of ["on", "off"]) {
         await services.agent.client.kv.put("flag", value);
         await eventually(`the flag is ${value}`, async () => (await ask("/flag")).text === value);
       }
     });
 
-    test("Hono proxy: the path is appended to the base URL, and the path and query are not rewritten", async () => {
+    test("the Hono proxy appends the request's path and query to the base URL unchanged", async () => {
       for (const [path, arrives] of [
         ["/api/a/b?x=1&x=%2F+%20&y=../..", "/v2/a/b?x=1&x=%2F+%20&y=../.."],
         ["/api", "/v2/"],
@@ -150,7 +150,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((await ask("/api/redirect?value=/v2/a", asked)).headers.location, "/api/a");
     });
 
-    test("Hono proxy: a redirect is not followed, and is rewritten if it stays in the service", async () => {
+    test("the Hono proxy returns redirects to the caller, and rewrites locations within the service", async () => {
       for (const [route, sent, shown] of [
         ["/api", `http://${services.host}/v2/next?a=1#b`, "/api/next?a=1#b"],
         ["/api", "/v2/next", "/api/next"],
@@ -165,7 +165,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal(arrivals("/next"), 0);
     });
 
-    test("Hono proxy: a body that the service compresses unasked keeps a correct Content-Encoding", async () => {
+    test("the Hono proxy keeps Content-Encoding correct when the service compresses a body unexpectedly", async () => {
       assert.equal(
         (await echo("/api/", { headers: { "accept-encoding": "gzip" } })).headers["accept-encoding"],
         "identity",
@@ -182,7 +182,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       }
     });
 
-    test("Hono proxy: bodies arrive whole: small, large and chunked", async () => {
+    test("the Hono proxy forwards small, large and chunked bodies intact", async () => {
       const small = await echo("/api/", { method: "PATCH", body: "é" });
       assert.deepEqual([small.method, small.body, small.headers["content-length"]], ["PATCH", "é", "2"]);
       const hash = createHash("sha256").update(LARGE).digest("hex");
@@ -190,7 +190,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         assert.equal((await echo("/api/", { method: "POST", body: LARGE, headers })).hash, hash);
     });
 
-    test("Hono proxy: a body that middleware has read still arrives", async () => {
+    test("the Hono proxy forwards a body that middleware has already read", async () => {
       const json = await echo("/read/json/", { method: "POST", body: '{"a": 1}' });
       assert.deepEqual([json.body, json.headers.authorization], ['{"a": 1}', "the gateway"]);
       const headers = { "content-type": "application/x-www-form-urlencoded" };
@@ -199,7 +199,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((await read.formData()).get("a"), "1");
     });
 
-    test("Hono proxy: an upload reaches the service before it ends", async () => {
+    test("the Hono proxy streams an upload to the service without buffering", async () => {
       const { request, answered } = open("/api/upload", { method: "POST" });
       request.write("first");
       await eventually("the upload has begun", () => arrivals("/upload") === 1);
@@ -207,7 +207,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.equal((JSON.parse((await buffer(await answered)).toString()) as Echo).body, "firstlast");
     });
 
-    test("Hono proxy: a reply reaches the caller before it ends", async () => {
+    test("the Hono proxy streams a reply to the caller without buffering", async () => {
       const { request, answered } = open("/api/drip");
       request.end();
       let text = "";
@@ -242,7 +242,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
         }
     });
 
-    test("Hono proxy: a POST fails over only if it cannot have arrived", async () => {
+    test("the Hono proxy retries a POST on another instance only if the request was never delivered", async () => {
       const asked = { method: "POST", body: "x" };
       // workerd has one error for a refused and a lost connection.
       assert.equal((await ask(`/to/${await services.broken("refuses")}/`, asked)).status, isWorkerd ? 502 : 200);
@@ -261,7 +261,7 @@ export function proxySuite(where: string, start: (address: string) => Promise<Ga
       assert.deepEqual([status, arrivals(`/${name}`)], [503, 1]);
     });
 
-    test("Hono proxy: each kind of failure has its own response, and only onError learns the cause", async () => {
+    test("the Hono proxy has a distinct response for each failure, and reveals the cause only to onError", async () => {
       await ask("/errors");
       const name = await services.broken("refuses", true);
       for (const [path, status, text] of [

@@ -16,7 +16,7 @@ test("the agent's start-up banner names only the ports that the agent opens", ()
   assert.equal(row("Cluster Addr", "-data-dir=data"), "127.0.0.1 (LAN: 8301)");
 });
 
-test("the agent's start-up banner gives an address for the page that a browser can open", () => {
+test("the agent's start-up banner prints a web page URL that a browser can open", () => {
   assert.equal(row("Web Page", "-dev"), "http://127.0.0.1:8500/ui/");
   assert.equal(row("Web Page", "-dev", "-client=0.0.0.0", "-http-port=80"), "http://127.0.0.1:80/ui/");
   assert.equal(row("Web Page", "-dev", "-client=::1", "-ui-content-path=/p/"), "http://[::1]:8500/p/");

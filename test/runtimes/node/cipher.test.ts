@@ -41,7 +41,7 @@ for (const [i, { key, nonce, aad, plain, sealed }] of VECTORS.entries())
   });
 
 for (const length of [0, 1, 15, 16, 2048, 2049, 65_536, 65_537, 1_000_000])
-  test(`cipher: ${length} bytes round-trip, but not with a different key, nonce, text or tag`, async () => {
+  test(`the cipher round-trips ${length} bytes, and rejects a changed key, nonce, text or tag`, async () => {
     const random = new Random(length);
     const draw = (count: number): Uint8Array => Uint8Array.from({ length: count }, () => random.next());
     const [keyBytes, nonce, aad, plain] = [draw(32), draw(12), draw(30), draw(length)];

@@ -85,7 +85,7 @@ test("configuration files: a file without a known extension is read as HCL or JS
   );
 });
 
-test("configuration files: symbolic links in a folder are followed, and a broken one is reported", async () => {
+test("configuration files: symbolic links in a folder are followed, and a broken link is reported", async () => {
   mkdirSync(join(folder, "d", "below.hcl"), { recursive: true });
   writeFileSync(join(folder, "real"), texts.hcl);
   symlinkSync(join(folder, "real"), join(folder, "d", "a.hcl"));

@@ -19,7 +19,7 @@ async function takePort(): Promise<{ port: number; close(): Promise<unknown> }> 
   return { port: (server.address() as { port: number }).port, close: () => new Promise((done) => server.close(done)) };
 }
 
-test("embedded agent: the data outlives the agent, and only one agent can hold the directory", async () => {
+test("an embedded agent persists its data, and locks the data directory against other agents", async () => {
   const dataDir = join(dir.path, "kept/below");
   const signals = process.listenerCount("SIGINT");
   const first = await startAgent({ dataDir });
@@ -37,7 +37,7 @@ test("embedded agent: the data outlives the agent, and only one agent can hold t
   assert.deepEqual(Object.keys((await second.client.agent.services()).value), ["web"]);
 });
 
-test("embedded agent: the agent opens the given port, and a failed start frees the directory", async () => {
+test("an embedded agent opens the given port, and unlocks the data directory after a failed start", async () => {
   const taken = await takePort();
   const options = { dataDir: join(dir.path, "port"), config: { ports: { http: taken.port } } };
   await assert.rejects(startAgent(options), new RegExp(String(taken.port)));
@@ -49,7 +49,7 @@ test("embedded agent: the agent opens the given port, and a failed start frees t
   await assert.rejects(fetch(url));
 });
 
-test("embedded agent: a request to leave stops the agent, not the program", async () => {
+test("a leave request stops an embedded agent, but not the host program", async () => {
   const config = { performance: { leave_drain_time: "0s" } };
   const agent = await startAgent({ dataDir: join(dir.path, "leave"), config });
   assert.equal((await agent.fetch("/v1/agent/leave", { method: "PUT" })).status, 200);
@@ -57,7 +57,7 @@ test("embedded agent: a request to leave stops the agent, not the program", asyn
   await assert.rejects(agent.fetch("/v1/status/leader"), /the agent is closed/);
 });
 
-test("embedded agent: wrong options say what to do", async () => {
+test("an embedded agent rejects invalid options with an error that explains the fix", async () => {
   const dataDir = join(dir.path, "wrong");
   await assert.rejects(startAgent(undefined as never), /needs a dataDir/);
   await assert.rejects(startAgent({ dataDir, config: { datacentre: "eu" } }), /datacentre/);
@@ -66,7 +66,7 @@ test("embedded agent: wrong options say what to do", async () => {
     await assert.rejects(startAgent({ dataDir, config }), /pass `cluster: true`/);
 });
 
-test("embedded agent: with the cluster option, a client agent joins a server and leaves on close", async () => {
+test("an embedded client agent with the cluster option joins a server, and leaves on close", async () => {
   const taken = await Promise.all([takePort(), takePort(), takePort()]);
   await Promise.all(taken.map(({ close }) => close()));
   const [server, lan, otherLan] = taken.map(({ port }) => port);

@@ -7,7 +7,7 @@ import { freePorts, toolCommand } from "../../system/conformance/agent-process.t
 
 const [program = "", ...tool] = toolCommand("node");
 
-test("an agent started without arguments prints two lines that say what to type", () => {
+test("an agent started without arguments prints two lines that suggest the next commands", () => {
   const { status, stderr } = spawnSync(program, [...tool, "agent"], { encoding: "utf8" });
   assert.equal(status, 1);
   assert.match(stderr, /data_dir cannot be empty/);

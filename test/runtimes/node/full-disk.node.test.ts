@@ -23,7 +23,7 @@ async function put(agent: AgentProcess): Promise<string> {
 
 for (const runtime of RUNTIMES) {
   test(
-    `a server on ${runtime} starts on a full disk, serves reads and snapshots, and reports it`,
+    `a server on ${runtime} starts on a full disk, reports the problem, and serves reads and snapshots`,
     {
       skip: !canMount,
     },

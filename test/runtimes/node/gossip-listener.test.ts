@@ -64,7 +64,7 @@ test("gossip calls: calls and replies of any size arrive, with the sender's addr
   );
 });
 
-test("gossip calls: a pool's port serves only its own path", async () => {
+test("a gossip port serves only its own pool's path", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
@@ -81,7 +81,7 @@ test("gossip calls: a pool's port serves only its own path", async () => {
   );
 });
 
-test("gossip calls: a peer that hangs up at the first bytes is reported as a possible Consul agent", async () => {
+test("a gossip call's error suggests a Consul agent if the peer disconnects at the first bytes", async () => {
   const foreign = createServer((socket) => {
     socket.on("error", () => {});
     socket.once("data", () => socket.destroy());
@@ -97,7 +97,7 @@ test("gossip calls: a peer that hangs up at the first bytes is reported as a pos
   foreign.close();
 });
 
-test("gossip calls: a web page of another origin cannot join", async () => {
+test("a cross-origin web page cannot join through the gossip port", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
@@ -155,7 +155,7 @@ async function withServer(serve: (socket: Socket) => void, body: (address: strin
   }
 }
 
-test("gossip calls: a call succeeds even if its idle connection was closed", async () => {
+test("a gossip call succeeds even if the idle connection was closed", async () => {
   let connections = 0;
   await withServer(
     (socket) => {
@@ -177,7 +177,7 @@ test("gossip calls: a call succeeds even if its idle connection was closed", asy
   );
 });
 
-test("gossip calls: malformed replies are errors", async () => {
+test("a gossip call fails on a malformed reply", async () => {
   const rows: [string, string, string][] = [
     ["nothing", "", "outcome-unknown"],
     ["no HTTP", "hello\r\n\r\n", "outcome-unknown"],

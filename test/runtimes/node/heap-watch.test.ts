@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { heapWatch } from "../../../runtimes/node/heap-watch.ts";
 
-test("a nearly full heap is reported once, with advice", () => {
+test("the agent warns once, with advice, when its heap is nearly full", () => {
   const told: string[] = [];
   let part = 0;
   const size = 256 * 1024 * 1024;

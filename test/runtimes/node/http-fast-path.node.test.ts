@@ -118,7 +118,7 @@ for (const [what, bytes] of CASES)
   });
 
 for (const target of ["/aged", "/a", "/streamed"])
-  test(`HTTP fast path: a request that is pipelined behind a closing request for ${target} is not run`, async () => {
+  test(`HTTP fast path: a request pipelined after Connection: close on ${target} is not run`, async () => {
     const seen: string[] = [];
     const said = await untilClosed(
       listenHttp,
@@ -131,7 +131,7 @@ for (const target of ["/aged", "/a", "/streamed"])
     assert.deepEqual([seen, said.match(/HTTP\/1.1 \d+/g)], [[`PlainRequest ${target}`], ["HTTP/1.1 200"]]);
   });
 
-test("HTTP fast path: a shared reply has the same bytes each time, and its own Connection header", async () => {
+test("HTTP fast path: a reused reply has identical bytes each time, except for the Connection header", async () => {
   const shared = reply(200, ["X-Name", "é"], "é");
   const get = requestBytes("GET", "/");
   const said = await untilClosed(listenHttp, get.repeat(3) + closing(get), () => shared);
@@ -160,7 +160,7 @@ test("HTTP fast path: headers are Latin-1, whatever the body's encoding", async 
   client.close();
 });
 
-test("a TLS client on a plain port is reported with its address", async () => {
+test("the HTTP listener reports the address of a client that sends TLS to the plain port", async () => {
   const told: string[] = [];
   const listener = await listenHttp(handle, { ...OPTIONS, spokeTls: (from) => told.push(from) });
   listeners.push(listener);
@@ -168,7 +168,7 @@ test("a TLS client on a plain port is reported with its address", async () => {
   assert.deepEqual(told, ["127.0.0.1"]);
 });
 
-test("HTTP fast path: a disconnect before the reply is noticed, and a closed connection is released", async () => {
+test("the HTTP fast path detects a disconnect before the reply, and frees the closed connection", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("GET", "/held"));
   assert.equal(await client.next(50), null);

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { setTimeout } from "node:timers/promises";
 import { LogSink } from "../../../runtimes/node/log-output.ts";
 
-test("log_rotate_max_files: old files are kept up to the limit", async () => {
+test("log rotation keeps at most log_rotate_max_files old files", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
   try {
     const options = { level: "info", json: false, rotateBytes: 1, rotateDurationMs: 0, rotateMaxFiles: 4 } as const;
@@ -25,7 +25,7 @@ test("log_rotate_max_files: old files are kept up to the limit", async () => {
   }
 });
 
-test("log_file: a deleted file is recreated on rotation, and no line goes to another file", async () => {
+test("log rotation recreates a deleted log file, and writes no line to another file", async () => {
   const dir = await mkdtemp(join(tmpdir(), "log-"));
   const [path, other] = [join(dir, "agent.log"), join(dir, "other")];
   let descriptor: number | undefined;

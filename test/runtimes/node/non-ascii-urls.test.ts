@@ -18,7 +18,7 @@ const REQUESTS: readonly (readonly [sent: string, encoded?: string])[] = [
 const sent = REQUESTS.map(([one]) => one).join("");
 const wanted = REQUESTS.map(([one, encoded = one]) => encoded).join("");
 
-test("request targets are encoded, but not bodies or headers, wherever the input is split", () => {
+test("the URL encoder escapes only request targets, wherever the input is split", () => {
   const bytes = Buffer.from(sent, "latin1");
   for (let cut = 0; cut <= bytes.length; cut++) {
     const encoder = new TargetEncoder();

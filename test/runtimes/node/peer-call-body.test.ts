@@ -21,7 +21,7 @@ test("only RPC paths for writes and restores accept large calls", async () => {
   await assert.rejects(calls.answer(sent(5), { path, bytes: Number.NaN }, echo), /too large/);
 });
 
-test("a large call arrives whole, and holds its memory budget until it is answered", async () => {
+test("a large RPC call arrives intact, and counts against the memory budget until it is answered", async () => {
   const calls = new CallBodies(30 * MIB);
   const call = { path: FORWARD, bytes: 20 * MIB };
   const body = await calls.answer(sent(20), call, async (first) => {
@@ -35,7 +35,7 @@ test("a large call arrives whole, and holds its memory budget until it is answer
   assert.equal(calls.refusal(call), null);
 });
 
-test("a large RPC call is not buffered in full if it is not encrypted with our key", async (t) => {
+test("a large RPC call is buffered in full only if it is encrypted with the agent's key", async (t) => {
   const [ours, other] = [new Uint8Array(32).fill(1), new Uint8Array(32).fill(2)];
   const settings = { encrypt: Buffer.from(ours).toString("base64") };
   const { agent, platform, stop } = await startTestAgent({ settings, platform: { cipher } });

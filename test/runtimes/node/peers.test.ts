@@ -64,7 +64,7 @@ test("RPC transport: calls and replies of any size arrive, with their path", asy
   );
 });
 
-test("RPC transport: cross-origin browser requests are refused, and proxied same-origin ones are not", async () => {
+test("the RPC listener refuses cross-origin browser requests, but accepts proxied same-origin requests", async () => {
   const calls: string[] = [];
   await withListener(
     async (path) => {
@@ -83,7 +83,7 @@ test("RPC transport: cross-origin browser requests are refused, and proxied same
   assert.deepEqual(calls, ["/rpc/1/proxied"]);
 });
 
-test("RPC transport: concurrent bodies share a memory limit, and the largest is refused", async () => {
+test("RPC transport: the largest body is refused when concurrent bodies exceed the memory limit", async () => {
   const room = new BodyBudget(100);
   const [small, large] = [new PassThrough(), new PassThrough()];
   const calls = [room.hold(small, readBody(small)), room.hold(large, readBody(large))] as const;
@@ -164,7 +164,7 @@ for (const isGone of [false, true])
     if (!isGone) server.close();
   });
 
-test("RPC transport: an unknown path is not found", async () => {
+test("the RPC listener refuses unknown paths, and points HTTP API requests to the right port", async () => {
   await withListener(
     async () => new Uint8Array(0),
     async (address) => {
@@ -245,7 +245,7 @@ test("RPC transport: a slow call does not block its stream, and Raft has its own
   );
 });
 
-test("RPC transport: gossip calls open no stream", async () => {
+test("RPC transport: gossip calls do not open a stream", async () => {
   await withListener(
     async () => nothing,
     async (address) => {
@@ -362,7 +362,7 @@ for (const [what, bytes] of BROKEN) {
   });
 }
 
-test("RPC transport: an open connection from a refused stream does not delay closing the listener", async () => {
+test("the RPC listener closes promptly even if a refused stream's connection is still open", async () => {
   let socket: Socket | undefined;
   await withListener(
     async () => nothing,

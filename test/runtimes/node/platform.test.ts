@@ -42,7 +42,7 @@ test("a TCP check connects, or fails with the same message as in Go", async () =
   );
 });
 
-test("the platform's timer fires once, at the time that was set last", async () => {
+test("the platform's timer fires only once, at the most recently set time", async () => {
   let woken = 0;
   let wake: () => void = () => {};
   const timed = new NodePlatform({

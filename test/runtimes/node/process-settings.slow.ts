@@ -58,7 +58,7 @@ for (const runtime of RUNTIMES)
     await t.test("logs reach syslog", async () => {
       await eventually("a line", () => /^<133>1 .* - - agent: New leader elected/m.test(syslog));
     });
-    await t.test("exec over a Unix socket runs only where it is allowed", async () => {
+    await t.test("`exec` over a Unix socket runs a command only if remote exec is enabled", async () => {
       const output = await cli(tool, "exec", overSocket, "echo ran");
       assert.equal(output.includes("n1: ran"), config.disable_remote_exec === false);
     });
@@ -87,7 +87,7 @@ for (const runtime of RUNTIMES)
     });
   });
 
-test("validate checks the certificate files", async (t) => {
+test("the validate command checks the certificate files", async (t) => {
   const { path, remove } = temporaryDir();
   t.after(remove);
   const authority = await testAuthority(path);

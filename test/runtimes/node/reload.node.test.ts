@@ -6,37 +6,41 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 
-test("reload: invalid files do not stop the agent, and warnings are logged once", { timeout: 120_000 }, async () => {
-  const encrypt = Buffer.alloc(32, 1).toString("base64");
-  const agent = await startAgentProcess(toolCommand("node"), { config: { encrypt } });
-  const reload = async (config: object, says: RegExp): Promise<void> => {
-    const from = agent.log().length;
-    writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ encrypt, ...config }));
-    process.kill(agent.pid as number, "SIGHUP");
-    for (const end = Date.now() + 60_000; !says.test(agent.log().slice(from)); await sleep(20))
-      assert.ok(Date.now() < end, agent.log().slice(from));
-  };
-  try {
-    await reload(
-      { remote_datacenters: [{ name: "edge", address: "nonsense" }] },
-      /Reloading the configuration failed: /,
-    );
-    await reload(
-      { services: [{ name: "web", check: { args: ["true"], interval: "10s" } }] },
-      /Reloading the configuration failed: .*Scripts are disabled/,
-    );
-    const edge = { name: "edge", address: "http://127.0.0.1:1" };
-    const warning = /\[WARN\].*remote_datacenters: .*"edge" goes in the clear/g;
-    await reload({ remote_datacenters: [edge] }, /goes in the clear/);
-    await reload({ remote_datacenters: [edge, { ...edge, name: "other" }] }, /to "other" goes in the clear/);
-    assert.equal(agent.log().match(warning)?.length, 1);
-    assert.equal((await fetch(`${agent.base}/v1/status/leader`)).status, 200);
-  } finally {
-    await agent.stop();
-  }
-});
+test(
+  "a reload with invalid files keeps the agent running, and logs each warning once",
+  { timeout: 120_000 },
+  async () => {
+    const encrypt = Buffer.alloc(32, 1).toString("base64");
+    const agent = await startAgentProcess(toolCommand("node"), { config: { encrypt } });
+    const reload = async (config: object, says: RegExp): Promise<void> => {
+      const from = agent.log().length;
+      writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ encrypt, ...config }));
+      process.kill(agent.pid as number, "SIGHUP");
+      for (const end = Date.now() + 60_000; !says.test(agent.log().slice(from)); await sleep(20))
+        assert.ok(Date.now() < end, agent.log().slice(from));
+    };
+    try {
+      await reload(
+        { remote_datacenters: [{ name: "edge", address: "nonsense" }] },
+        /Reloading the configuration failed: /,
+      );
+      await reload(
+        { services: [{ name: "web", check: { args: ["true"], interval: "10s" } }] },
+        /Reloading the configuration failed: .*Scripts are disabled/,
+      );
+      const edge = { name: "edge", address: "http://127.0.0.1:1" };
+      const warning = /\[WARN\].*remote_datacenters: .*"edge" goes in the clear/g;
+      await reload({ remote_datacenters: [edge] }, /goes in the clear/);
+      await reload({ remote_datacenters: [edge, { ...edge, name: "other" }] }, /to "other" goes in the clear/);
+      assert.equal(agent.log().match(warning)?.length, 1);
+      assert.equal((await fetch(`${agent.base}/v1/status/leader`)).status, 200);
+    } finally {
+      await agent.stop();
+    }
+  },
+);
 
-test("reload: a new connection limit per client takes effect", { timeout: 120_000 }, async () => {
+test("a reload applies a new connection limit per client", { timeout: 120_000 }, async () => {
   const agent = await startAgentProcess(toolCommand("node"));
   try {
     writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ limits: { http_max_conns_per_client: 1 } }));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 const failing = (code: string) => (): Promise<string> => Promise.reject(Object.assign(new Error(code), { code }));
 
-test("when file descriptors run out, reserved ones are used to open files", async () => {
+test("the agent uses reserved file descriptors to open files when all others are taken", async () => {
   // Test files share modules, and any agent holds descriptors back. The query gives this test its own copy.
   const { keepSpareDescriptors, withSpare } = await import("../../../runtimes/node/spare-descriptors.ts?own");
   const again = (): string => "opened";

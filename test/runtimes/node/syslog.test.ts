@@ -25,7 +25,7 @@ test("syslog over UDP sends priorities, shortens long lines and flushes on close
 });
 
 test(
-  "syslog reports a missing Unix socket once, and uses it when it appears",
+  "the syslog writer reports a missing Unix socket once, and connects when the socket appears",
   { skip: process.platform !== "linux" },
   async () => {
     const dir = temporaryDir();

@@ -19,7 +19,7 @@ const LINES = Array.from({ length: 300 }, (_, at) => `name:${at}|c|#tag:é`);
 const ALL = Buffer.from(`${LINES.join("\n")}\n`);
 const send = (address: StatsdAddress, lines = LINES) => sendStatsd(address, lines, new AbortController().signal);
 
-test("statsd over UDP: packets hold whole lines and fit a frame", async () => {
+test("statsd over UDP sends whole lines in packets that fit one network frame", async () => {
   const packets: Buffer[] = [];
   const socket = createSocket("udp4").on("message", (packet) => packets.push(Buffer.from(packet)));
   await once(socket.bind(0, host), "listening");
@@ -50,7 +50,7 @@ for (const network of ["tcp", "unix"] as const)
     await assert.rejects(send(address));
   });
 
-test("statsd over Unix datagrams: a full socket does not block, and Node suggests an alternative", async () => {
+test("statsd over Unix datagrams never blocks on a full socket (on Node, an error suggests an alternative)", async () => {
   const address = { network: "unix", path: join(dir.path, "datagrams") } as const;
   const program = `import socket, sys
 s = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM); s.bind(sys.argv[1]); print("ready")
@@ -70,7 +70,7 @@ print(len(s.recv(9000))); sys.stdin.read()`;
   }
 });
 
-test("the machine's usage figures are consistent", async () => {
+test("the host's memory, CPU and disk usage figures are plausible", async () => {
   const { memory, cores, disk } = await hostUsage(dir.path);
   assert.ok(memory.available > 2 ** 24 && memory.available < memory.total);
   assert.ok(cores.length > 0 && cores.every(({ user, system, idle, all }) => all > 0 && user + system + idle <= all));

@@ -62,7 +62,7 @@ test("a stale Unix socket is replaced, but a live socket or a regular file is no
   assert.equal(readFileSync(join(dir, "file"), "utf8"), "kept");
 });
 
-test("a Unix socket's wrong path, owner or mode is explained", async () => {
+test("an invalid path, owner or mode for a Unix socket gets a clear error", async () => {
   await assert.rejects(listenHttp(count, at("x".repeat(120))), /choose a path of at most/);
   await assert.rejects(listenHttp(count, at("missing/a")), /create the directory/);
   await assert.rejects(listenHttp(count, at("c", { group: "no-such-group" })), /unix_sockets.group: cannot find/);
@@ -71,7 +71,7 @@ test("a Unix socket's wrong path, owner or mode is explained", async () => {
   assert.throws(() => testConfig({ settings: { ...settings, addresses: { http: "unix://a" } } }), /must be octal/);
 });
 
-test("HTTPS on a Unix socket takes several handshakes at once", async () => {
+test("HTTPS on a Unix socket handles several concurrent handshakes", async () => {
   await portOf(tls.listenHttps(count, at("tls")));
   assert.deepEqual(await Promise.all([1, 2, 3].map((bytes) => put("tls", bytes, "https"))), [1, 2, 3]);
 });

@@ -17,7 +17,7 @@ async function putTo(place: string, env: object): Promise<{ url: string; md5: st
   return seen;
 }
 
-test("S3's host follows the region's partition and the environment", async () => {
+test("the S3 endpoint is derived from the region's AWS partition and environment variables", async () => {
   for (const [region, env, base] of [
     ["eu-west-1", {}, "s3.eu-west-1.amazonaws.com/b"],
     ["cn-north-1", {}, "s3.cn-north-1.amazonaws.com.cn/b"],
@@ -30,7 +30,7 @@ test("S3's host follows the region's partition and the environment", async () =>
     assert.equal((await putTo(`s3://b/f?region=${region}`, env)).url, `https://${base}/f/x`);
 });
 
-test("an S3 upload has a checksum, unless an old presigned URL forbids one", async () => {
+test("an S3 upload carries an MD5 checksum, except with a legacy presigned URL", async () => {
   const places = ["s3://b", "https://own.test/b?X-Amz-Signature=1", "https://own.test/b?Signature=1"];
   assert.deepEqual(await Promise.all(places.map(async (place) => (await putTo(place, {})).md5)), [
     "kAFQmDzST7DWlj99KOF/cg==",
@@ -39,7 +39,7 @@ test("an S3 upload has a checksum, unless an old presigned URL forbids one", asy
   ]);
 });
 
-test("the error for a bucket in another region suggests only ?region=", async () => {
+test("the error for an S3 bucket in another region suggests ?region=, not AWS_REGION", async () => {
   const moved = async () => new Response("", { status: 301, headers: { "x-amz-bucket-region": "eu-west-1" } });
   await assert.rejects(
     (await openStorage("s3://b", KEYS, moved)).get("x"),

@@ -93,7 +93,7 @@ test("object storage: a snapshot that 0.1.0 saved under an escaped name is found
   assert.equal(String(bucket.objects.get("x_5fy.snap")), "old");
 });
 
-test("object storage: a presigned URL is used unchanged, for the one operation that it allows", async () => {
+test("object storage: a presigned URL is used unchanged, and only for its signed operation", async () => {
   const key = "a folder/nightly_2026+é.snap";
   well(await snapshot(["save", bucket.presigned("PUT", key)]));
   assert.deepEqual([...bucket.objects.keys()], [key]);

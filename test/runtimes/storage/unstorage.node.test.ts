@@ -64,7 +64,7 @@ async function keepsValues(driver: Driver): Promise<void> {
   }
 }
 
-test("unstorage without our wrapper merges some keys and guesses the types of values", async () => {
+test("plain unstorage merges some keys and guesses value types, which is why the wrapper exists", async () => {
   const storage = createStorage({ driver: memory() });
   await storage.setItem("web/", "1");
   assert.equal(await storage.getItem("web"), 1);
@@ -163,7 +163,7 @@ async function builtForWorkers(): Promise<string> {
   return (outputFiles[0] as { text: string }).text;
 }
 
-test("every binary type that an unstorage driver returns is read as bytes", async () => {
+test("the unstorage wrapper reads every binary type from a driver as bytes", async () => {
   const shapes: [unknown, string][] = [
     [bytes("abc").buffer, "abc"],
     [Buffer.from("abc"), "abc"],
@@ -244,7 +244,7 @@ test("storage in R2 works through the Worker's binding", async () => {
   }
 });
 
-test("object storage: a store that cannot be opened says what to set or install", async () => {
+test("object storage: the error for a store that cannot be opened says what to set or install", async () => {
   await assert.rejects(openStorage("ftp://host/x"), /no storage for "ftp:": one of file, memory, http/);
   await assert.rejects(openStorage("s3://bucket/x"), /AWS_ACCESS_KEY_ID is not set/);
   await assert.rejects(openStorage("r2://bucket/x", { CLOUDFLARE_ACCOUNT_ID: "a" }), /R2_ACCESS_KEY_ID is not set/);

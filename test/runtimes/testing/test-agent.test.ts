@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
 import { createClient, text } from "../../../src/client/index.ts";
 
-test("test agent: locks, keys and services work without setup", async () => {
+test("the test agent supports locks, keys and services without setup", async () => {
   await using agent = await startTestAgent();
   const { client } = agent;
   await using lock = await client.lock("leader");
@@ -19,7 +19,7 @@ test("test agent: locks, keys and services work without setup", async () => {
   );
 });
 
-test("test agent: two agents share nothing", async () => {
+test("two test agents share no state", async () => {
   await using one = await startTestAgent();
   await using other = await startTestAgent({ config: { datacenter: "eu" } });
   await one.client.kv.put("a", "1");
@@ -27,7 +27,7 @@ test("test agent: two agents share nothing", async () => {
   assert.deepEqual(await (await other.fetch("/v1/catalog/datacenters")).json(), ["eu"]);
 });
 
-test("test agent: its fetch accepts the same arguments as the global one, and works for other clients", async () => {
+test("the test agent's fetch accepts the global fetch's arguments, and works with other Consul clients", async () => {
   await using agent = await startTestAgent();
   await agent.fetch(new Request("https://consul.example.com/v1/kv/a", { method: "PUT", body: "1" }));
   assert.equal(await (await agent.fetch(new URL("http://other/v1/kv/a?raw"))).text(), "1");
@@ -49,7 +49,7 @@ test("test agent: a blocking query and a watch see a write", async () => {
   assert.equal((await changes.next()).value?.value, "2");
 });
 
-test("test agent: an abort and a close end blocking queries and streams", async () => {
+test("the test agent ends blocking queries and streams on abort or close", async () => {
   const agent = await startTestAgent();
   const blocking = `/v1/kv/a?index=1000000`;
   const stop = new AbortController();
@@ -67,7 +67,7 @@ test("test agent: an abort and a close end blocking queries and streams", async 
   await assert.rejects(agent.fetch("/v1/status/leader"), /the agent is closed/);
 });
 
-test("test agent: with ACLs, its client has the management token and its fetch has none", async () => {
+test("with ACLs, the test agent's client uses the management token, and its fetch uses no token", async () => {
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
   await using agent = await startTestAgent({ config: { acl } });
   assert.equal(await agent.client.kv.put("a", "1"), true);
@@ -86,7 +86,7 @@ test("test agent: HTTP checks use the given fetch", async () => {
   }
 });
 
-test("test agent: the error for an invalid setting names it", async () => {
+test("the test agent's error for an invalid setting names the setting", async () => {
   await assert.rejects(startTestAgent({ config: { datacentre: "eu" } }), /datacentre/);
   await assert.rejects(startTestAgent({ config: { server: false } }), /always a server/);
 });

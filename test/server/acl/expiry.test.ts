@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../support/agent.ts";
 
-test("an alarm is set for a token's expiry, and the server deletes the token when it wakes", async () => {
+test("a sleeping server sets an alarm for a token's expiry, and deletes the token on waking", async () => {
   const settings = { acl: { enabled: true, tokens: { initial_management: "root", default: "root" } } };
   let alarm: number | null = null;
   const platform: object = { alarmAt: (at: number | null) => (alarm = at) };

@@ -47,14 +47,14 @@ test("the API explains that ACLs are unavailable until every server supports the
   await ok(leader, "GET acl/tokens");
 });
 
-test("the error for an unknown token says when ACLs are not bootstrapped", async (t) => {
+test("the error for an unknown token mentions that ACLs are not yet bootstrapped", async (t) => {
   const leader = await (await start(t, 1, withAcls({ initial_management: "" }))).untilLeader();
   assert.match(await said(leader, "GET acl/tokens"), /^403 ACL system must be bootstrapped .*: ACL not found$/);
   await ok(leader, "PUT acl/bootstrap");
   assert.equal(await said(leader, "GET acl/tokens"), "403 ACL not found");
 });
 
-test("the token list takes one filter at a time", async (t) => {
+test("the token list accepts only one filter at a time", async (t) => {
   const leader = await (await start(t, 1)).untilLeader();
   await ok(leader, "GET acl/tokens?servicename=s");
   assert.match(await said(leader, "GET acl/tokens?servicename=s&authmethod=a"), /^500 can only filter by one of/);
@@ -87,7 +87,7 @@ test("concurrent ACL writes cannot bootstrap twice, reuse a name or an ID, or re
   await cluster.untilEqual();
 });
 
-test("a forwarded write that is repeated at the next leader returns its first result", async (t) => {
+test("an ACL write that is retried on a new leader returns its original result", async (t) => {
   const cluster = await start(t, 3, withAcls({ initial_management: "" }));
   let leader = await cluster.untilLeader();
   const write = <A, R>(number: number, endpoint: CommandEndpoint<A, R>, args: A): Promise<R> =>
@@ -114,7 +114,7 @@ test("a forwarded write that is repeated at the next leader returns its first re
   await assert.rejects(write(2, aclTokenBootstrap, { secret: "" }), /belongs to another write/);
 });
 
-test("snapshots move between datacenters with and without ACLs", async (t) => {
+test("a snapshot can be restored between datacenters with and without ACLs", async (t) => {
   const plain = await (await start(t, 1, {})).untilLeader();
   const guarded = await (await start(t, 1)).untilLeader();
   const { SecretID } = await ok(guarded, "PUT acl/token", {});

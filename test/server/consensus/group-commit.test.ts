@@ -132,7 +132,7 @@ const sizesSentTo = (host: Host, to: string): number[] =>
     id === to && message.type === "append-entries" && message.entries.length > 0 ? [message.entries.length] : [],
   );
 
-test("group commit: a lone proposal is written at once, and those during a write form the next batch", async () => {
+test("group commit: a lone proposal is written at once, and proposals during that write are batched", async () => {
   const host = await startAlone();
   host.propose("1");
   assert.deepEqual(
@@ -290,7 +290,7 @@ async function startFollower(): Promise<Host> {
   return host;
 }
 
-test("Raft follower: entries are acknowledged in the call's reply, once they are durable", async () => {
+test("a Raft follower acknowledges entries in the RPC reply once they are durable", async () => {
   const host = await startFollower();
   const reply = host.consensus.received("b", [entries(2, 3)]);
   assert.ok(reply instanceof Promise);
@@ -307,7 +307,7 @@ test("Raft follower: entries are acknowledged in the call's reply, once they are
   assert.deepEqual(host.sent, []);
 });
 
-test("Raft follower: with a slow disk, the acknowledgement is sent later as its own message", async () => {
+test("a Raft follower with a slow disk sends its acknowledgement later, in a separate message", async () => {
   const host = await startFollower();
   const reply = host.consensus.received("b", [entries(2, 1)]);
   host.clock.advance(25);
@@ -319,7 +319,7 @@ test("Raft follower: with a slow disk, the acknowledgement is sent later as its 
   );
 });
 
-test("Raft follower: a heartbeat is answered at once, even during a write", async () => {
+test("a Raft follower answers a heartbeat at once, even during a disk write", async () => {
   const host = await startFollower();
   // The follower must persist the leader's new term first.
   host.consensus.received("b", [entries(2, 0)]);
@@ -332,7 +332,7 @@ test("Raft follower: a heartbeat is answered at once, even during a write", asyn
   assert.equal((await reply).length, 1);
 });
 
-test("Raft follower: if more entries arrive during a disk write, the later reply acknowledges both batches", async () => {
+test("a Raft follower acknowledges two batches in one reply if the second arrives during a disk write", async () => {
   const host = await startFollower();
   const first = host.consensus.received("b", [entries(2, 1)]);
   const second = host.consensus.received("b", [entries(3, 1)]);

@@ -24,7 +24,7 @@ for (const [name, pick] of [
   ["a follower", (cluster: Cluster, leader: Node): Node => cluster.nodes.find((node) => node !== leader) as Node],
   ["the leader", (_cluster: Cluster, leader: Node): Node => leader],
 ] as const) {
-  test(`${name} whose store diverges stops with an error, and the others continue`, async () => {
+  test(`${name} whose store diverges stops with an error, while the other servers continue`, async () => {
     const cluster = await Cluster.startByJoin(3, { seed: 41 });
     try {
       const leader = await cluster.untilLeader();

@@ -94,7 +94,7 @@ test("CVE-2020-13170: a local token exists only in its own datacenter", async (t
   assert.match(await said(dc3, "PUT acl/token", { Local: true }), /^500 Local tokens are disabled/);
 });
 
-test("a local token is removed before a request leaves its datacenter", async (t) => {
+test("a request forwarded to another datacenter with a local token runs as anonymous", async (t) => {
   const [dc1, dc2] = await start(t);
   const { SecretID: local } = await ok(dc1, "PUT acl/token", { ...MANAGEMENT, Local: true });
   const { SecretID: global } = await ok(dc1, "PUT acl/token", MANAGEMENT);
@@ -107,7 +107,7 @@ test("a local token is removed before a request leaves its datacenter", async (t
   assert.match(await said(dc1, "PUT kv/a?dc=dc2", "x", global), /^200/);
 });
 
-test("CVE-2019-8336: a weak replication token stops replication with an error, and harms no data", async (t) => {
+test("CVE-2019-8336: an underprivileged replication token stops replication with an error, and damages no data", async (t) => {
   const [dc1, dc2] = await start(t);
   const { cluster, server } = dc2;
   await ok(dc1, "PUT config", { Kind: "service-defaults", Name: "web" });
@@ -144,7 +144,7 @@ test("CVE-2019-8336: a weak replication token stops replication with an error, a
   await untilSame(dc1, dc2);
 });
 
-test("a secondary that was down catches up in bounded batches", async (t) => {
+test("a secondary datacenter catches up on ACL changes in bounded batches after an outage", async (t) => {
   const [dc1, dc2] = await start(t);
   const { cluster } = dc1;
   const whileDown = async (lines: string[]) => {
@@ -160,7 +160,7 @@ test("a secondary that was down catches up in bounded batches", async (t) => {
   await whileDown(created.map((reply) => `DELETE acl/token/${reply.json().AccessorID}`));
 });
 
-test("moving the primary keeps all tokens, and the new primary must already have them", async (t) => {
+test("moving the primary datacenter keeps all ACL tokens, and refuses a target without the global tokens", async (t) => {
   const [dc1, dc2, dc3] = await start(t);
   const { cluster } = dc1;
   const local = await ok(dc1, "PUT acl/token", { ...MANAGEMENT, Local: true });

@@ -97,7 +97,7 @@ async function link(cluster: Cluster, datacenter: string): Promise<Link> {
   return found;
 }
 
-test("one-way KV replication: existing keys, new keys, flags and deletions are replicated", async () => {
+test("one-way KV replication copies existing keys, new keys, flags and deletions", async () => {
   await withRules(1, { dc1: [], dc2: [oneWay("dc1", "shared/", "from-dc1/")] }, 3, async (cluster) => {
     await put(cluster, "dc1", "shared/a", "1", 7);
     await put(cluster, "dc1", "other", "x");
@@ -138,7 +138,7 @@ test("one-way KV replication: replicated keys are read-only, and other keys stay
   });
 });
 
-test("one-way KV replication: replication resumes after both leaders change during a partition", async () => {
+test("one-way KV replication resumes after both leaders change during a partition", async () => {
   await withRules(3, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 3, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await put(cluster, "dc1", "s/b", "1");
@@ -159,7 +159,7 @@ test("one-way KV replication: replication resumes after both leaders change duri
   });
 });
 
-test("one-way KV replication: deletions with reaped tombstones are found by comparing all keys", async () => {
+test("one-way KV replication compares all keys to find deletions whose tombstones were reaped", async () => {
   await withRules(4, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await put(cluster, "dc1", "s/b", "1");
@@ -177,7 +177,7 @@ test("one-way KV replication: deletions with reaped tombstones are found by comp
   });
 });
 
-test("one-way KV replication: stray writes to the copy and a restore of the source are detected", async () => {
+test("one-way KV replication detects stray writes at the destination and a restore at the source", async () => {
   await withRules(5, { dc1: [], dc2: [oneWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await untilKeys(cluster, "dc2", "s/", "s/a=1");
@@ -278,7 +278,7 @@ test("two-way KV replication: the later of two concurrent writes wins, and the c
   });
 });
 
-test("two-way KV replication: a rule in only one datacenter causes an error that says what is missing", async () => {
+test("a two-way KV replication rule set in only one datacenter reports the missing rule", async () => {
   await withRules(9, { dc1: [], dc2: [twoWay("dc1", "s/")] }, 1, async (cluster) => {
     await put(cluster, "dc1", "s/a", "1");
     await cluster.advance(5000);
@@ -322,7 +322,7 @@ test("a ring of one-way KV replication rules is reported as a cycle, and replica
   });
 });
 
-test("locks are not replicated, and a locally locked key stays locked while its value updates", async () => {
+test("KV replication skips locks, and updates a locally locked key without releasing the lock", async () => {
   await withRules(12, { dc1: [twoWay("dc2", "s/")], dc2: [twoWay("dc1", "s/")] }, 1, async (cluster) => {
     const node = leader(cluster, "dc2");
     const made = await ask(cluster, node, "PUT", "/v1/session/create", { Node: node.name });

@@ -77,7 +77,7 @@ async function status(cluster: Cluster, datacenter: string): Promise<Status> {
   return reply.json() as Status;
 }
 
-test("secondary datacenter: config entry writes go to the primary, and replicate to all datacenters", async () => {
+test("a secondary datacenter forwards config entry writes to the primary, which replicates them everywhere", async () => {
   await withPrimary({ seed: 1, size: 3 }, async (cluster) => {
     const follower = cluster.serversOf("dc2").find((node) => node !== cluster.leaderOf("dc2")) as Node;
     const client = await cluster.join("client", "dc3");
@@ -116,7 +116,7 @@ test("secondary datacenter: a compare-and-set runs in the primary, against the p
   });
 });
 
-test("secondary datacenter: while the primary is down, reads work and writes fail, then it catches up", async () => {
+test("a secondary datacenter serves only reads while the primary is down, and catches up afterwards", async () => {
   await withPrimary({ seed: 3, size: 3, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -150,7 +150,7 @@ test("secondary datacenter: while the primary is down, reads work and writes fai
   });
 });
 
-test("secondary datacenter: local differences are overwritten by the primary's entries, and logged", async () => {
+test("a secondary datacenter overwrites differing local config entries with the primary's, and logs them", async () => {
   await withPrimary({ seed: 4, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const secondary = leader(cluster, "dc2");
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
@@ -163,7 +163,7 @@ test("secondary datacenter: local differences are overwritten by the primary's e
   });
 });
 
-test("only the primary writes config_entries.bootstrap", async () => {
+test("only the primary datacenter writes config_entries.bootstrap", async () => {
   const configEntries = (datacenter: string): AgentConfig["configEntries"] => [
     { kind: "service-defaults", name: `of-${datacenter}`, protocol: "http" },
   ];
@@ -211,7 +211,7 @@ const untilPrimaries = (cluster: Cluster, expected: string, maxMs = 60_000): Pro
     maxMs,
   );
 
-test("moving the primary: a plan changes nothing, and the move reaches every datacenter intact", async () => {
+test("moving the primary: a dry run changes nothing, and the real move reaches every datacenter", async () => {
   await withPrimary({ seed: 20, size: 3 }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -237,7 +237,7 @@ test("moving the primary: a plan changes nothing, and the move reaches every dat
   });
 });
 
-test("moving the primary: writes that arrive while the old primary steps down are kept, even with a slow disk", async () => {
+test("moving the primary keeps writes that arrive during the handover, even with a slow disk", async () => {
   await withPrimary({ seed: 20, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const old = leader(cluster, "dc1");
     const append = old.log.append.bind(old.log);
@@ -336,7 +336,7 @@ test("moving the primary: a forced move to a lagging datacenter keeps the old pr
   });
 });
 
-test("moving the primary: a broken link leaves no primary until the link returns", async () => {
+test("moving the primary: a WAN partition during the handover leaves no primary until the partition heals", async () => {
   await withPrimary({ seed: 23, size: 3, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     await untilEntries(cluster, "dc2", "a http");
@@ -363,7 +363,7 @@ test("moving the primary: a broken link leaves no primary until the link returns
   });
 });
 
-test("moving the primary: after a forced move, the old primary steps down and reports the data that it drops", async () => {
+test("after a forced move, the old primary datacenter steps down and reports the data it discards", async () => {
   await withPrimary({ seed: 24 }, async (cluster) => {
     await ask(cluster, leader(cluster, "dc1"), "PUT", "/v1/config", defaults("a"));
     for (const datacenter of cluster.datacenters) await untilEntries(cluster, datacenter, "a http");
@@ -389,7 +389,7 @@ test("moving the primary: after a forced move, the old primary steps down and re
   });
 });
 
-test("after a restore, a secondary datacenter at once drops what the primary has since deleted", async () => {
+test("a restored secondary datacenter immediately drops entries that the primary has since deleted", async () => {
   await withPrimary({ seed: 2, datacenters: ["dc1", "dc2"] }, async (cluster) => {
     const node = leader(cluster, "dc2");
     await ask(cluster, node, "PUT", "/v1/config", defaults("a"));

@@ -90,7 +90,7 @@ function raftOf(group: Group): Raft {
   } as unknown as Raft;
 }
 
-test("autopilot: servers that were never checked are unhealthy, and report the configuration's index", () => {
+test("autopilot reports unchecked servers as unhealthy, with the Raft configuration's index as their last index", () => {
   const group = new Group();
   const { servers, healthy, failureTolerance } = group.autopilot.health;
   assert.deepEqual([healthy, failureTolerance], [false, 0]);
@@ -140,7 +140,7 @@ test("autopilot: a leader or follower with a full disk is unhealthy, and lowers 
   assert.equal(group.autopilot.health.failureTolerance, 1);
 });
 
-test("autopilot: a new leader forgets the health that it saw as a follower, so a failing server gets a full grace period", () => {
+test("autopilot resets server health on a new leader, so a failing server gets a full grace period", () => {
   const group = new Group();
   group.leader = "c";
   group.pass(60_000, []);
@@ -222,7 +222,7 @@ for (const [name, ail, wanted] of ailments) {
   });
 }
 
-test("autopilot: only the server whose state has diverged gets a reason in the health and state replies", () => {
+test("autopilot's health and state replies give a reason only for a server whose state has diverged", () => {
   const group = new Group();
   group.diverged.add("b");
   group.pass(2000);
@@ -253,7 +253,7 @@ test("autopilot: StableSince changes only when health changes", () => {
   assert.equal(since(), 1_008_000);
 });
 
-test("autopilot: health is checked on a timer in a group, and on demand for a single server", () => {
+test("autopilot checks health periodically in a cluster, and on demand on a single server", () => {
   const group = new Group();
   assert.equal(group.timers.pending, 1);
   group.servers = group.servers.slice(0, 1);

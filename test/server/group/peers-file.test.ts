@@ -35,7 +35,7 @@ const faults: readonly [string, RegExp][] = [
   ['[{"id":"b","address":"h:1"}]', /does not list this server, a/],
 ];
 for (const [text, message] of faults) {
-  test(`peers.json ${text.slice(0, 40)} is refused with the expected format`, () => {
+  test(`peers.json ${text.slice(0, 40)} is refused with an error that shows the expected format`, () => {
     assert.throws(
       () => parse(text),
       (error: Error) => message.test(error.message) && /Nothing was changed/.test(error.message),

@@ -56,7 +56,7 @@ async function leaderless(cluster: Cluster, among: readonly Node[]): Promise<voi
 }
 
 for (const seed of [1, 2, 3, 4, 5]) {
-  test(`recovery, seed ${seed}: one survivor of three keeps all acknowledged writes, and the lost servers cannot rejoin`, async () => {
+  test(`quorum recovery, seed ${seed}: the sole survivor keeps all acknowledged writes, and lost servers cannot rejoin`, async () => {
     await withCluster(3, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       for (let i = 0; i < 10; i += 1) await put(cluster, leader, `k${i}`, String(i));
@@ -97,7 +97,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
 }
 
 for (const seed of [11, 12, 13]) {
-  test(`recovery, seed ${seed}: two of five survive as voters, and the one with the newest log leads`, async () => {
+  test(`quorum recovery, seed ${seed}: of two surviving voters, the server with the newest log becomes leader`, async () => {
     await withCluster(5, seed, async (cluster) => {
       const leader = await cluster.untilLeader();
       const [behind, ahead, ...others] = cluster.nodes.filter((node) => node !== leader) as [Node, Node, ...Node[]];
@@ -157,7 +157,7 @@ test("a quorum recovery is refused if there is a leader or a quorum, or if the p
   });
 });
 
-test("a quorum recovery reports no loss if the survivor has every entry that it knows is committed", async () => {
+test("a quorum recovery reports no loss if the survivor has every entry known to be committed", async () => {
   await withCluster(3, 22, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");
@@ -178,7 +178,7 @@ const writePeers = (
   peers: readonly { id: string; address: string; non_voter?: boolean }[],
 ): Promise<void> => node.raftFiles.write("peers.json", utf8(JSON.stringify(peers)));
 
-test("peers.json: a single server forms the group at start, and deletes the file once it leads", async () => {
+test("peers.json: a single server recovers at start-up, and deletes the file after becoming leader", async () => {
   await withCluster(3, 31, async (cluster) => {
     const leader = await cluster.untilLeader();
     await put(cluster, leader, "a", "1");
@@ -195,7 +195,7 @@ test("peers.json: a single server forms the group at start, and deletes the file
   });
 });
 
-test("peers.json: the listed servers wait for each other, and the one with the newest log leads", async () => {
+test("peers.json: the listed servers wait for each other, and elect the server with the newest log", async () => {
   for (const first of [0, 1]) {
     await withCluster(5, 32 + first, async (cluster) => {
       const leader = await cluster.untilLeader();
@@ -224,7 +224,7 @@ test("peers.json: the listed servers wait for each other, and the one with the n
   }
 });
 
-test("peers.json: nothing changes while any listed server still follows a leader", async () => {
+test("peers.json is not applied while any listed server still follows a leader", async () => {
   await withCluster(3, 34, async (cluster) => {
     const leader = await cluster.untilLeader();
     await cluster.untilEqual();
@@ -244,7 +244,7 @@ test("peers.json: nothing changes while any listed server still follows a leader
   });
 });
 
-test("peers.json: an invalid file stops the start and changes nothing", async () => {
+test("an invalid peers.json stops the server's start-up and changes no data", async () => {
   await withCluster(3, 33, async (cluster) => {
     await cluster.untilLeader();
     await cluster.untilEqual();

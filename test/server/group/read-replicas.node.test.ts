@@ -64,7 +64,7 @@ test("read replicas do not count towards bootstrap_expect", async (t) => {
   await cluster.untilGroup(voters, replicas);
 });
 
-test("a founder that missed the bootstrap still joins after a read replica has", async (t) => {
+test("a voter that missed the bootstrap can still join after a read replica has joined", async (t) => {
   const cluster = new ReplicaCluster(t);
   cluster.expect = 3;
   const voters = cluster.make(3, false);
@@ -79,7 +79,7 @@ test("a founder that missed the bootstrap still joins after a read replica has",
   await cluster.untilEqual();
 });
 
-test("a voter that restarts as a read replica is demoted, and is promoted again without the setting", async (t) => {
+test("a voter is demoted when restarted with read_replica, and promoted when restarted without it", async (t) => {
   const cluster = new ReplicaCluster(t);
   const { voters, leader } = await cluster.begin(3, 0);
   const [changed, other] = voters.filter((node) => node !== leader) as [Node, Node];
@@ -94,7 +94,7 @@ test("a voter that restarts as a read replica is demoted, and is promoted again 
   await cluster.untilGroup(voters, []);
 });
 
-test("a sole server with read_replica leads until an ordinary server can take over", async (t) => {
+test("a sole server with read_replica remains leader until an ordinary server can take over", async (t) => {
   const cluster = new ReplicaCluster(t);
   const { leader } = await cluster.begin(1, 0);
   await cluster.restartAs(leader, true);
@@ -105,7 +105,7 @@ test("a sole server with read_replica leads until an ordinary server can take ov
   assert.equal(await cluster.text(leader, "kv/a?raw"), "1");
 });
 
-test("a read replica that is cut off holds up no write, says so, is removed, and comes back", async (t) => {
+test("a partitioned read replica delays no write, is removed, and rejoins when the partition heals", async (t) => {
   const cluster = new ReplicaCluster(t);
   const { voters, replicas, leader } = await cluster.begin(1, 2);
   const [lost, other] = replicas as [Node, Node];
@@ -125,7 +125,7 @@ test("a read replica that is cut off holds up no write, says so, is removed, and
 });
 
 for (const isAhead of [false, true])
-  test(`in a recovery, a read replica ${isAhead ? "with the newest log leads for a while" : "follows a voter with the same log"}`, async (t) => {
+  test(`in a quorum recovery, a read replica ${isAhead ? "with the newest log leads temporarily" : "follows a voter with the same log"}`, async (t) => {
     const cluster = new ReplicaCluster(t);
     // The read replica has the lowest id, which wins a tie between voters.
     const [replica] = cluster.make(1, true) as [Node];
@@ -148,7 +148,7 @@ for (const isAhead of [false, true])
     assert.equal(await cluster.text(survivor, "kv/a?raw"), "1");
   });
 
-test("peers.json leaves a non-voter out that has applied more than the only voter", async (t) => {
+test("a peers.json recovery excludes a non-voter that has applied more entries than the only voter", async (t) => {
   const cluster = new ReplicaCluster(t);
   const { voters, replicas, leader } = await cluster.begin(3, 2);
   const [survivor, other] = voters.filter((node) => node !== leader) as [Node, Node];

@@ -28,7 +28,7 @@ async function send({ agent }: TestAgent, Node: string, Height: number, remoteAd
 const heights = ({ agent }: TestAgent): Map<string, number> =>
   new Map(agent.server.state.coordinates().value.map(({ Node, Coord }) => [Node, Coord.Height]));
 
-test("the coordinates of 200 agents take ten log entries, and are all stored within five seconds", () =>
+test("the leader stores 200 agents' coordinates in ten log entries within five seconds", () =>
   withNodes(200, async (agent) => {
     const { raft } = agent.agent.server;
     for (const height of [1, 2]) {
@@ -40,7 +40,7 @@ test("the coordinates of 200 agents take ten log entries, and are all stored wit
     }
   }));
 
-test("the first coordinates of a period, and those of clients, are stored at once", () =>
+test("the leader stores an interval's first coordinate updates, and updates from API clients, without batching", () =>
   withNodes(10, async (agent) => {
     for (const name of names(9)) await send(agent, name, 1);
     assert.deepEqual([...heights(agent).keys()], names(8));
@@ -48,7 +48,7 @@ test("the first coordinates of a period, and those of clients, are stored at onc
     assert.equal(heights(agent).get("node-9"), 1);
   }));
 
-test("a malformed coordinate is refused, and the others of its batch are stored", () =>
+test("the leader refuses a malformed coordinate, and stores the rest of the batch", () =>
   withNodes(10, async (agent) => {
     for (const name of names(9)) await send(agent, name, 1);
     await assert.rejects(send(agent, "node-9", 1, "", { Coord: { ...ORIGIN, Vec: new Uint8Array(8) } }));

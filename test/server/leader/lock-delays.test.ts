@@ -24,7 +24,7 @@ class HeldLog extends MemoryLogStore {
   }
 }
 
-test("the lock delay applies even while the session's destruction is not yet applied", async () => {
+test("the lock delay already applies while the session's destroy command is still pending", async () => {
   for (const isTxn of [false, true]) {
     const log = new HeldLog();
     const agent = await startTestAgent({ flags: ["-server", "-bootstrap-expect=1", "-data-dir=/data"], log });
@@ -70,7 +70,7 @@ test("a lock delay of one millisecond is honoured", () => {
   assert.equal(delays.delayed("k", 1), false);
 });
 
-test("expired lock delays do not pile up", () => {
+test("the leader discards expired lock delays, so they do not accumulate", () => {
   const delays = new LockDelays();
   for (let i = 0; i < 5000; i++) delays.note([{ key: `k${i}`, lockDelayNs: 1e6 }], i * 10);
   assert.ok(delays.size < 2048, `${delays.size} kept`);

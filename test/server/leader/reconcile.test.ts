@@ -36,7 +36,7 @@ function storeAfter(...members: Member[]): StateStore {
 
 const health = (state: StateStore, node: string): string | undefined => state.check(node, "serfHealth").value?.Status;
 
-test("an alive member is registered once with serfHealth, plus a service if it is a server", () => {
+test("the leader registers an alive member once with serfHealth, and adds the consul service for a server", () => {
   const state = storeAfter(client, server);
   assert.equal(state.node("c1").value?.Address, "10.0.0.1");
   assert.equal(health(state, "c1"), "passing");
@@ -48,7 +48,7 @@ test("an alive member is registered once with serfHealth, plus a service if it i
   assert.equal(reconcileMember(server, state), null);
 });
 
-test("an agent that returns with a new node ID takes over its old name, and the old node's sessions end", () => {
+test("an agent that rejoins with a new node ID keeps its name, but loses its sessions", () => {
   const state = storeAfter(client);
   const session = {
     ID: "00000009-1111-1111-1111-111111111111",
@@ -72,7 +72,7 @@ test("an agent that returns with a new node ID takes over its old name, and the 
   assert.equal(reconcileMember(next, state), null);
 });
 
-test("the leader writes changes of an alive member to the catalog", () => {
+test("the leader updates the catalog when an alive member changes", () => {
   const state = storeAfter(client, server);
   assert.notEqual(reconcileMember({ ...client, address: "10.0.0.9" }, state), null);
   assert.notEqual(
@@ -85,7 +85,7 @@ test("the leader writes changes of an alive member to the catalog", () => {
   );
 });
 
-test("a failed member is marked critical once, and passing when it returns", () => {
+test("the leader marks a failed member critical once, and passing after recovery", () => {
   const failed: Member = { ...client, status: "failed" };
   const state = storeAfter(client, failed);
   assert.equal(health(state, "c1"), "critical");
@@ -95,7 +95,7 @@ test("a failed member is marked critical once, and passing when it returns", () 
   assert.equal(health(state, "c1"), "passing");
 });
 
-test("a member that left is deregistered, and one that is still leaving is kept", () => {
+test("the leader deregisters a member that has left, but keeps a member that is still leaving", () => {
   const state = storeAfter(client);
   assert.equal(reconcileMember({ ...client, status: "leaving" }, state), null);
   assert.deepEqual(reconcileMember({ ...client, status: "left" }, state), {
@@ -125,7 +125,7 @@ test("a failed member keeps the node data that its agent registered", () => {
   assert.equal(state.node("c1").value?.Meta?.["rack"], "7");
 });
 
-test("a node that gossip no longer knows counts as gone, unless it was registered through the catalog API", () => {
+test("the leader treats a catalog node missing from gossip as failed, unless it is an external node", () => {
   const state = storeAfter(client, server);
   const external = state.apply(7, {
     type: "catalog.register",

@@ -25,7 +25,7 @@ function setUp(expire: (id: string) => Promise<unknown>): { clock: VirtualClock;
   return { clock, sessions: new SessionTimers(timers, expire) };
 }
 
-test("a session expires at twice its TTL after the last renewal, and never without a TTL", () => {
+test("a session expires twice its TTL after the last renewal, or never if it has no TTL", () => {
   const ended: string[] = [];
   const { clock, sessions } = setUp(async (id) => ended.push(id));
   sessions.renew(session("a", "10s"));
@@ -40,7 +40,7 @@ test("a session expires at twice its TTL after the last renewal, and never witho
   assert.deepEqual(ended, ["a"]);
 });
 
-test("sessions expire in batches, and one that is renewed meanwhile survives", async () => {
+test("the leader expires sessions in batches, and spares a session that is renewed meanwhile", async () => {
   const ended: string[] = [];
   const { clock, sessions } = setUp(async (id) => ended.push(id));
   for (let i = 0; i < 1000; i++) sessions.renew(session(`s${i}`, "10s"));
@@ -67,7 +67,7 @@ test("session timers are cancelled when a session is removed or leadership ends"
   clock.advance(100_000);
 });
 
-test("a failed session expiry is retried with backoff, and the locks stay held until it succeeds", async () => {
+test("the leader retries a failed session expiry with backoff, and keeps the locks held meanwhile", async () => {
   const tries: number[] = [];
   const ended: string[] = [];
   let isFull = true;

@@ -5,7 +5,7 @@ import { Timers } from "../../../src/host/timers.ts";
 import { TombstoneReaper } from "../../../src/server/leader/tombstone-reaper.ts";
 import { VirtualClock } from "../../host/virtual-clock.ts";
 
-test("many tombstones are reaped in batches, with other work in between", async () => {
+test("the leader reaps many tombstones in batches, and lets other work run in between", async () => {
   const clock = new VirtualClock();
   const timers = new Timers(clock);
   clock.wake = () => timers.wake();

@@ -43,7 +43,7 @@ test("a blocking query on a key is woken only by that key", async () => {
   assert.equal(agent.agent.server.blocked, 0);
 });
 
-test("a blocking query that times out returns the same index, and overruns its wait by at most a sixteenth", async () => {
+test("a blocking query times out with the same index, at most 1/16 after its wait time", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   const query = ask(`/v1/kv/a?index=${index}&wait=16s`);
@@ -54,7 +54,7 @@ test("a blocking query that times out returns the same index, and overruns its w
   assert.equal((await query.reply).header("x-consul-index"), index);
 });
 
-test("a blocking query with an index from another store returns after one second instead of its full wait", async () => {
+test("a blocking query with an index from another store returns after only one second", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const index = await indexOf("/v1/kv/a");
   for (const consistency of ["", "&stale", "&consistent"]) {
@@ -80,7 +80,7 @@ test("a blocking query's wait defaults to five minutes, and is capped at ten", a
   assert.equal(long.answered(), true);
 });
 
-test("queries on a prefix, a missing key and a deleted key wake when their answer changes", async () => {
+test("blocking queries on a prefix, a missing key and a deleted key wake when their answer changes", async () => {
   await agent.fetch("PUT", "/v1/kv/app/a", "1");
   const prefixIndex = await indexOf("/v1/kv/app/?recurse");
   const prefix = ask(`/v1/kv/app/?recurse&index=${prefixIndex}&wait=60s`);
@@ -98,7 +98,7 @@ test("queries on a prefix, a missing key and a deleted key wake when their answe
   assert.equal((await missing.reply).status, 200);
 });
 
-test("a service's query is woken by its instances, their nodes and their checks, not by another service", async () => {
+test("a blocking query on a service wakes only for that service's instances, nodes and checks", async () => {
   const register = (service: string, node: string, status: string): Promise<unknown> =>
     agent.fetch("PUT", "/v1/catalog/register", {
       Node: node,
@@ -121,7 +121,7 @@ test("a service's query is woken by its instances, their nodes and their checks,
   assert.equal((await second.reply).json()[0].Node.Address, "10.0.0.2");
 });
 
-test("a client that disconnects leaves no timer, watch or waiter", async () => {
+test("a disconnected client's blocking query leaks no timer, watch or waiter", async () => {
   const index = await indexOf("/v1/kv/none");
   const before = agent.agent.timers.pending;
   const queries = Array.from({ length: 100 }, () => ask(`/v1/kv/none?index=${index}&wait=60s`));
@@ -152,7 +152,7 @@ test("a thousand queries on one service share one evaluation and one encoding", 
   for (const reply of rest) assert.equal(reply, first, "the very same reply");
 });
 
-test("queries share an answer only until its data changes", async () => {
+test("identical queries share a cached answer only until the data changes", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const get = (path: string): unknown => agent.running.handle(agent.request("GET", path));
   const once = get("/v1/kv/a");
@@ -183,11 +183,11 @@ test("many identical queries are answered in batches, so that heartbeats can run
   assert.equal(await leftAfterOneTurn(1000, "passing"), 1000 - 256);
 });
 
-test("answers that cannot be shared are built one per event loop turn", async () => {
+test("a server builds only one unshareable answer per event loop iteration", async () => {
   assert.equal(await leftAfterOneTurn(5, "near=x"), 5 - 1);
 });
 
-test("a long answer is sent to many waiters over several event loop turns", async () => {
+test("a server spreads sending a long answer to many blocking queries over several event loop iterations", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "x".repeat(500_000));
   const index = await indexOf("/v1/kv/a");
   const queries = Array.from({ length: 60 }, () => ask(`/v1/kv/a?raw&index=${index}&wait=60s`));

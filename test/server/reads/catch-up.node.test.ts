@@ -36,7 +36,7 @@ async function untilSnapshot(cluster: Cluster): Promise<void> {
   await cluster.until(() => cluster.servers.every(({ server }) => server.raft.snapshotIndex > index), "snapshots");
 }
 
-test("a server without a leader refuses all stale reads after a restart, even via a client agent", () =>
+test("a restarted server refuses stale reads until it has a leader, even through a client agent", () =>
   withCluster(3, {}, async (cluster) => {
     const client = await cluster.join("client");
     await cluster.advance(3000);
@@ -68,7 +68,7 @@ test("a server without a leader refuses all stale reads after a restart, even vi
     assert.match(await said(lone, "GET agent/metrics"), /state\.nodes/);
   }));
 
-test("for a stale read, a client agent finds the server that has the data", () =>
+test("a client agent sends a stale read to a server that has the data", () =>
   withCluster(3, {}, async (cluster) => {
     const client = await cluster.join("client");
     await cluster.advance(3000);
@@ -107,7 +107,7 @@ test("a single server answers at once after a restart", () =>
     assert.ok(cluster.nowMs - startedMs < 50, `${cluster.nowMs - startedMs} ms`);
   }));
 
-test("a stale read from another datacenter gets a no-leader error while a restarted server has no leader", async () => {
+test("a restarted server without a leader answers another datacenter's stale read with a no-leader error", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 1 });
   try {
     const here = cluster.leaderOf("dc1")!;
@@ -146,7 +146,7 @@ test("a restarted server without a leader refuses a token that was deleted after
     assert.equal(await said(lone, "GET kv/a?stale", undefined, SecretID), "403 ACL not found");
   }));
 
-test("a management token can start a quorum recovery on a lone server, if its log revokes no tokens", () =>
+test("a management token can start a quorum recovery on a lone server whose log has no token revocations", () =>
   withCluster(3, { config: withAcls(), raft: SNAPSHOTS }, async (cluster) => {
     const { SecretID } = await ok(await cluster.untilLeader(), "PUT acl/token", JSON.stringify(MANAGEMENT));
     await untilSnapshot(cluster);

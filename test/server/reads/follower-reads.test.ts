@@ -82,7 +82,7 @@ class Follower {
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
-test("follower reads: reads share a read index call only if they arrive before it is sent", async () => {
+test("a follower's reads share a read index request only if they arrive before that request is sent", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
   const early = [follower.get("a"), follower.get("a"), follower.get("b")];
@@ -101,7 +101,7 @@ test("follower reads: reads share a read index call only if they arrive before i
   assert.equal(await late, "2");
 });
 
-test("follower reads: consistent reads do not share a call with other reads", async () => {
+test("a follower's consistent reads do not share a read index request with other reads", async () => {
   const follower = new Follower();
   void follower.get("a").catch(() => {});
   void follower.get("a", { ...NOW, consistency: "consistent" }).catch(() => {});
@@ -112,7 +112,7 @@ test("follower reads: consistent reads do not share a call with other reads", as
   );
 });
 
-test("follower reads: a read waits until its index is applied, or goes to the leader if the store lags", async () => {
+test("a follower's read waits for its read index, and is forwarded if the follower's store lags", async () => {
   const follower = new Follower();
   const read = follower.get("a");
   await settle();
@@ -129,7 +129,7 @@ test("follower reads: a read waits until its index is applied, or goes to the le
   assert.equal(await read, "new");
 });
 
-test("follower reads: a pending read fails with not-leader when the leader changes", async () => {
+test("a follower's pending read fails with not-leader when the leader changes", async () => {
   const follower = new Follower();
   const read = follower.get("a");
   await settle();
@@ -145,7 +145,7 @@ test("follower reads: a pending read fails with not-leader when the leader chang
   assert.equal(await again, "1");
 });
 
-test("follower reads: the leader's error reaches the reader, and the next read tries again", async () => {
+test("a follower passes the leader's error to the reader, and tries again on the next read", async () => {
   const follower = new Follower();
   const read = follower.get("a");
   await settle();
@@ -155,7 +155,7 @@ test("follower reads: the leader's error reaches the reader, and the next read t
   await assert.rejects(follower.get("a"), { code: "no-leader" });
 });
 
-test("follower reads: a blocking query waits locally, and gets a new read index when it wakes", async () => {
+test("a follower runs a blocking query locally, and fetches a new read index when the query wakes", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
   const read = follower.get("a", { consistency: "default", index: 5, waitMs: 60_000 });
@@ -174,7 +174,7 @@ test("follower reads: a blocking query waits locally, and gets a new read index 
   assert.equal(await read, "3");
 });
 
-test("follower reads: a blocking query fails with not-leader after a long time without a leader", async () => {
+test("a follower's blocking query fails with not-leader after a long time without a leader", async () => {
   const follower = new Follower();
   follower.apply(5, "a", "1");
   const read = follower.get("a", { consistency: "default", index: 5, waitMs: 60_000 });
@@ -191,7 +191,7 @@ test("follower reads: a blocking query fails with not-leader after a long time w
 
 const dnsStatus = (answer: Uint8Array | null): number => ((answer as Uint8Array)[3] as number) & 0x0f;
 
-test("follower reads: discovery_max_stale and dns_config limit the staleness of catalog, health and DNS", async () => {
+test("discovery_max_stale and dns_config limit the staleness of a follower's catalog, health and DNS answers", async () => {
   const base = testConfig({ flags: ["-dev"] });
   const cluster = await Cluster.start(3, {
     seed: 22,
@@ -233,7 +233,7 @@ async function withFollower(
   }
 }
 
-test("follower reads: fifty readers cost the leader one or two calls, and see the latest write", async () => {
+test("fifty reads on a follower need at most two calls to the leader, and see the latest write", async () => {
   await withFollower(async (cluster, follower, leader) => {
     await cluster.run(leader.fetch("PUT", "/v1/kv/a", "2"));
     for (const query of ["?raw", "?raw&consistent"]) {
@@ -251,7 +251,7 @@ test("follower reads: fifty readers cost the leader one or two calls, and see th
   });
 });
 
-test("follower reads: blocking queries wait on the follower, not on the leader", async () => {
+test("blocking queries sent to a follower wait there, not on the leader", async () => {
   await withFollower(async (cluster, follower, leader) => {
     const seen = await cluster.run(follower.fetch("GET", "/v1/kv/a"));
     const waiting = follower.fetch("GET", `/v1/kv/a?raw&wait=5m&index=${seen.header("x-consul-index")}`);
@@ -262,7 +262,7 @@ test("follower reads: blocking queries wait on the follower, not on the leader",
   });
 });
 
-test("follower reads: a partitioned follower holds reads for a while, then refuses them", async () => {
+test("a partitioned follower delays reads for a while, then fails them with 'No cluster leader'", async () => {
   await withFollower(async (cluster, follower) => {
     const seen = await cluster.run(follower.fetch("GET", "/v1/kv/a"));
     const waiting = follower.fetch("GET", `/v1/kv/a?raw&wait=5m&index=${seen.header("x-consul-index")}`);
@@ -277,7 +277,7 @@ test("follower reads: a partitioned follower holds reads for a while, then refus
   });
 });
 
-test("follower reads: a stale answer reports its staleness, and is encoded once for many readers", async () => {
+test("a follower's stale answer reports its staleness, and is encoded once for many readers", async () => {
   await withFollower(async (cluster, follower) => {
     const contacts = new Set<string | null>();
     for (let i = 0; i < 20; i += 1) {
@@ -292,7 +292,7 @@ test("follower reads: a stale answer reports its staleness, and is encoded once 
   });
 });
 
-test("follower reads: a large stale answer is compressed once, however often its last contact changes", async () => {
+test("a follower compresses a large stale answer once, even when the last-contact time changes", async () => {
   const httpConfig = { ...testConfig({}).httpConfig, responseHeaders: { "X-Operator": "dressed" } };
   const configOf = (): object => ({ httpConfig });
   for (const options of [{}, { configOf }])
@@ -314,7 +314,7 @@ test("follower reads: a large stale answer is compressed once, however often its
     }, options);
 });
 
-test("follower reads: an answer older than max_stale is fetched again, and the reply says so", async () => {
+test("a read older than max_stale is upgraded to a leader read, as the consistency header reports", async () => {
   await withFollower(async (cluster, follower) => {
     const path = "/v1/catalog/nodes?max_stale=";
     const within = await cluster.run(follower.fetch("GET", `${path}1h`));
@@ -333,7 +333,7 @@ test("follower reads: an answer older than max_stale is fetched again, and the r
   });
 });
 
-test("follower reads: a follower refuses a forwarded read that is meant only for the leader", async () => {
+test("a follower refuses a forwarded read that is meant only for the leader", async () => {
   await withFollower(async (cluster, follower, leader) => {
     const call = { name: kvGet.name, args: "a", options: { consistency: "default", index: 0, waitMs: 0 } };
     const client = new PeerClient(

@@ -6,7 +6,7 @@ import { encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { startTestAgent } from "../../support/agent.ts";
 
-test("every consistent read, local or forwarded, waits until the platform confirms that it may answer", async () => {
+test("every consistent read, local or forwarded, waits for the platform's read barrier", async () => {
   let barriers = 0;
   const { fetch, running, stop } = await startTestAgent({ platform: { barrier: () => void (barriers += 1) } });
   const forwarded = (consistency: string): Promise<Uint8Array> => {

@@ -57,7 +57,7 @@ function read(...entries: [part: RestorePart | null, term: number, index: number
     return part === null ? [] : [reader.take({ term, index }, part)];
   });
 }
-test("a snapshot restore takes effect at its last part, even with other entries between the parts", () => {
+test("a snapshot restore takes effect at its last log entry, even with other entries in between", () => {
   const taken = read([first, 2, 10], [null, 2, 11], [second, 2, 12], [last, 2, 13]);
   assert.deepEqual(taken.slice(0, 2), [true, true]);
   assert.equal((taken[2] as StateStore).hash(), store.hash());
@@ -101,7 +101,7 @@ test("snapshot restore parts are ignored if earlier parts are missing", () => {
   for (const [what, entries] of Object.entries(rows)) assert.equal(read(...entries).at(-1), false, what);
 });
 
-test("a later snapshot restore replaces an unfinished one", () => {
+test("a new snapshot restore replaces an unfinished restore", () => {
   const taken = read([first, 2, 10], [first, 2, 11], [second, 2, 12], [last, 2, 13]);
   assert.equal((taken.at(-1) as StateStore).hash(), store.hash());
 });
@@ -136,7 +136,7 @@ test("an interrupted snapshot restore is cancelled in the log as soon as the dis
   );
 });
 
-test('a snapshot restore fails with "try again" if another leader has ended it', async () => {
+test('a snapshot restore fails with "try again" if another leader has cancelled the restore', async () => {
   const leader = new Leader();
   leader.refusals = [null, false];
   await assert.rejects(passing(new RestoreWriter(leader).write(snapshot)), /was interrupted: try again/);

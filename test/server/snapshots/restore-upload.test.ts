@@ -51,7 +51,7 @@ describe("snapshot upload", () => {
   });
   after(() => cluster.stop());
 
-  test("snapshot restore: a client agent forwards small parts, starting before it has the whole file", async () => {
+  test("a client agent streams a snapshot restore to the leader in small parts during the upload", async () => {
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");
     assert.ok(calls.every(({ bytes }) => bytes < 1.5 * MIB));

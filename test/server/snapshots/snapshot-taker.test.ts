@@ -50,7 +50,7 @@ for (const [what, grown, bytes] of [
     taker.stop();
   });
 
-test("no snapshot is taken between the parts of a restore", async () => {
+test("a server takes no snapshot while a restore is in progress", async () => {
   const clock = new VirtualClock();
   const store = { state: new StateStore(), appliedIndex: 1000, isStored: false, isRestoring: true, recorder: null };
   let tries = 0;

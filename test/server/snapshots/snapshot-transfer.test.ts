@@ -57,7 +57,7 @@ test("a multi-part snapshot can be received a second time", async () => {
   assert.deepEqual(ended, [...once, ...once]);
 });
 
-test("a newer snapshot is not sent while another one is in transit", async () => {
+test("the leader does not send a newer snapshot while an earlier snapshot is in transit", async () => {
   const [here, there] = [new MemoryBlobs(), new MemoryBlobs()];
   await here.write(NAME, new Uint8Array(5 * 1024 * 1024).fill(7));
   const received: number[] = [];
@@ -131,7 +131,7 @@ test("a snapshot part that is lost in a partition is resent soon", async () => {
   assert.deepEqual(timeouts, [2000, 2000, 4000, 8000, 8000, 8000, 8000, 8000, 8000, 8000]);
 });
 
-test("an empty server accepts a snapshot as a non-voter, but refuses it as a voter that lost its disk", async () => {
+test("an empty non-voter accepts a snapshot, but a voter that lost its disk refuses it", async () => {
   const blobs = new MemoryBlobs();
   const received: number[] = [];
   const receiver = new SnapshotReceiver({
@@ -175,7 +175,7 @@ test("a partial snapshot from a lost sender is deleted when another sender's sna
   assert.deepEqual(aborted, [older]);
 });
 
-test("refusing a redundant snapshot does not delete the server's own snapshot of that index", async () => {
+test("a server that refuses a redundant snapshot keeps its own snapshot of the same index", async () => {
   const blobs = new MemoryBlobs();
   const replication = new RaftTransport({
     platform: { blobs, now: () => 0 },

@@ -28,26 +28,26 @@ async function encodeLargeRows(timers, count) {
   for await (const chunk of encodeSnapshot(timers, POINT, view)) count(chunk.length);
 }
 
-test("snapshot: each event loop turn encodes a limited number of bytes, even for large non-KV rows", async () => {
+test("snapshot encoding handles a limited number of bytes per event loop iteration, even for large non-KV rows", async () => {
   const turns = await bytesByTurn(encodeLargeRows);
   assert.ok(turns.reduce((sum, bytes) => sum + bytes) > 500 * 4096);
   assert.ok(Math.max(...turns) <= TURN_BYTES_MAX, String(turns));
 });
 
-test("concurrent snapshots together keep to one byte limit per turn", async () => {
+test("concurrent snapshots share one byte limit per event loop iteration", async () => {
   const turns = await bytesByTurn((timers, count) => Promise.all([1, 2, 3].map(() => encodeLargeRows(timers, count))));
   // Each has started at once.
   assert.ok(Math.max(...turns.slice(1)) <= TURN_BYTES_MAX, String(turns));
 });
 
-test("snapshot: each event loop turn decodes a limited number of bytes", async () => {
+test("snapshot decoding handles a limited number of bytes per event loop iteration", async () => {
   const turns = await bytesByTurn((timers, count) =>
     pushInTurns({ push: ({ length }) => count(length) }, new Uint8Array(1024 * 1024), pacer(timers)),
   );
   assert.deepEqual(turns.filter(Boolean), Array(4).fill(256 * 1024));
 });
 
-test("taking a snapshot yields to waiting connections, but still finishes under a flood of them", async () => {
+test("taking a snapshot yields to new connections, but still finishes during a connection flood", async () => {
   const turnsUntilResumed = async (waiting) => {
     let [now, accepted, isResumed] = [0, 0, false];
     const timers = new Timers({ now: () => now, wakeAt: () => {}, accepted: () => accepted });

@@ -44,7 +44,7 @@ async function makePlace(log: MemoryLogStore, blobs: MemoryBlobs, now: () => num
   };
 }
 
-test("a witness belongs to the first cluster that enlists it, and keeps its ID and log", async () => {
+test("a witness serves only the first cluster that enlists it, and persists its ID and log", async () => {
   const [log, blobs] = [new MemoryLogStore(), new MemoryBlobs()];
   const first = await makePlace(log, blobs);
   await assert.rejects(first.say("a"), /not enlisted yet/);

@@ -78,7 +78,7 @@ const SEEDS = 4;
 /** Soon after this seed comes one in which both servers campaign in the same term and the crash loses the vote. */
 const RACE_SEED = 20;
 
-test("hashicorp/raft #695: a follower of a new leader accepts nothing from the old one", async () => {
+test("hashicorp/raft #695: a follower of a new leader accepts nothing from the old leader", async () => {
   await right(heartbeatRace, 1);
   assert.match(await planted("heartbeat-race", 1), /state machine safety|log matching|applied prefix/);
 });
@@ -101,7 +101,7 @@ for (const [script, bug, checker] of [
   [heldQuery, "hold-adds-to-wait", "wait"],
   [tokenInSnapshot, "deleted-token-returns", "revoked rights end"],
 ] as const)
-  test(`the simulator script "${script.name}" passes, and detects ${bug}`, async () => {
+  test(`the simulator script "${script.name}" passes on correct code, and detects the planted bug ${bug}`, async () => {
     const { isComplete, violation } = await runScript(script, 1);
     assert.equal(violation, null, violation?.message);
     assert.ok(isComplete, "it did not come to where the bug would show");

@@ -153,7 +153,7 @@ test("the simulator detects two entries committed at one index that differ in te
     fails(world(new FakeServer().with(null, set("x", "1")), other), /^Error: state machine safety/, new Reference());
 });
 
-test("the simulator detects a falling commit index and a snapshot of uncommitted entries", () => {
+test("the simulator detects a decreasing commit index and a snapshot of uncommitted entries", () => {
   const a = new FakeServer().with(null, set("x", "1"));
   const reference = new Reference();
   passes(world(a), reference);
@@ -202,7 +202,7 @@ test("the simulator detects two Raft logs that share an entry but differ before 
   passes(world(a, new FakeServer().append(null, 1).append(null, 1).append(null, 4)), new LogMatching());
 });
 
-test("the simulator detects a leader that stays in office long after losing its quorum", () => {
+test("the simulator detects a leader that fails to step down after losing its quorum", () => {
   const a = new FakeServer();
   a.role = "leader";
   const sim = world(a);
@@ -244,7 +244,7 @@ test("the simulator detects a lock whose session is gone", () => {
   assert.match(storeProblem(without as unknown as StateStore) ?? "", /which is gone/);
 });
 
-test("the simulator detects a read of an outdated value, or of one that was never written", () => {
+test("the simulator detects a read that returns an outdated or never-written value", () => {
   const a = new FakeServer().with(null, set("register/1", "old"));
   const reference = new Reference();
   const reads = new Reads(reference);
@@ -267,7 +267,7 @@ test("the simulator detects a read of an outdated value, or of one that was neve
   assert.equal(reads.judged, 5);
 });
 
-test("the simulator accepts an old stale read, unless it is older than that server's earlier answers", () => {
+test("the simulator accepts a stale read unless it is older than the same server's earlier answers", () => {
   const a = new FakeServer().with(null, set("register/1", "a"), set("register/2", "b"), set("register/1", "c"));
   const reference = new Reference();
   const reads = new Reads(reference, false);
@@ -357,7 +357,7 @@ test("the simulator detects each kind of wrong answer to a blocking query", () =
   judge(2, first, 1020, change, "")();
 });
 
-test("the simulator detects a watcher whose index falls, whose read is outdated or that loops without waiting", () => {
+test("the simulator detects a watcher's decreasing index, outdated read or busy loop", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   a.with(set("watch/a", "2"));
@@ -390,7 +390,7 @@ test("the simulator does not mistake many watchers that wake together for a busy
   }
 });
 
-test("the simulator detects a session that expires early or never, and a lock taken within its delay", () => {
+test("the simulator detects early or missing session expiry, and a lock acquired during its lock delay", () => {
   const start = (...commands: Command[]) => {
     const reference = new Reference();
     const lives = new SessionLives(reference);

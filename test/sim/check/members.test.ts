@@ -29,11 +29,11 @@ function agent(name: string, lies: Record<string, unknown> = {}): Present {
 const problem = (lies: Record<string, unknown>, liar = "s1"): Promise<string | null> =>
   membersProblem(NAMES.map((name) => agent(name, name === liar ? lies : {})));
 
-test("the simulator accepts agents and a catalog that are right about the live members", async () => {
+test("the simulator accepts agents and a catalog that list the live members correctly", async () => {
   assert.equal(await problem({}), null);
 });
 
-test("the simulator detects an agent that misses a member, lists a departed one or is silent", async () => {
+test("the simulator detects an agent with a wrong member list, or with no answer", async () => {
   const rows = (names: string[]): unknown => ({
     "/v1/agent/members": names.map((Name) => ({ Name, Status: 1 })),
   });

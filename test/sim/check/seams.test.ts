@@ -110,7 +110,7 @@ const acknowledge = (term: number, index: number): Said["message"] => ({
   lastIndex: index,
 });
 
-test("the simulator accepts Raft messages about state that is durable", () => {
+test("the simulator accepts Raft messages that are sent after their state is durable", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   b.hardState = { term: 2, vote: "a" };
@@ -121,7 +121,7 @@ test("the simulator accepts Raft messages about state that is durable", () => {
   say({ from: b, to: a, message: acknowledge(2, 2) });
 });
 
-test("the simulator detects a message about a term, vote or entry that is not durable", () => {
+test("the simulator detects a Raft message sent before its term, vote or entry is durable", () => {
   const { a, b, sim, say } = world();
   new Promises().step(sim);
   b.hardState = { term: 2, vote: null };
@@ -178,7 +178,7 @@ test("the simulator detects a leadership transfer to a server that lacks entries
   say({ from: a, to: b, message: { type: "timeout-now", term: 1 } });
 });
 
-test("the simulator detects a commit of an entry that is from an earlier term or is not durable on a majority", () => {
+test("the simulator detects the commit of an earlier term's entry, or a commit without a durable majority", () => {
   for (const [log, stored, what] of [
     [[1, 2], [1, 2], null],
     [[1, 2], [1], /durable on a majority/],
@@ -195,7 +195,7 @@ test("the simulator detects a commit of an entry that is from an earlier term or
   }
 });
 
-test("the simulator detects a lease that is used while another server leads", () => {
+test("the simulator detects a leader lease that is used while another server is leader", () => {
   const { a, b, sim } = world();
   const claims = new Claims(new Reference());
   Object.assign(a, { role: "leader", term: 1, hasLease: true });

@@ -45,7 +45,7 @@ test("the simulator detects a missing, leftover or different service in the cata
   assert.match((await problem(services([{ ...SHOP, Port: 81 }, MAIL]) as never)) ?? "", /i-1:81/);
 });
 
-test("the simulator detects a check that still passes without being renewed", async () => {
+test("the simulator detects a TTL check that still passes without being renewed", async () => {
   const rows = { "service:i-2": { ...CHECK, Status: "passing" } };
   const there = { "/v1/agent/checks": rows, "/v1/health/node/s1": Object.values(rows) };
   assert.match((await problem(there)) ?? "", /which nobody renews/);

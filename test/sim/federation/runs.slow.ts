@@ -38,7 +38,7 @@ test("simulator: a run with three datacenters is identical on Node, Bun and Deno
   assert.equal(hashOf(bin("deno"), ["run", "-A", "--no-check"]), node, "Deno went another way");
 });
 
-test("simulator: link faults need several datacenters, and local faults name their datacenter", () => {
+test("simulator: WAN link faults occur only with several datacenters, and local faults name their datacenter", () => {
   const far = new Set(faultKinds.filter(({ isFar }) => isFar === true).map(({ name }) => name));
   for (let seed = 1; seed <= 20; seed += 1) {
     const one = makeScenario(seed, faultKinds);

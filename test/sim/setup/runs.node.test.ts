@@ -7,7 +7,7 @@ import { makeScenario } from "../scenario.ts";
 
 const run = (seed: number) => passes(makeScenario(seed, faultKinds, { setup: true, servers: 3, chaosMs: 40_000 }));
 
-test("simulator: machines join and renew under faults, and a run replays", async () => {
+test("simulator: machines join and renew certificates under faults, and runs are deterministic", async () => {
   const outcomes = [await run(1), await run(2), await run(3)];
   const fired = new Set(outcomes.flatMap((outcome) => [...outcome.fired.keys()]));
   for (const event of ["join-repeated", "join-used-up", "join-expired", "join-deleted", "client-renewed-late"])

@@ -42,7 +42,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     assert.ok(rss - before < 64 * 1024 * 1024, `${before} bytes before, ${rss} after`);
   });
 
-  test("an address may hold 200 connections, and further ones get 429", async () => {
+  test("a client address may open 200 connections, and further connections get 429", async () => {
     const index = await indexOf("input/many");
     const open = (): RawConnection => {
       const client = new RawConnection(agent().ports.http);

@@ -225,7 +225,7 @@ test("the redundant fields that Consul's clients send are accepted", async () =>
   }
 });
 
-test("a record that was read can be sent back", async () => {
+test("a catalog record from a read is accepted unchanged as the body of a write", async () => {
   const Service = { ID: "back", Service: "back", Port: 80, Tags: ["a"], Meta: { a: "b" } };
   const Check = { CheckID: "back", Name: "back", Status: "passing", ServiceID: "back" };
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "back", Address: "10.0.0.3", Service, Check });
@@ -307,7 +307,7 @@ test("no request body causes an internal error on any write route", async () => 
   await assertSound(agent);
 });
 
-test("the last duplicate key wins regardless of case, as in Go", async () => {
+test("the last duplicate JSON key wins regardless of case, as in Go", async () => {
   const body = '{"Node": "first", "node": "second", "NODE": "third", "Address": "10.0.0.9"}';
   assert.equal((await agent.fetch("PUT", "/v1/catalog/register", body)).status, 200);
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/third")).json().Node.Node, "third");

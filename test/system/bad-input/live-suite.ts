@@ -36,7 +36,7 @@ export function liveInputSuite(runtime: RuntimeName): void {
     connectionTests(agent, runtime);
     finish();
 
-    test("after all the bad input, the agent still serves, has leaked little and has logged no errors", async () => {
+    test("the agent still serves after all the bad input, with no significant leak or logged error", async () => {
       await eventually("no query is blocked", async () => (await runtimeStats(agent())).blocked_queries === 0);
       assert.equal((await agent().send("PUT", "/v1/kv/still-there", "yes")).text.trim(), "true");
       assert.equal((await agent().send("GET", "/v1/kv/still-there?raw")).text, "yes");

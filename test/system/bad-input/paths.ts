@@ -82,7 +82,7 @@ export function pathTests(agent: () => AgentProcess): void {
     assert.deepEqual(wrong, []);
   });
 
-  test("a double slash is redirected as by Go's mux", async () => {
+  test("a path with a double slash is redirected in the same way as in Go's ServeMux", async () => {
     const answer = await put("/v1//kv///paths/x?flags=1");
     assert.deepEqual([answer?.status, answer?.header("location")], [307, "/v1/kv/paths/x?flags=1"]);
   });

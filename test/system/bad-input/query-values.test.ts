@@ -60,13 +60,13 @@ const REFUSED: readonly (readonly [method: string, target: string, status: numbe
 ];
 
 for (const [method, target, status, words] of REFUSED)
-  test(`${method} ${target.length > 80 ? `${target.slice(0, 80)}…` : target} is ${status}`, async () => {
+  test(`${method} ${target.length > 80 ? `${target.slice(0, 80)}…` : target} is refused with ${status}`, async () => {
     const reply = await agent.fetch(method, target, method === "PUT" ? "{}" : undefined);
     // A bad filter gets the status that Consul's recordings show for its route.
     assertRefused(reply, /filter=/.test(target) ? [400, 500] : status, target, words);
   });
 
-test("unknown parameters, empty values and unknown nodes are ignored, as in Consul", async () => {
+test("unknown query parameters, empty values and an unknown ?near= node are ignored, as in Consul", async () => {
   for (const query of [
     "unknown=1",
     "",

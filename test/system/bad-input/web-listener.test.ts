@@ -25,7 +25,7 @@ const get = (signal?: AbortSignal): Request => new Request("http://h/x", signal 
 const statusOf = async (answer: Response | Promise<Response>): Promise<number> => (await answer).status;
 const isHeld = (answer: Response | Promise<Response>): boolean => answer instanceof Promise;
 
-test("a client address at its request limit gets 429 until a request ends, and others are unaffected", async () => {
+test("only the client address at its request limit gets 429, until one of its requests ends", async () => {
   const { answers, held, silent } = setUp(2);
   const [one, two] = [answers.answer(get(), "/wait", "a"), answers.answer(get(), "/wait", "a")];
   assert.ok(isHeld(one) && isHeld(two));

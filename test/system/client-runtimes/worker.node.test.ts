@@ -47,7 +47,7 @@ function closeGate(): () => void {
   return resolve;
 }
 
-test("in workerd, requests that follow one key share one read", async () => {
+test("in workerd, concurrent requests that follow the same key share one read from the agent", async () => {
   await agent.client.kv.put("shared", "1");
   const open = closeGate();
   const answers = Promise.all(Array.from({ length: 20 }, () => ask("/ready?key=shared")));
@@ -58,7 +58,7 @@ test("in workerd, requests that follow one key share one read", async () => {
   assert.deepEqual([await ask("/ready?key=shared"), readsOf("shared")], [good(1), 1]);
 });
 
-test("in workerd, a read that is cancelled with its request does not block others forever", async () => {
+test("in workerd, a cancelled request's shared read does not block other requests forever", async () => {
   await agent.client.kv.put("cut", "1");
   const open = closeGate();
   await ask("/abandon?key=cut");
@@ -69,7 +69,7 @@ test("in workerd, a read that is cancelled with its request does not block other
   assert.deepEqual(await waiting, good(1));
 });
 
-test("in workerd, a lookup refreshes with waitUntil, and reports at once if waitUntil is missing", async () => {
+test("in workerd, lookup() refreshes through waitUntil, and reports an error at once without waitUntil", async () => {
   await agent.client.kv.put("flag", "1");
   const error = "Error: lookup() needs waitUntil to refresh here: pass it, or await ready()";
   assert.deepEqual(await ask("/lookup?key=flag"), { value: null, stale: true, error });
@@ -86,7 +86,7 @@ test("in workerd, a lookup refreshes with waitUntil, and reports at once if wait
   assert.equal(readsOf("flag"), 2);
 });
 
-test("in workerd, a TTL is refused, and a URL is registered and called through a service binding", async () => {
+test("in workerd, the client refuses TTL registration, but registers a URL and calls it through a binding", async () => {
   assert.match(String(await ask("/register")), /use registerUrl\(\)/);
   const id = await ask("/register-url");
   assert.deepEqual(Object.keys((await agent.client.agent.services()).value), [id]);

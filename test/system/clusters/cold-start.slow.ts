@@ -23,7 +23,7 @@ async function ask(base: string, line: string, body?: string, token: string = RO
 }
 
 test(
-  "one server of three refuses stale reads after a power cut, and can be recovered",
+  "the only restarted server of three refuses stale reads after a power cut, and supports quorum recovery",
   { timeout: 180_000 },
   async (t) => {
     const group = await GroupProcesses.start(["node", "bun", "deno"], { raftMultiplier: 2, words: ["-hcl", SETTINGS] });

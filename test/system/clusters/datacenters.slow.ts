@@ -103,49 +103,53 @@ test("three datacenters federate across Node, Bun and Deno, with a gateway", { t
   }
 });
 
-test("a write to a datacenter that pauses and resumes is applied once, or reported", { timeout: 180_000 }, async () => {
-  const wan = await freePorts(2);
-  const words = (at: number): string[] => [
-    `-datacenter=dc${at + 1}`,
-    `-serf-wan-port=${wan[at]}`,
-    `-retry-join-wan=127.0.0.1:${wan[0]}`,
-    "-retry-interval-wan=1s",
-  ];
-  const groups: GroupProcesses[] = [];
-  try {
-    for (const at of [0, 1]) groups.push(await GroupProcesses.start(["node"], { words: words(at) }));
-    const [dc1, dc2] = groups.map(first) as [ServerProcess, ServerProcess];
-    await until(dc1, "/v1/status/leader?dc=dc2", 200);
-    let done = 0;
-    let unknown = 0;
-    let undone = 0;
-    for (let round = 0; round < 12; round += 1) {
-      const key = `/v1/kv/k${round}?dc=dc2`;
-      // Pause dc2 before, during or after the write, so that some writes are sure to succeed and some are not.
-      const when = round % 3;
-      if (when === 0) await dc2.signal("SIGSTOP");
-      const stop = when === 1 ? sleep(round % 4).then(() => dc2.signal("SIGSTOP")) : null;
-      // With `cas=0`, a write that is applied twice returns false.
-      const reply = await dc1.send("PUT", `${key}&cas=0`, "x");
-      if (when === 2) await dc2.signal("SIGSTOP");
-      await stop;
-      await dc2.signal("SIGCONT");
-      const after = await dc2.send("GET", `/v1/kv/k${round}?raw`);
-      if (reply.status === 200) {
-        assert.equal(reply.text, "true");
-        assert.equal(after.text, "x");
-        done += 1;
-      } else if (reply.text.includes("The write may have been done there")) unknown += 1;
-      else {
-        assert.match(reply.text, /Nothing was done there/);
-        assert.equal(after.status, 404);
-        undone += 1;
-      }
+test(
+  "a write to a datacenter that pauses either succeeds or reports its outcome truthfully",
+  { timeout: 180_000 },
+  async () => {
+    const wan = await freePorts(2);
+    const words = (at: number): string[] => [
+      `-datacenter=dc${at + 1}`,
+      `-serf-wan-port=${wan[at]}`,
+      `-retry-join-wan=127.0.0.1:${wan[0]}`,
+      "-retry-interval-wan=1s",
+    ];
+    const groups: GroupProcesses[] = [];
+    try {
+      for (const at of [0, 1]) groups.push(await GroupProcesses.start(["node"], { words: words(at) }));
+      const [dc1, dc2] = groups.map(first) as [ServerProcess, ServerProcess];
       await until(dc1, "/v1/status/leader?dc=dc2", 200);
+      let done = 0;
+      let unknown = 0;
+      let undone = 0;
+      for (let round = 0; round < 12; round += 1) {
+        const key = `/v1/kv/k${round}?dc=dc2`;
+        // Pause dc2 before, during or after the write, so that some writes are sure to succeed and some are not.
+        const when = round % 3;
+        if (when === 0) await dc2.signal("SIGSTOP");
+        const stop = when === 1 ? sleep(round % 4).then(() => dc2.signal("SIGSTOP")) : null;
+        // With `cas=0`, a write that is applied twice returns false.
+        const reply = await dc1.send("PUT", `${key}&cas=0`, "x");
+        if (when === 2) await dc2.signal("SIGSTOP");
+        await stop;
+        await dc2.signal("SIGCONT");
+        const after = await dc2.send("GET", `/v1/kv/k${round}?raw`);
+        if (reply.status === 200) {
+          assert.equal(reply.text, "true");
+          assert.equal(after.text, "x");
+          done += 1;
+        } else if (reply.text.includes("The write may have been done there")) unknown += 1;
+        else {
+          assert.match(reply.text, /Nothing was done there/);
+          assert.equal(after.status, 404);
+          undone += 1;
+        }
+        await until(dc1, "/v1/status/leader?dc=dc2", 200);
+      }
+      assert.equal(done + unknown + undone, 12);
+      assert.ok(done > 0 && done < 12, `${done} done, ${unknown} unknown, ${undone} undone`);
+    } finally {
+      await Promise.all(groups.map((group) => group.stop()));
     }
-    assert.equal(done + unknown + undone, 12);
-    assert.ok(done > 0 && done < 12, `${done} done, ${unknown} unknown, ${undone} undone`);
-  } finally {
-    await Promise.all(groups.map((group) => group.stop()));
-  }
-});
+  },
+);

@@ -18,7 +18,7 @@ for (const [kind, rounds, limitMs] of LIMITS)
     assert.ok(acknowledged > rounds, `${acknowledged} writes were acknowledged`);
   });
 
-test("the failover benchmark reports the longest pause of any writer that ends after the fault", () => {
+test("the failover benchmark reports the longest gap in acknowledged writes after the fault", () => {
   const writer = (...acknowledgedMs: number[]): SteadyWriter => ({ acknowledgedMs }) as unknown as SteadyWriter;
   const gap = (since: number, ...writers: SteadyWriter[]): Gap => longestGap(writers, since);
   assert.deepEqual(gap(25, writer(0, 10, 20, 30, 90, 100)), { fromMs: 30, toMs: 90 });

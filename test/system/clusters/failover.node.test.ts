@@ -28,7 +28,7 @@ for (const runtimes of [
   ["node", "bun", "deno"],
 ] as const) {
   test(
-    `failover: the leader is killed under load on ${runtimes.join(", ")}, and no acknowledged write is lost`,
+    `no acknowledged write is lost when the leader is killed under load on ${runtimes.join(", ")}`,
     { timeout: 120_000 },
     async () => {
       const group = await GroupProcesses.start(runtimes);

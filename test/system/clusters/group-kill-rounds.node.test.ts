@@ -7,7 +7,7 @@ for (const [what, rounds, all] of [
   ["one server", 3, false],
   ["all servers at once", 1, true],
 ] as const)
-  test(`kill -9 of ${what} under write load: nothing acknowledged is lost`, { timeout: 180_000 }, async () => {
+  test(`no acknowledged write is lost after kill -9 of ${what} under write load`, { timeout: 180_000 }, async () => {
     const result = await groupKillRounds({ runtimes: ["node", "bun", "deno"], rounds, all, seed: 1 });
     assert.deepEqual(result.faults, []);
     assert.deepEqual([result.rounds, result.kills], [rounds, all ? 3 * rounds : rounds]);

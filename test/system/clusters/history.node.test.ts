@@ -68,7 +68,7 @@ test("the history checker detects a store that sometimes returns a stale value",
   assert.notDeepEqual(await faultsOf(read, () => false), []);
 });
 
-test("the history checker detects a store that loses what it has acknowledged", async () => {
+test("the history checker detects a store that loses acknowledged writes", async () => {
   let writes = 0;
   assert.notDeepEqual(
     await faultsOf(

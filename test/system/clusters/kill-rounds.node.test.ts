@@ -9,7 +9,7 @@ for (const [runtime, rounds] of [
   ["deno", 3],
 ] as const) {
   test(
-    `${rounds} rounds of kill -9 under write load on ${runtime}: nothing acknowledged is lost`,
+    `no acknowledged write is lost in ${rounds} rounds of kill -9 under write load on ${runtime}`,
     { timeout: 180_000 },
     async () => {
       const result = await killRounds({ runtime, rounds, snapshotsMin: 1, writers: 4, seed: 1 });

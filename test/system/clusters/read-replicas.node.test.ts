@@ -10,7 +10,7 @@ import { GroupProcesses, LOOPBACK, ServerProcess } from "./group.ts";
 
 const WAIT_MS = 90_000;
 
-test("read replicas wait for the upgrade of a released server, and then take a client agent's reads", async (t) => {
+test("read replicas start serving a client agent's reads only after the 0.2.0 voter is upgraded", async (t) => {
   const words = ["-hcl", 'autopilot { server_stabilization_time = "1ms" }'];
   const group = await GroupProcesses.start(["node"], { tool: releasedTool("0.2.0"), words });
   const voter = group.servers[0]!;

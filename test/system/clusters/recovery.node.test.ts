@@ -11,7 +11,7 @@ async function valueOf(server: ServerProcess, key: string): Promise<string> {
 }
 
 test(
-  "quorum recovery works after a dry run, writes resume, and an excluded server stops",
+  "writes resume after a quorum recovery, and an excluded server shuts down when it returns",
   { timeout: 120_000 },
   async () => {
     const group = await GroupProcesses.start(["node", "node", "node"]);

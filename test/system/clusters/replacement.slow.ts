@@ -10,7 +10,7 @@ import { lengthOf, longestGap, SteadyWriter } from "./steady-writer.ts";
 /** How long a request waits for a leader by default (`performance.rpc_hold_timeout`). */
 const HOLD_MS = 7000;
 
-test("a rolling restart under load fails no request at the servers that are up", { timeout: 180_000 }, async () => {
+test("running servers answer every request during a rolling restart under load", { timeout: 180_000 }, async () => {
   const group = await GroupProcesses.start(["node", "bun", "deno"]);
   try {
     let leaders = 0;

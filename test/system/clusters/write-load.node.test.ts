@@ -105,7 +105,7 @@ async function faultsAfter(happens: (agent: FakeAgent) => void): Promise<string[
 
 const first = <T>(table: Map<string, T>): [string, T] => [...table][0] as [string, T];
 
-test("the write load's checker accepts a store that keeps what it acknowledged", async () => {
+test("the write load's checker accepts a store that keeps acknowledged writes", async () => {
   assert.deepEqual(await faultsAfter(() => {}), []);
 });
 
@@ -143,7 +143,7 @@ for (const [what, happens, fault] of FAULTS)
     );
   });
 
-test("the write load's checker rejects a half-applied transaction, and accepts one that is whole or absent", async () => {
+test("the write load's checker rejects a half-applied transaction, but accepts a complete or absent transaction", async () => {
   for (const keep of [0, 1, 2]) {
     // With this seed, the first write is a transaction. It gets no reply.
     const writer = new Writer("w0", seedOfTransaction());

@@ -43,7 +43,7 @@ test("manual: the README is short and links to every page", () => {
   );
 });
 
-test("manual: every message in troubleshooting is in the source", () => {
+test("every message quoted on the manual's troubleshooting page exists in the source", () => {
   const cells = captures(read("docs/operating/troubleshooting.md"), /^\| (`.*?) \|/gm);
   const messages = cells.flatMap((cell) => captures(cell, /`(.*?)`/g));
   assert.ok(messages.length > 30);

@@ -20,7 +20,7 @@ test("the reference lists the metrics that are only registered on first use", ()
   );
 });
 
-test("the metrics that the reference says to alert on exist", () => {
+test("every metric that the reference recommends for alerts exists", () => {
   const exported = new Set(metrics.map((name) => name.replaceAll(/[.-]/g, "_")));
   const named = captures(read("docs/operating/monitoring.md"), /`consul_(\w+)`/g);
   assert.ok(named.length > 10);

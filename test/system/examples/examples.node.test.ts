@@ -65,13 +65,13 @@ describe("examples", () => {
     for (const [path = ""] of page.matchAll(/examples\/[\w./-]+/g)) assert.ok(existsSync(join(root, path)), path);
   });
 
-  test("examples: the Worker matches the one in the manual", () => {
+  test("the Worker example matches the code in the manual", () => {
     const page = readFileSync(join(root, "docs/workers-app.md"), "utf8");
     for (const name of ["worker.ts", "wrangler.jsonc"])
       assert.ok(page.includes(`\n${readFileSync(join(root, "examples/worker", name), "utf8")}\`\`\``), name);
   });
 
-  test("examples: the Worker finds the service and calls it, and says when there is none", async (t) => {
+  test("the Worker example discovers and calls a service, and reports when no instance exists", async (t) => {
     const script = await bundle("worker/worker.ts");
     const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}/v2`;
     const start = (): Miniflare => {
@@ -105,7 +105,7 @@ describe("examples", () => {
     assert.deepEqual([post.status, await post.text()], [200, "POST /v2/a text"]);
   });
 
-  test("examples: the feature flag follows its key, and keeps its last good value", async () => {
+  test("the feature flag example follows its key, and keeps the last valid value", async () => {
     const file = join(dir, "flag.mjs");
     writeFileSync(file, await bundle("feature-flag/flag.ts"));
     const child = spawn(
@@ -144,7 +144,7 @@ describe("examples", () => {
     child.kill("SIGKILL");
   });
 
-  test("examples: one copy leads, and when it stops another takes over with a higher fencing number", async () => {
+  test("the leader election example fails over to another process with a higher fencing number", async () => {
     const file = join(dir, "leader.mjs");
     writeFileSync(file, await bundle("leader-election/main.ts"));
     const start = (name: string): { child: ChildProcess; fence(): number | null } => {

@@ -50,7 +50,7 @@ export function digTests(agent: () => AgentProcess): void {
   }
 
   test(
-    "dig: an unknown name is NXDOMAIN with the zone's SOA, and a known one without AAAA is empty",
+    "dig gets NXDOMAIN with the SOA for an unknown name, and an empty answer for a missing AAAA",
     { skip },
     async () => {
       const unknown = await dig("none.service.consul");

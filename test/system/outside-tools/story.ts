@@ -74,7 +74,7 @@ export function storyTest(runtime: RuntimeName): void {
       });
 
       let lockHolder = "";
-      await t.test("keys are stored, and one of them is locked", async () => {
+      await t.test("a user can store keys and lock a key", async () => {
         for (let i = 0; i < 20; i++)
           assert.match((await agent.send("PUT", `/v1/kv/app/config/${i}?flags=${i}`, `value ${i}`)).text, /^true/);
         lockHolder = await create({ Name: "leader", TTL: "1h", LockDelay: "1ms" });
@@ -83,7 +83,7 @@ export function storyTest(runtime: RuntimeName): void {
         assert.match((await agent.send("PUT", `/v1/kv/app/leader?acquire=${other}`, "me too")).text, /^false/);
       });
 
-      await t.test("a blocking query waits for a write from elsewhere", async () => {
+      await t.test("a blocking query waits for another client's write", async () => {
         const now = await agent.send("GET", "/v1/kv/app/config/0");
         let answered = false;
         const waiting = agent.send(

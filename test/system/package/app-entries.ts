@@ -152,7 +152,7 @@ export function appEntryTests(built: () => BuiltPackage): void {
     }
   });
 
-  test("package: proconsul/hono loads only the client, which stays small", async () => {
+  test("the proconsul/hono export loads only the client, and stays within its size limit", async () => {
     const { outputFiles, metafile } = await build({
       stdin: { contents: `export * from "proconsul/hono";`, resolveDir: built().dir },
       bundle: true,

@@ -54,7 +54,7 @@ test("the executable runs the tour and serves the web page", needs("dig"), async
   assert.match(await (await fetch(`${agent.base}/ui/${script}`)).text(), /Includes Preact/);
 });
 
-test("the executable ignores .env and bunfig.toml, and Bun does not take its flags", async (t) => {
+test("the executable ignores .env and bunfig.toml, and handles --version itself instead of Bun", async (t) => {
   const { base } = await start(t);
   const cwd = folder("project", {
     ".env": "LOADED=yes",

@@ -33,7 +33,7 @@ describe("commands", { concurrency: 2 }, () => {
     });
   }
 
-  test("commands: `kill` of `npm run agent` ends the agent too", async () => {
+  test("killing `npm run agent` also stops the agent process", async () => {
     const process_ = await startAgentProcess(["npm", "run", "--prefix", root, "agent", "--"], { group: true });
     try {
       process.kill(process_.pid as number, "SIGTERM");

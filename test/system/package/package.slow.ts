@@ -76,7 +76,7 @@ describe("package", () => {
     assert.equal(code, 0, err);
   });
 
-  test("package: the installed command runs by its name", async () => {
+  test("the installed package's command can be run by name", async () => {
     const { code, out } = await runProgram([join(built.dir, "node_modules/.bin/proconsul"), "version"], built.dir);
     assert.equal(code, 0);
     assert.match(out, new RegExp(`^Proconsul v${version.replaceAll(".", "\\.")}\n`));

@@ -55,7 +55,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       assert.ok(kib < KIB_MAX, said);
     });
 
-    test("an app uses a `new worker` project as the manual says, and the data outlives a restart", async (t) => {
+    test("an app uses a `new worker` project as documented, and its data survives a restart", async (t) => {
       const ports = await freePorts(3);
       const [datacenterPort = 0, appPort = 0, apiPort = 0] = ports;
       const withPorts = (text: string): string =>
@@ -95,7 +95,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       assert.equal(await textOf(app, "/report"), "made report 2\n");
     });
 
-    test("the manual's Hono app runs, and its code fits Cloudflare's own types", async (t) => {
+    test("the manual's Hono app runs, and type-checks against Cloudflare's own types", async (t) => {
       const dir = join(project, "inside");
       mkdirSync(join(dir, "src"), { recursive: true });
       const code = blockOf(section("docs/operating/cloudflare.md", "Put it inside your app"), "ts");
@@ -114,7 +114,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
     });
 
     for (const version of ["0.1.0", "0.2.0"])
-      test(`a generated project opens the data of a ${version} Worker deployed from a clone`, async (t) => {
+      test(`a \`new worker\` project opens the data of a ${version} Worker deployed from a clone`, async (t) => {
         const dir = join(folder.path, version);
         // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
         await proconsul(`new worker ${version} -all-objects -name worker`);

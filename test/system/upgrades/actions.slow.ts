@@ -42,7 +42,7 @@ for (const [title, own, other] of [
   ["an old leader", releasedTool(), toolFile()],
   ["a new leader", toolFile(), releasedTool()],
 ] as const)
-  test(`release: agent operations work between ${title} and agents of the other version`, async (t) => {
+  test(`agent operations work between ${title} and agents of the other version`, async (t) => {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-actions-"));
     const agents: ServerProcess[] = [];
     t.after(async () => {

@@ -12,7 +12,7 @@ import { releasedTool } from "./released.ts";
 const recording = JSON.parse(brotliDecompressSync(readFileSync(RECORDING)).toString()) as Recording;
 
 for (const runtime of RUNTIMES)
-  test(`release: on ${runtime}, data from 0.1.0 opens intact, and 0.1.0 can reopen it`, async () => {
+  test(`on ${runtime}, data from 0.1.0 opens intact, and 0.1.0 can reopen it`, async () => {
     const dir = mkdtempSync(join(tmpdir(), "proconsul-recorded-"));
     const dataDir = join(dir, "data");
     for (const [name, content] of Object.entries(recording.files)) {

@@ -27,7 +27,7 @@ for (const [name, tools] of [
   ["the older one is the primary", [releasedTool(), toolFile()]],
   ["the newer one is the primary", [toolFile(), releasedTool()]],
 ] as const)
-  test(`release: two datacenters of different versions work together: ${name}`, async () => {
+  test(`two datacenters of different versions work together when ${name}`, async () => {
     const wan = await freePorts(2);
     const groups: GroupProcesses[] = [];
     try {

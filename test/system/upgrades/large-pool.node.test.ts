@@ -13,7 +13,7 @@ import { loadRelease } from "./released.ts";
 
 const SCOPE = { kind: "lan", datacenter: "dc1" } as const;
 
-test("release: in a large pool, released agents get whole states and refuse nothing, while others get digests", async () => {
+test("in a large gossip pool, older agents sync full state while current agents sync digests", async () => {
   const makers = new Map([
     ["c3", (await loadRelease("0.1.0")).createAgent],
     ["c4", (await loadRelease("0.2.0")).createAgent],

@@ -11,7 +11,7 @@ const WAIT_MS = 60_000;
 
 const read = async (server: ServerProcess, path: string) => JSON.parse((await server.send("GET", path)).text);
 
-test("autopilot's Enterprise settings are dropped until the last server of 0.2.0 is upgraded", async (t) => {
+test("autopilot's Enterprise settings are not stored until the last 0.2.0 server is upgraded", async (t) => {
   const group = await GroupProcesses.start(["node", "node", "node"], { tool: releasedTool("0.2.0") });
   t.after(() => group.stop());
   await group.settled();

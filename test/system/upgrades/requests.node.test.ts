@@ -39,7 +39,7 @@ for (const version of ["0.1.0", "0.2.0"])
     assert.deepEqual(refused.slice(0, 20), []);
   });
 
-test("no read raises the cluster's level, except a request for certificates", async (t) => {
+test("only a read of certificates raises the cluster's feature level", async (t) => {
   const agent = await startTestAgent();
   t.after(() => agent.stop());
   await agent.advance(2000);

@@ -12,7 +12,7 @@ import { loadRelease } from "./released.ts";
 const SEEDS = 12;
 const COMMANDS = 400;
 
-test("release: random commands give the same results, state and snapshot as in 0.1.0", async () => {
+test("random commands give the same results, state and snapshot as in version 0.1.0", async () => {
   const released = await loadRelease();
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const random = new Random(seed);

@@ -24,7 +24,7 @@ test("an out-of-range session TTL gets an error that starts with 'Invalid Sessio
     assertText(await agent.fetch("PUT", "/v1/session/create", { TTL }), 500, /^Invalid Session TTL/);
 });
 
-test("locking with a missing session gets 'invalid session'", async () => {
+test("acquiring a lock with a missing session gets the error 'invalid session'", async () => {
   assertText(
     await agent.fetch("PUT", `/v1/kv/w6?acquire=${NO_SUCH_ID}`, "x"),
     500,

@@ -22,7 +22,7 @@ test("every read reports a known leader, and the last contact as an integer", as
   }
 });
 
-test("/v1/status/leader returns the leader's address as a JSON string, or an empty one", async () => {
+test("/v1/status/leader returns the leader's address as a JSON string, which is empty without a leader", async () => {
   assert.match((await agent.fetch("GET", "/v1/status/leader")).text, /^"127\.0\.0\.1:\d+"$/);
   const alone = await startTestAgent();
   try {

@@ -26,7 +26,7 @@ test("/v1/event/list returns an index of at least 1 before the first event", asy
   assert.match((await agent.fetch("GET", "/v1/event/list")).header("x-consul-index") ?? "none", /^[1-9]\d*$/);
 });
 
-test("a query that times out returns the index that it was given", async () => {
+test("a blocking query that times out returns the index from the request", async () => {
   for (const path of blockingPaths) {
     // A prepared query never blocks, whatever the index.
     if (path.startsWith("/v1/query")) continue;
@@ -109,7 +109,7 @@ for (const [wait, ms] of [
   ["", 300_000],
   ["20m", 600_000],
 ] as const) {
-  test(`a blocking query overruns its wait by at most a sixteenth: ${wait === "" ? "the default" : wait}`, async () => {
+  test(`a blocking query returns at most 1/16 after its wait time: ${wait === "" ? "the default" : wait}`, async () => {
     const index = await indexOf(agent, "/v1/kv/w4");
     const held: number[] = [];
     for (let i = 0; i < 12; i++) {

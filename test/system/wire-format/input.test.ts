@@ -67,7 +67,7 @@ test("durations accept fractions and small units, as Patroni sends them", async 
   }
 });
 
-test("wait accepts fractions, and milliseconds as the Go client sends them", async () => {
+test("the wait parameter accepts fractions, and the milliseconds that the Go client sends", async () => {
   for (const [wait, ms] of [
     ["9980ms", 9980],
     ["9.98s", 9980],
@@ -84,7 +84,7 @@ test("wait accepts fractions, and milliseconds as the Go client sends them", asy
   }
 });
 
-test("an ID with slashes is read from the rest of the path, raw or escaped", async () => {
+test("an ID with slashes is read from the rest of the URL path, escaped or not", async () => {
   const id = "batman/postgresql0";
   for (const escaped of [id, encodeURIComponent(id)]) {
     const registered = await agent.fetch("PUT", "/v1/agent/service/register", {

@@ -19,7 +19,7 @@ const txn = (...operations: object[]): Promise<TestReply> => agent.fetch("PUT", 
 const kv = (Verb: string, Key: string, more: object = {}): object => ({ KV: { Verb, Key, ...more } });
 const value = (text: string): { Value: string } => ({ Value: Buffer.from(text).toString("base64") });
 
-test("a write with cas=0 only creates a key, and any other cas must match the key's ModifyIndex", async () => {
+test("a KV write with cas=0 only creates, and any other cas must match ModifyIndex", async () => {
   assert.equal(await put("w13/cas?cas=0"), "true");
   assert.equal(await put("w13/cas?cas=0"), "false");
   const index = await modified("w13/cas");

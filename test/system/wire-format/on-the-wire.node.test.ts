@@ -44,7 +44,7 @@ for (const runtime of RUNTIMES) {
       }
     });
 
-    test("a 404 has every header of a read, and no body", async () => {
+    test("a 404 from a read has all the usual read headers, and no body", async () => {
       const answer = await send("GET", "/v1/kv/absent");
       assert.equal(answer.status, 404);
       assert.equal(answer.body.length, 0);
@@ -55,7 +55,7 @@ for (const runtime of RUNTIMES) {
       assert.equal(answer.header("X-Consul-Default-ACL-Policy"), "allow");
     });
 
-    test("a blocking query that times out returns the same index, and overruns its wait by at most a sixteenth", async () => {
+    test("a blocking query times out with the same index, at most 1/16 after its wait time", async () => {
       const before = index(await send("GET", "/v1/kv/absent"));
       const from = performance.now();
       const answer = await send("GET", `/v1/kv/absent?index=${before}&wait=800ms`);
@@ -66,7 +66,7 @@ for (const runtime of RUNTIMES) {
       assert.ok(heldMs < 800 + 800 / 16 + 450, `${heldMs} ms`);
     });
 
-    test("errors are plain text, whole and unwrapped", async () => {
+    test("an error body is the complete message as plain text, with no wrapper", async () => {
       const ttl = await send("PUT", "/v1/session/create", '{"TTL":"1s"}');
       assert.equal(ttl.status, 500);
       assert.match(ttl.body.toString(), /^Invalid Session TTL '1000000000', must be between /);
@@ -85,7 +85,7 @@ for (const runtime of RUNTIMES) {
       assert.deepEqual([session.Name, session.LockDelay, session.TTL], ["w7", 1e6, "10.5s"]);
     });
 
-    test("an ID with a slash works raw and escaped", async () => {
+    test("an ID with a slash works in a URL, escaped or not", async () => {
       for (const id of ["scope/name", "scope%2Fname", "scope%2fname"]) {
         assert.equal((await send("PUT", "/v1/agent/service/register", '{"Name":"w8","ID":"scope/name"}')).status, 200);
         assert.equal((await send("GET", `/v1/agent/service/${id}`)).status, 200, id);

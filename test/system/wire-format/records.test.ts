@@ -65,7 +65,7 @@ test("the catalog and health list a service's instances in the same order, under
   }
 });
 
-test("an unset address is an empty string, and a check has a status that clients know", async () => {
+test("an unset address is an empty string, and a check's status is a standard Consul value", async () => {
   await agent.fetch("PUT", "/v1/agent/service/register", {
     Name: "w14",
     Checks: [{ TTL: "10s" }, { TTL: "10s", Status: "warning" }],

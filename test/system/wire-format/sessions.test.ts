@@ -51,7 +51,7 @@ test("acquire and release answer with a bare true or false", async () => {
   assert.equal(await acquire("w12/lock", two), "true", "no delay after a release");
 });
 
-test("a session's end deletes its keys with behavior delete, and only unlocks them with behavior release", async () => {
+test("an ending session deletes its keys with behavior=delete, and unlocks them with behavior=release", async () => {
   const [deleting, releasing] = [await create({ Behavior: "delete" }), await create({ Behavior: "release" })];
   await acquire("w12/delete", deleting);
   await acquire("w12/release", releasing);

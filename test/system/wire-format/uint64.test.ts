@@ -50,7 +50,7 @@ test("a lock keeps the Go client's flags through acquire and release", async () 
   }
 });
 
-test("an event index above 2^53 is written exactly and accepted back", async () => {
+test("an event index above 2^53 is returned exactly, and accepted in the next query", async () => {
   // The index derives from the event's random ID, so one of several is practically certain to exceed 2^53.
   const seen: bigint[] = [];
   for (let i = 0; i < 8; i++) {

@@ -44,7 +44,7 @@ test("a check of localhost makes no DNS lookup", async () => {
   }
 });
 
-test("a pending DNS lookup is not repeated, even after its check has timed out", async () => {
+test("a check does not repeat a pending DNS lookup, even after a timeout", async () => {
   const asked: ((error: Error) => void)[] = [];
   const busy = mock.method(dns, "lookup", (_host: string, _options: object, done: (error: Error) => void) => {
     asked.push(done);

@@ -112,7 +112,7 @@ test("HTTP check: response headers are available before the body ends, and the r
   await reader.cancel();
 });
 
-test("HTTP check: redirects are followed, and some become a GET without a body", async () => {
+test("an HTTP check follows redirects, and switches to a GET without a body where required", async () => {
   for (const [code, method, then, body] of [
     [301, "POST", "GET", ""],
     [302, "PUT", "GET", ""],
@@ -134,7 +134,7 @@ test("HTTP check: the redirect itself is returned when redirects are disabled", 
   assert.deepEqual([status, said.body], [302, "moved"]);
 });
 
-test("HTTP check: nine redirects are followed, and the tenth fails", async () => {
+test("an HTTP check follows nine redirects, and fails at the tenth", async () => {
   assert.equal((await ask("/hops/9")).status, 200);
   await assert.rejects(ask("/hops/10"), /stopped after 10 redirects/);
 });
@@ -159,7 +159,7 @@ test("HTTP check: a request that cannot be made is rejected with the reason", as
   await assert.rejects(ask("/", { headers: [["bad name", "x"]] }), Error);
 });
 
-test("HTTP check: a disconnect before the headers is an error, and one after them ends the body", async () => {
+test("HTTP check: a disconnect is an error before the response headers, and ends the body after them", async () => {
   const sockets = new Set<Socket>();
   const broken = createTcpServer((socket) => {
     sockets.add(socket);

@@ -36,7 +36,7 @@ function isRunning(pidFile: string): boolean {
   }
 }
 
-test("a program's exit code, stdout and stderr are returned", async () => {
+test("running a program returns its exit code, stdout and stderr", async () => {
   const { exitCode, timedOut, output, outputTotal } = await sh("echo out; echo err >&2; exit 3");
   assert.deepEqual([exitCode, timedOut, outputTotal], [3, false, 8]);
   assert.deepEqual(text(output).trim().split("\n").sort(), ["err", "out"]);
@@ -53,17 +53,17 @@ test("a program's long output is cut to its last bytes, and its total length is 
   );
 });
 
-test("running a program: standard input and environment reach the program", async () => {
+test("a spawned program receives the given standard input and environment", async () => {
   const { output } = await sh('cat; echo " $CONSUL_INDEX $HOME"', { stdin: utf8("[1]"), env: { CONSUL_INDEX: "42" } });
   assert.equal(text(output), `[1] 42 ${process.env["HOME"] ?? ""}\n`);
 });
 
-test("a program may ignore its standard input", async () => {
+test("running a program succeeds even if the program ignores its standard input", async () => {
   const { exitCode } = await sh("exit 0", { stdin: new Uint8Array(1 << 20) });
   assert.equal(exitCode, 0);
 });
 
-test("a child process that keeps the output open does not delay the result, and keeps running", async () => {
+test("a program's result does not wait for a background child that holds stdout open", async () => {
   const pidFile = join(folder, "background");
   const { exitCode, timedOut, output } = await sh(`sleep 30 & echo $! > ${pidFile}; echo done`);
   try {
@@ -74,14 +74,14 @@ test("a child process that keeps the output open does not delay the result, and 
   }
 });
 
-test("a leftover child process that keeps the output open is killed at the timeout", async () => {
+test("a program's leftover child that holds stdout open is killed at the timeout", async () => {
   const pidFile = join(folder, "left");
   const { exitCode, timedOut } = await sh(`sleep 30 & echo $! > ${pidFile}`, { timeoutMs: 1000 });
   assert.deepEqual([exitCode, timedOut], [0, false]);
   await until(() => !isRunning(pidFile));
 });
 
-test("a timeout kills the program and its children", async () => {
+test("a timeout kills a running program and its children", async () => {
   const pidFile = join(folder, "child");
   const { exitCode, timedOut, output } = await sh(`echo begun; sleep 30 & echo $! > ${pidFile}; wait`, {
     timeoutMs: 300,
@@ -90,7 +90,7 @@ test("a timeout kills the program and its children", async () => {
   await until(() => !isRunning(pidFile));
 });
 
-test("an abort kills the program and its children, even if it came before the start", async () => {
+test("an abort kills a program and its children, even if signalled before the program starts", async () => {
   const pidFile = join(folder, "aborted");
   const controller = new AbortController();
   const run = sh(`sleep 30 & echo $! > ${pidFile}; wait`, { signal: controller.signal });
@@ -102,7 +102,7 @@ test("an abort kills the program and its children, even if it came before the st
   assert.equal((await sh("sleep 30", { signal: controller.signal })).exitCode, null);
 });
 
-test("a program that cannot be started is refused with the reason", async () => {
+test("running a program fails with the reason if the program cannot start", async () => {
   const notExecutable = join(folder, "plain.txt");
   writeFileSync(notExecutable, "no program");
   const rows: [string[], RegExp][] = [

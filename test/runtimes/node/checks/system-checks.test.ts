@@ -31,7 +31,7 @@ async function run(target: object, environment: Record<string, string> = {}) {
   }
 }
 
-test("UDP check: a reply or silence passes, a closed port fails, and Deno refuses the check", async () => {
+test("a UDP check passes on a reply or silence, and fails on a closed port (unsupported on Deno)", async () => {
   if ("Deno" in globalThis) return assert.match(await run({ kind: "udp", address: "" }), /^critical: Deno does not/);
   const socket = createSocket("udp4");
   await once(socket.bind(0, "127.0.0.1"), "listening");
@@ -86,7 +86,7 @@ function mockEngine() {
 }
 
 for (const network of ["unix", "tcp"])
-  test(`Docker over ${network}: the exit code gives the status, and the output is unframed and limited`, async () => {
+  test(`a Docker check over ${network} maps the exit code to a status, and returns limited plain output`, async () => {
     const engine = mockEngine();
     const path = join(dir, "engine");
     await once(engine.listen(network === "unix" ? { path } : { host: "127.0.0.1", port: 0 }), "listening");
@@ -109,14 +109,14 @@ for (const network of ["unix", "tcp"])
     }
   });
 
-test("Docker check: a missing engine and bad settings are explained", async () => {
+test("a Docker check explains a missing engine and invalid settings", async () => {
   const check = { kind: "docker", container: "web", args: ["true"] };
   assert.match(await run(check), /^critical: .*no such socket: start Docker, or set DOCKER_HOST/);
   assert.match(await run(check, { DOCKER_HOST: "nonsense" }), /^critical: .*DOCKER_HOST must be/);
   assert.match(await run({ ...check, container: "../web" }), /^critical: .* is not a valid container name/);
 });
 
-test("OS service: the systemd unit's state determines the check's status", async () => {
+test("an OS service check takes its status from the systemd unit's state", async () => {
   const unit = (service: string, STATE = "") => run({ kind: "os_service", service }, { STATE });
   assert.match(await unit("web"), /^critical: .*systemctl is not in \$PATH/);
   const script = `#!/bin/sh

@@ -37,7 +37,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     });
   };
 
-  suiteTest("a missing blob reads as null, and deleting it is not an error", async (blobs) => {
+  suiteTest("a missing blob reads as null, and can be deleted without an error", async (blobs) => {
     assert.equal(await blobs.read("node-id"), null);
     assert.equal(await blobs.open("node-id"), null);
     assert.deepEqual(await blobs.list(""), []);
@@ -55,7 +55,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(await place.open(), "node-id"), null);
   });
 
-  suiteTest("bytes are copied on both write and read", async (blobs) => {
+  suiteTest("the blob store copies bytes on both write and read", async (blobs) => {
     const mine = bytes("abc");
     await blobs.write("a", mine);
     mine.fill(0);
@@ -82,7 +82,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(blobs, "a"), "last");
   });
 
-  suiteTest("names are listed by prefix in sorted order, with slashes unchanged", async (blobs, place) => {
+  suiteTest("blob names are listed by prefix in sorted order, with slashes unchanged", async (blobs, place) => {
     const names = ["services/b", "services/a", "services", "services-old", "checks/x.y_z-1", "services/a/deep"];
     for (const one of names) await blobs.write(one, bytes(one));
     const again = await place.open();
@@ -99,7 +99,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     for (const one of names) assert.equal(await readText(again, one), one);
   });
 
-  suiteTest("every method refuses invalid names", async (blobs) => {
+  suiteTest("every blob store method refuses invalid names", async (blobs) => {
     const bad = [
       "",
       "/",
@@ -188,7 +188,7 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.deepEqual(await blobs.list(""), ["a"]);
   });
 
-  suiteTest("two writers of one blob do not mix, and the later commit wins", async (blobs) => {
+  suiteTest("concurrent writers of a blob do not mix their data, and the later commit wins", async (blobs) => {
     const [one, two] = [await blobs.create("a"), await blobs.create("a")];
     await Promise.all([one.write(bytes("one ")), two.write(bytes("two "))]);
     await Promise.all([one.write(bytes("more one")), two.write(bytes("more two"))]);
@@ -197,14 +197,14 @@ export function blobsSuite(name: string, makePlace: () => Promise<BlobsPlace>): 
     assert.equal(await readText(blobs, "a"), "one more one");
   });
 
-  suiteTest("a writer's writes stay in order even if they are not awaited", async (blobs) => {
+  suiteTest("a blob's chunks are written in order even if the writes are not awaited", async (blobs) => {
     const writer = await blobs.create("a");
     for (let i = 0; i < 50; i += 1) void writer.write(bytes(`${i} `));
     await writer.commit();
     assert.equal(await readText(blobs, "a"), Array.from({ length: 50 }, (_, i) => `${i} `).join(""));
   });
 
-  suiteTest("a reader still sees the old blob after it is replaced or deleted", async (blobs) => {
+  suiteTest("an open reader still sees the old blob after a replacement or deletion", async (blobs) => {
     await blobs.write("a", new Uint8Array(600_000).fill(1));
     await blobs.write("b", new Uint8Array(600_000).fill(2));
     const [a, b] = [await blobs.open("a"), await blobs.open("b")];

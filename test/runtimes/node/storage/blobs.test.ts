@@ -36,7 +36,7 @@ async function contents(disk: FaultDisk): Promise<string> {
   return lines.join(" ");
 }
 
-test("blob files: a power cut at any operation leaves the old bytes or the new ones", SLOW, async () => {
+test("blob files: a power cut at any operation leaves either the old or the new content", SLOW, async () => {
   const disk = new FaultDisk();
   const blobs = await openBlobs(DIR, { fileSystem: disk });
   const cuts: { disk: FaultDisk; possible: string[]; what: string }[] = [];
@@ -73,7 +73,7 @@ test("blob files: a power cut at any operation leaves the old bytes or the new o
   for (const cut of cuts) assert.ok(cut.possible.includes(await contents(cut.disk)), cut.what);
 });
 
-test("blob files: a failed operation keeps the old bytes, leaves no files, and the next one works", SLOW, async () => {
+test("blob files: a failed operation keeps the old content, and leaves no temporary files", SLOW, async () => {
   for (const code of ["EIO", "ENOSPC"]) {
     for (const kind of ["create", "write", "sync", "rename"] as OperationKind[]) {
       for (const streamed of [false, true]) {
@@ -125,7 +125,7 @@ test("blob files: a failed write that was not awaited fails the commit", SLOW, a
   assert.equal(await contents(disk), "");
 });
 
-test("blob files: the error for an unusable directory names it", SLOW, async () => {
+test("blob files: the error for an unusable directory includes its path", SLOW, async () => {
   const dir = fs.mkdtempSync(join(tmpdir(), "proconsul-blobs-"));
   try {
     fs.writeFileSync(join(dir, "file"), "");

@@ -67,7 +67,7 @@ function plant(dir: string, changes: Record<string, unknown>): string {
   return path;
 }
 
-test("the data directory is created, and locked against a second agent until it is released", SLOW, async () => {
+test("an agent creates its data directory, and locks out a second agent until release", SLOW, async () => {
   await inDir(async (parent) => {
     const dir = join(parent, "a", "b");
     const lock = await acquireDataDir(dir);
@@ -85,7 +85,7 @@ test("the data directory is created, and locked against a second agent until it 
   });
 });
 
-test("data directory lock: another process holds the lock until it is killed", SLOW, async () => {
+test("a process holds the data directory lock until that process is killed", SLOW, async () => {
   await inDir(async (dir) => {
     const other = contender(dir);
     try {
@@ -118,33 +118,29 @@ test("data directory lock: only one of many contenders takes over a dead holder'
   }
 });
 
-test(
-  "data directory lock: a process gives up if others took the lock twice while it was creating its file",
-  SLOW,
-  async () => {
-    await inDir(async (dir) => {
+test("a slow contender does not get a data directory lock that changed hands twice meanwhile", SLOW, async () => {
+  await inDir(async (dir) => {
+    await (await acquireDataDir(dir)).release();
+    const link = fs.promises.link;
+    let holder: DataDirLock | null = null;
+    fs.promises.link = async (...args) => {
+      fs.promises.link = link;
+      // Meanwhile the next lock number is taken and released, and the holder after it deletes that file.
       await (await acquireDataDir(dir)).release();
-      const link = fs.promises.link;
-      let holder: DataDirLock | null = null;
-      fs.promises.link = async (...args) => {
-        fs.promises.link = link;
-        // Meanwhile the next lock number is taken and released, and the holder after it deletes that file.
-        await (await acquireDataDir(dir)).release();
-        holder = await acquireDataDir(dir);
-        await link(...args);
-      };
-      try {
-        await assertRefused("conflict", /agent.lock.3 says/, acquireDataDir(dir));
-      } finally {
-        fs.promises.link = link;
-      }
-      assert.deepEqual(lockFiles(dir), ["agent.lock.3"]);
-      await (holder as DataDirLock | null)?.release();
-    });
-  },
-);
+      holder = await acquireDataDir(dir);
+      await link(...args);
+    };
+    try {
+      await assertRefused("conflict", /agent.lock.3 says/, acquireDataDir(dir));
+    } finally {
+      fs.promises.link = link;
+    }
+    assert.deepEqual(lockFiles(dir), ["agent.lock.3"]);
+    await (holder as DataDirLock | null)?.release();
+  });
+});
 
-test("the data directory's lock never has two holders, however fast it is taken and released", SLOW, async () => {
+test("the data directory lock never has two holders under rapid locking and unlocking", SLOW, async () => {
   await inDir(async (dir) => {
     let holders = 0;
     let taken = 0;
@@ -180,13 +176,17 @@ test("data directory lock: only one of several concurrent processes gets the loc
   });
 });
 
-test("a data directory lock is taken over if another process reuses its PID", { skip: !hasProc }, async () => {
-  await inDir(async (dir) => {
-    await acquireDataDir(dir);
-    plant(dir, { start: "1" });
-    await (await acquireDataDir(dir)).release();
-  });
-});
+test(
+  "a stale data directory lock is taken over even if another process reuses its PID",
+  { skip: !hasProc },
+  async () => {
+    await inDir(async (dir) => {
+      await acquireDataDir(dir);
+      plant(dir, { start: "1" });
+      await (await acquireDataDir(dir)).release();
+    });
+  },
+);
 
 test("data directory lock: a lock from before a reboot is taken over", SLOW, async () => {
   await inDir(async (dir) => {
@@ -196,18 +196,22 @@ test("data directory lock: a lock from before a reboot is taken over", SLOW, asy
   });
 });
 
-test("data directory lock: a holder in another container keeps the lock while it touches its file", SLOW, async () => {
-  await inDir(async (dir) => {
-    // This process keeps touching the file, although the file names another container.
-    const lock = await acquireDataDir(dir, { touchMs: 20 });
-    plant(dir, { namespace: "another container", pid: 1 });
-    await assertRefused("conflict", /in use by process 1 on/, acquireDataDir(dir, { silentMs: 60_000 }));
-    await lock.release();
-  });
-});
+test(
+  "a process in another container keeps the data directory lock while it refreshes the lock file",
+  SLOW,
+  async () => {
+    await inDir(async (dir) => {
+      // This process keeps touching the file, although the file names another container.
+      const lock = await acquireDataDir(dir, { touchMs: 20 });
+      plant(dir, { namespace: "another container", pid: 1 });
+      await assertRefused("conflict", /in use by process 1 on/, acquireDataDir(dir, { silentMs: 60_000 }));
+      await lock.release();
+    });
+  },
+);
 
 test(
-  "data directory lock: a holder in another container loses the lock if it stops touching its file",
+  "a process in another container loses the data directory lock if it stops refreshing the lock file",
   SLOW,
   async () => {
     await inDir(async (dir) => {
@@ -237,7 +241,7 @@ test("data directory lock: an empty lock file is taken over after a wait", SLOW,
   });
 });
 
-test("data directory: a path that is not a writable directory is refused by name", SLOW, async () => {
+test("an agent refuses a data directory that is not a writable directory, and names the path", SLOW, async () => {
   await inDir(async (dir) => {
     const file = join(dir, "file");
     fs.writeFileSync(file, "");

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { runKillRounds } from "./kill-rounds.ts";
 
 for (const seed of [20_260_101, 20_260_102, 20_260_103]) {
-  const title = `log store: random kills lose no acknowledged call and leave no partial one, seed ${seed}`;
+  const title = `the Raft log store keeps acknowledged writes and no partial write after random kills, seed ${seed}`;
   test(title, { timeout: 60_000 }, async () => {
     const counts = await runKillRounds(10, seed);
     assert.equal(counts.rounds, 10);

@@ -95,7 +95,7 @@ async function outcome(disk: FaultDisk): Promise<string> {
   }
 }
 
-test("the Raft log that the damage tests start from has several segments, and loads", SLOW, async () => {
+test("the damage tests' intact Raft log has several segments and loads", SLOW, async () => {
   assert.ok(FILES.length >= 4, FILES.join(" "));
   assert.ok(recordsOf(LAST).length >= 4, "the last segment has records before its last one");
   assert.ok((await outcome(pristine.copy())) === WHOLE);
@@ -141,7 +141,7 @@ test("damaged Raft log: a last record with unwritten sectors is truncated", SLOW
   }
 });
 
-test("damaged Raft log: a truncated torn write leaves nothing to confuse the next start", SLOW, async () => {
+test("damaged Raft log: remains of a torn write do not affect the next start after repair", SLOW, async () => {
   // If a record's first sector is lost but its later ones were written, the next record covers the gap.
   for (let length = 0; length < 520; length += 8) {
     const disk = new FaultDisk();
@@ -272,26 +272,30 @@ test("damaged Raft log: a truncated file is detected, unless only zero padding w
   }
 });
 
-test("damaged Raft log: user data that looks like a record does not make a torn write look corrupt", SLOW, async () => {
-  // A value with forged records at the correct offsets, from an attacker who knows everything except the log's salt.
-  const { end } = recordsOf(LAST).at(-1) as { end: number };
-  const key = recordKey(new Uint8Array(8), FILES.length);
-  const value = new Uint8Array(3000).fill(7);
-  const valueAt = end + 16 + 13 + 13;
-  for (let offset = Math.ceil(valueAt / 8) * 8; offset + 64 <= valueAt + value.length; offset += 64) {
-    encodeRecord(value.subarray(offset - valueAt), [{ type: "reset", index: 1, term: 1 }], {
-      offset,
-      previous: 0,
-      key,
-    });
-  }
-  const disk = pristine.copy();
-  await makeCalls(disk, [append(entry(21, 2, value))], { segmentBytes: 1024 * 1024 });
-  const torn = disk.file(LAST) as Uint8Array;
-  assert.ok(torn[valueAt + 2500] !== 0, "the value is where it was thought to be");
-  torn.fill(0, valueAt + 2500);
-  assert.ok((await outcome(disk)) === WHOLE);
-});
+test(
+  "damaged Raft log: a torn write is not reported as corruption when user data resembles a record",
+  SLOW,
+  async () => {
+    // A value with forged records at the correct offsets, from an attacker who knows everything except the log's salt.
+    const { end } = recordsOf(LAST).at(-1) as { end: number };
+    const key = recordKey(new Uint8Array(8), FILES.length);
+    const value = new Uint8Array(3000).fill(7);
+    const valueAt = end + 16 + 13 + 13;
+    for (let offset = Math.ceil(valueAt / 8) * 8; offset + 64 <= valueAt + value.length; offset += 64) {
+      encodeRecord(value.subarray(offset - valueAt), [{ type: "reset", index: 1, term: 1 }], {
+        offset,
+        previous: 0,
+        key,
+      });
+    }
+    const disk = pristine.copy();
+    await makeCalls(disk, [append(entry(21, 2, value))], { segmentBytes: 1024 * 1024 });
+    const torn = disk.file(LAST) as Uint8Array;
+    assert.ok(torn[valueAt + 2500] !== 0, "the value is where it was thought to be");
+    torn.fill(0, valueAt + 2500);
+    assert.ok((await outcome(disk)) === WHOLE);
+  },
+);
 
 test("damaged Raft log: a newer format gets its own error, not a corruption error", SLOW, async () => {
   const salt = new Uint8Array(8).fill(3);

@@ -61,7 +61,7 @@ test(`Raft log on disk: after a failed write or sync, every call fails and durab
   }
 });
 
-test(`Raft log on disk: an I/O error at any operation loses nothing that was acknowledged`, SLOW, async () => {
+test("Raft log on disk: acknowledged writes survive an I/O error at any operation", SLOW, async () => {
   const calls = new RandomCalls(5, { dataBytesMax: 200, compactEvery: 9, resetEvery: 25 });
   const all = Array.from({ length: 60 }, () => calls.next());
   const kinds: OperationKind[] = ["write", "sync", "create", "open", "rename", "unlink", "sync-directory"];
@@ -100,7 +100,7 @@ test(`Raft log on disk: an I/O error at any operation loses nothing that was ack
   assert.ok(refusals > 100, `${refusals} refusals`);
 });
 
-test("Raft log on disk: short writes are continued", SLOW, async () => {
+test("Raft log on disk: a partial write is continued until complete", SLOW, async () => {
   const calls = new RandomCalls(11, { dataBytesMax: 300, compactEvery: 12, resetEvery: 50 });
   const disk = new FaultDisk();
   let turn = 0;
@@ -154,50 +154,58 @@ test("Raft log on disk: a full disk refuses new entries, and the store keeps its
   assert.equal(loaded.entries.length, 1);
 });
 
-test(`Raft log on disk: once the reserve is used up, votes are refused and earlier ones are kept`, SLOW, async () => {
-  const disk = new FaultDisk();
-  const { store } = await openOn(disk);
-  disk.capacity = 0;
-  let term = 1;
-  while ((await vote(store, term)) === null) {
-    term += 1;
-    assert.ok(term < 1000);
-  }
-  assert.ok(term > 3);
-  await store.close();
-  disk.capacity = Infinity;
-  assert.deepEqual((await loadAndGoOn(disk.copy())).hardState, {
-    term: term - 1,
-    vote: `server-${term - 1}`,
-  });
-});
-
-test(`Raft log on disk: at any capacity, nothing acknowledged is lost and nothing refused appears`, SLOW, async () => {
-  for (let capacity = 1100; capacity < 6000; capacity += 61) {
-    const calls = new RandomCalls(capacity, { dataBytesMax: 250, compactEvery: 10, resetEvery: 40 });
+test(
+  "Raft log on disk: new votes are refused once the reserved space is full, and earlier votes survive",
+  SLOW,
+  async () => {
     const disk = new FaultDisk();
     const { store } = await openOn(disk);
-    disk.capacity = capacity;
-    const model = new LogModel();
-    let refused = 0;
-    for (let i = 0; i < 60; i += 1) {
-      const call = fit(calls.next(), model);
-      if (call === null) continue;
-      const error = await failure(callStore(store, call));
-      if (error === null) model.apply(call);
-      else assert.equal(error.code, "disk-full");
-      if (error !== null) refused += 1;
+    disk.capacity = 0;
+    let term = 1;
+    while ((await vote(store, term)) === null) {
+      term += 1;
+      assert.ok(term < 1000);
     }
+    assert.ok(term > 3);
     await store.close();
-    assert.ok(refused > 0 || capacity > 3000);
     disk.capacity = Infinity;
-    assert.ok(printLog(await loadAndGoOn(disk.copy())) === printLog(model.state), `capacity ${capacity}`);
-    assert.ok(
-      printLog(await loadAndGoOn(disk.powerCut([]))) === printLog(model.state),
-      `capacity ${capacity}, power lost`,
-    );
-  }
-});
+    assert.deepEqual((await loadAndGoOn(disk.copy())).hardState, {
+      term: term - 1,
+      vote: `server-${term - 1}`,
+    });
+  },
+);
+
+test(
+  "Raft log on disk: at any disk capacity, acknowledged writes survive and refused writes never appear",
+  SLOW,
+  async () => {
+    for (let capacity = 1100; capacity < 6000; capacity += 61) {
+      const calls = new RandomCalls(capacity, { dataBytesMax: 250, compactEvery: 10, resetEvery: 40 });
+      const disk = new FaultDisk();
+      const { store } = await openOn(disk);
+      disk.capacity = capacity;
+      const model = new LogModel();
+      let refused = 0;
+      for (let i = 0; i < 60; i += 1) {
+        const call = fit(calls.next(), model);
+        if (call === null) continue;
+        const error = await failure(callStore(store, call));
+        if (error === null) model.apply(call);
+        else assert.equal(error.code, "disk-full");
+        if (error !== null) refused += 1;
+      }
+      await store.close();
+      assert.ok(refused > 0 || capacity > 3000);
+      disk.capacity = Infinity;
+      assert.ok(printLog(await loadAndGoOn(disk.copy())) === printLog(model.state), `capacity ${capacity}`);
+      assert.ok(
+        printLog(await loadAndGoOn(disk.powerCut([]))) === printLog(model.state),
+        `capacity ${capacity}, power lost`,
+      );
+    }
+  },
+);
 
 test("Raft log on disk: an in-place write that fails on a full disk is rolled back", SLOW, async () => {
   // As on file systems that never write in place.
@@ -327,7 +335,7 @@ test("Raft log on disk: calls in the same tick share one record and one sync", S
   await store.close();
 });
 
-test("Raft log on disk: a record is written only after the previous one is durable", SLOW, async () => {
+test("Raft log on disk: a record is written only after the previous record is durable", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -345,7 +353,7 @@ test("Raft log on disk: a record is written only after the previous one is durab
   assert.equal((await loadAndGoOn(disk.powerCut([]))).entries.length, 60);
 });
 
-test("Raft log on disk: calls that arrive during a sync share the next one", SLOW, async () => {
+test("Raft log on disk: calls that arrive during a sync share the next sync", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk, { segmentBytes: 1024 * 1024, allocateBytes: 512 * 1024 });
   const seen: OperationKind[] = [];
@@ -364,7 +372,7 @@ test("Raft log on disk: calls that arrive during a sync share the next one", SLO
   assert.equal((await loadAndGoOn(disk.powerCut([]))).entries.length, 19);
 });
 
-test("Raft log on disk: calls after close are refused, and calls before load are a bug", SLOW, async () => {
+test("Raft log on disk: calls after close are refused, and calls before load fail an assertion", SLOW, async () => {
   const disk = new FaultDisk();
   const store = await openLogStore("/raft", { fileSystem: disk });
   assert.throws(() => store.append({ entries: [], hardState: { term: 1, vote: null } }), /loaded before/);

@@ -151,19 +151,22 @@ export function logStoreSuite(name: string, makePlace: () => Promise<LogPlace>):
     assert.equal((await session.reopen()).entries.length, 50);
   });
 
-  suiteTest("Raft log: a gap or a compacted index is the caller's bug, and nothing is stored", async (session) => {
-    const { store } = await session.opened();
-    await store.append({ entries: [entry(1), entry(2), entry(3)], hardState: null });
-    await store.compact(2, 1);
-    const attempts = [
-      () => store.append({ entries: [entry(5)], hardState: null }),
-      () => store.append({ entries: [entry(2)], hardState: null }),
-      () => store.append({ entries: [entry(4), entry(6)], hardState: null }),
-      () => store.compact(4, 1),
-    ];
-    for (const attempt of attempts) await assert.rejects(async () => await attempt(), AssertionError);
-    await session.expect(append(entry(3)), { base: { index: 2, term: 1 } });
-  });
+  suiteTest(
+    "Raft log: appending after a gap or at a compacted index fails an assertion, and stores nothing",
+    async (session) => {
+      const { store } = await session.opened();
+      await store.append({ entries: [entry(1), entry(2), entry(3)], hardState: null });
+      await store.compact(2, 1);
+      const attempts = [
+        () => store.append({ entries: [entry(5)], hardState: null }),
+        () => store.append({ entries: [entry(2)], hardState: null }),
+        () => store.append({ entries: [entry(4), entry(6)], hardState: null }),
+        () => store.compact(4, 1),
+      ];
+      for (const attempt of attempts) await assert.rejects(async () => await attempt(), AssertionError);
+      await session.expect(append(entry(3)), { base: { index: 2, term: 1 } });
+    },
+  );
 
   suiteTest("Raft log: the store matches a model under random calls and reopening", async (session) => {
     for (const seed of [1, 2, 3]) {

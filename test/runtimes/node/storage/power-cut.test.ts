@@ -102,7 +102,7 @@ const RUNS: Run[] = [
 ];
 
 for (const run of RUNS) {
-  test(`power cut: acknowledged writes survive whole after every operation, seed ${run.seed}`, SLOW, async () => {
+  test(`acknowledged writes survive a power cut after any disk operation, seed ${run.seed}`, SLOW, async () => {
     const cuts: Cut[] = [];
     const states = await cutsOf(run, (cut) => cuts.push(cut));
     assert.ok(cuts.length > 400, `${cuts.length} cuts`);
@@ -113,7 +113,7 @@ for (const run of RUNS) {
   });
 }
 
-test("power cut: a second power cut during the repair loses nothing more", SLOW, async () => {
+test("a second power cut during the Raft log's repair loses no further data", SLOW, async () => {
   const run: Run = { seed: 4, calls: 60, options: SMALL };
   const random = seeded(44);
   const cuts: Cut[] = [];
@@ -145,7 +145,7 @@ test("power cut: a second power cut during the repair loses nothing more", SLOW,
   assert.ok(seconds > 300, `${seconds} second cuts`);
 });
 
-test("power cut: data that a restart loads after a kill survives a later power cut", SLOW, async () => {
+test("Raft log data that is loaded after a kill survives a later power cut", SLOW, async () => {
   // The server acts upon what it loaded, so it counts as acknowledged, whether the killed process had synced it or not.
   for (const { seed, options } of RUNS) {
     const killed: FaultDisk[] = [];
@@ -177,7 +177,7 @@ test("power cut: data that a restart loads after a kill survives a later power c
   }
 });
 
-test("power cut: a segment's seal is rewritten if its sync failed", SLOW, async () => {
+test("a restart rewrites a Raft log segment's seal if the seal's sync failed", SLOW, async () => {
   const disk = new FaultDisk();
   const { store } = await openOn(disk);
   const first = `${DIR}/0000000001.log`;

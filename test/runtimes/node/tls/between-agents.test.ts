@@ -64,7 +64,7 @@ test("TLS between agents: servers exchange large calls, as requests and over str
   await call(await withStreams(tls, address), address, RAFT, undefined, 900_000);
 });
 
-test("TLS between agents: without verify settings, agents use TLS where they can and plain text otherwise", async () => {
+test("without verify settings, agents use TLS when available and plain text otherwise", async () => {
   const tls = holder(server.files);
   await call(plain, await serve(tls), FORWARD);
   await call(tls, await serve(null), FORWARD);
@@ -90,7 +90,7 @@ test("TLS between agents: verify_outgoing refuses a server with a foreign or exp
     );
 });
 
-test("TLS between agents: a version 1 certificate that only names our authority as its issuer is refused", async () => {
+test("TLS between agents: a forged version 1 certificate with the CA's issuer name is refused", async () => {
   const openssl = (line: string, ...more: string[]) =>
     execFileSync("openssl", [...line.split(" "), ...more], { cwd: dir, stdio: "ignore" });
   const { key_file } = server.files;
@@ -107,7 +107,7 @@ test("CVE-2018-19653: verify_server_hostname alone requires TLS on every connect
   for (const path of [FORWARD, RAFT, SNAPSHOT]) await refused(call(tls, address, path), /TLS handshake failed/);
 });
 
-test("CVE-2019-9764: verify_server_hostname compares the name for the datacenter of each call", async () => {
+test("CVE-2019-9764: verify_server_hostname checks the server name against each call's target datacenter", async () => {
   const tls = holder({ ...server.files, ...STRICT });
   const misnamed = await ours.issue("server.dc1.consul", {
     dnsNames: ["server.dc1.consul.test", "x.server.dc1.consul"],
@@ -122,7 +122,7 @@ test("CVE-2019-9764: verify_server_hostname compares the name for the datacenter
   await refused(call(tls, address, FORWARD, "dc3"), /not server\.dc3\.consul/);
 });
 
-test("CVE-2021-37219: clients and other datacenters cannot make servers' calls, even on a stream", async () => {
+test("CVE-2021-37219: client agents and other datacenters cannot make server-only calls, even on a stream", async () => {
   const address = await serve(holder({ ...server.files, ...STRICT }));
   for (const { files } of [client, remote]) {
     const streaming = await withStreams(holder(files), address);
@@ -157,7 +157,7 @@ test("CVE-2021-32574, CVE-2022-40716: an issued certificate needs one agent URI,
   }
 });
 
-test("a certificate enrolment is the only RPC call that needs no certificate, and only over TLS if allowed", async () => {
+test("only an auto_encrypt enrolment may call a server over TLS without a client certificate", async () => {
   const settings = { ...server.files, ...STRICT };
   const address = await serve(holder(settings, { auto_encrypt: { allow_tls: true } }));
   const newcomer = holder({ ca_file: ours.file });
@@ -193,7 +193,7 @@ test("verify_gossip requires certificates in both directions, and server certifi
   await refused(call(tls, await serve(holder(client.files), WAN), WAN), /verify_gossip/);
 });
 
-test("a gateway and its caller verify each other", async () => {
+test("a gateway and its caller verify each other's certificates", async () => {
   const gateway = { refusal: () => null, handle: echo } as unknown as RunningAgent["gateway"];
   const security = holder({ ...remote.files, ...STRICT }).callSecurity();
   const port = await portOf(listenGateway(async () => gateway, { ...LOCAL, security }));

@@ -63,7 +63,7 @@ async function ask(session: ClientHttp2Session, path: string, body?: string): Pr
   return text;
 }
 
-test("HTTP/1.1: simple, large and chunked requests share a connection; plain text is refused", async () => {
+test("HTTPS serves simple, large and chunked HTTP/1.1 requests on one connection, and refuses plain text", async () => {
   const port = await serve(holder(server.files));
   const socket = open(port);
   assert.match(await exchange(socket), /\/a 0 127/);
@@ -91,7 +91,7 @@ test("HTTP/1.1: headers are limited, and a blocking query ends with its connecti
   }
 });
 
-test("HTTP/2: bodies, limits and streamed replies work beside a blocking query", async () => {
+test("HTTP/2: request bodies, limits and streamed replies work while a blocking query is pending", async () => {
   const session = openHttp2(await serve(holder(server.files)));
   session.request({ ":path": "/block" }).on("error", () => {});
   assert.equal(await ask(session, "/a"), "200 /a 0 127.0.0.1");
@@ -103,7 +103,7 @@ test("HTTP/2: bodies, limits and streamed replies work beside a blocking query",
   await eventually("the blocking query to end", () => events.includes("ended /block"));
 });
 
-test("HTTP/2: an interrupted upload is not mistaken for a complete one", async () => {
+test("HTTP/2: an interrupted upload is not treated as complete", async () => {
   const session = openHttp2(await serve(holder(server.files)));
   for (const path of ["/reset", "/disconnect"]) {
     const stream = session.request({ ":path": path, ":method": "PUT" }).on("error", () => {});
@@ -160,7 +160,7 @@ test("HTTPS listener: verify_incoming requires a valid client certificate", asyn
   assert.match(await exchange(open(port, client)), /200 OK/);
 });
 
-test("TLS versions, cipher suites and curves are enforced, or refused where the runtime cannot", async () => {
+test("the HTTPS listener enforces TLS versions, cipher suites and curves, or refuses settings the runtime lacks", async () => {
   const limited = (settings: object) => serve(holder({ ...server.files, ...settings }));
   assert.equal(await exchange(open(await limited({ tls_min_version: "TLSv1_3" }), { maxVersion: "TLSv1.2" })), "");
   const suites = {
@@ -182,7 +182,7 @@ test("TLS versions, cipher suites and curves are enforced, or refused where the 
   assert.equal(await using("AES128-GCM-SHA256"), "");
 });
 
-test("HTTPS listener: a reload changes the certificate for new connections and keeps open ones", async () => {
+test("HTTPS listener: a reload changes the certificate without closing open connections", async () => {
   const tls = holder(server.files);
   const port = await serve(tls);
   const [socket, session] = [open(port), openHttp2(port)];

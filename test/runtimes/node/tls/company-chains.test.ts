@@ -134,13 +134,14 @@ for (const [what, made] of Object.entries(ACCEPTED))
 const under = (issuer: Made): Made => make("agent", issuer, NAMES, ANY);
 const REFUSED: Record<string, () => Made> = {
   "a sibling of the trusted intermediate": () => make("agent", make("other", root, CA), NAMES),
-  "anyExtendedKeyUsage under that sibling": () => under(make("other", root, CA)),
-  "anyExtendedKeyUsage under a twin of the authority": () => under(make("A", null, CA)),
-  "anyExtendedKeyUsage under a certificate that is no CA": () => under(make("leaf", a, NAMES)),
+  "anyExtendedKeyUsage under a sibling of the trusted intermediate": () => under(make("other", root, CA)),
+  "anyExtendedKeyUsage under another CA with the trusted CA's name": () => under(make("A", null, CA)),
+  "anyExtendedKeyUsage under a certificate that is not a CA": () => under(make("leaf", a, NAMES)),
   "anyExtendedKeyUsage under a CA that may not sign": () => under(make("C", a, CA, "keyUsage=digitalSignature")),
   "anyExtendedKeyUsage under a CA for mail": () => under(make("C", a, CA, "extendedKeyUsage=emailProtection")),
   "anyExtendedKeyUsage on a path that is too long": () => under(make("D", make("C", a, `${CA},pathlen:0`), CA)),
-  "anyExtendedKeyUsage against name constraints": () => under(make("C", a, CA, "nameConstraints=permitted;DNS:x.test")),
+  "anyExtendedKeyUsage with a violated name constraint": () =>
+    under(make("C", a, CA, "nameConstraints=permitted;DNS:x.test")),
 };
 for (const [what, made] of Object.entries(REFUSED))
   test(`TLS: ${what} is refused`, async () => {
@@ -181,7 +182,7 @@ function verifies(chain: (Made | Buffer)[], trusted: Made = a): boolean {
   return isUnusualButValid(socket, [new X509Certificate(trusted.pem)], "server");
 }
 
-test("the TLS verifier refuses weak keys and signatures, and critical extensions that it does not know", () => {
+test("the TLS verifier refuses weak keys, weak signatures and unknown critical extensions", () => {
   const rsa = make("C", a, CA, "-newkey rsa:2048");
   const signedBy = (issuer: Made, ...more: string[]) => verifies([make("agent", issuer, NAMES, ANY, ...more), issuer]);
   const withIssuer = (...more: string[]) => signedBy(make("C", a, CA, ...more));
@@ -201,7 +202,7 @@ test("the TLS verifier refuses weak keys and signatures, and critical extensions
   for (const [what, isAccepted] of Object.entries(refused)) assert.equal(isAccepted, false, what);
 });
 
-test("the TLS verifier checks the signature and the time of every link, and the root's limits", () => {
+test("the TLS verifier checks each certificate's signature and validity period, and the root's constraints", () => {
   const damaged = (made: Made): Buffer =>
     derOf(made).map((byte, at, all) => byte ^ Number(at === all.length - 1)) as Buffer;
   const links = (...more: string[][]): Made[] => {
@@ -231,7 +232,7 @@ test("the TLS verifier checks the signature and the time of every link, and the 
     assert.equal(inHours(36, links(...[0, 1, 2].map((at) => (at === short ? ["-days 1"] : [])))), false);
 });
 
-test("Deno refuses a valid certificate in an unusual DER encoding, because it would skip checks on it", () => {
+test("on Deno, a certificate in an unusual DER encoding is refused because Deno would skip its checks", () => {
   const recoded = (der: Buffer): Buffer[] => [
     Buffer.concat([der, Buffer.alloc(2)]),
     Buffer.concat([Buffer.from([0x30, 0x83, 0]), der.subarray(2)]),

@@ -65,16 +65,32 @@ const PROXIED = "http gateway gatewayWithTls storage cloud anchor";
 const ALL = `${PROXIED} tcp http2 cli redis`;
 const HTTPS_PROXY = `http://127.0.0.1:${proxyPort}`;
 const CASES: [title: string, host: string, env: Record<string, string>, reached: string, redisPort?: string][] = [
-  ["trusts no other authority", "localhost", { SSL_CERT_FILE: other.file }, ""],
-  ["trusts SSL_CERT_FILE", "localhost", { SSL_CERT_FILE: ours.file }, ALL],
-  ["trusts SSL_CERT_DIR", "localhost", { SSL_CERT_DIR: `${dir}/none:${store}` }, ALL],
-  ["uses HTTPS_PROXY", "web.test", { SSL_CERT_FILE: ours.file, HTTPS_PROXY, NO_PROXY: "", no_proxy: "" }, PROXIED],
-  ["of Redis takes anyExtendedKeyUsage", "localhost", { SSL_CERT_FILE: join(dir, "root.pem") }, "redis", anyUsagePort],
+  [
+    "every TLS client refuses a CA that is missing from the trust store",
+    "localhost",
+    { SSL_CERT_FILE: other.file },
+    "",
+  ],
+  ["every TLS client trusts SSL_CERT_FILE", "localhost", { SSL_CERT_FILE: ours.file }, ALL],
+  ["every TLS client trusts SSL_CERT_DIR", "localhost", { SSL_CERT_DIR: `${dir}/none:${store}` }, ALL],
+  [
+    "every HTTP client uses HTTPS_PROXY",
+    "web.test",
+    { SSL_CERT_FILE: ours.file, HTTPS_PROXY, NO_PROXY: "", no_proxy: "" },
+    PROXIED,
+  ],
+  [
+    "the Redis client accepts anyExtendedKeyUsage",
+    "localhost",
+    { SSL_CERT_FILE: join(dir, "root.pem") },
+    "redis",
+    anyUsagePort,
+  ],
 ];
 
 for (const runtime of RUNTIMES)
   for (const [title, host, env, reached, toRedis = redisPort] of CASES)
-    test(`on ${runtime}, every client ${title}`, async () => {
+    test(`on ${runtime}, ${title}`, async () => {
       const [program = "", ...args] = runtimeCommand(runtime);
       args.push(join(import.meta.dirname, "machine-store-child.ts"), host, port, toRedis, other.file);
       const { stdout, stderr } = await promisify(execFile)(program, args, {

@@ -44,7 +44,7 @@ class Writer {
   }
 }
 
-test("a running datacenter turns TLS on and changes its authority", { timeout: 600_000 }, async (t) => {
+test("a running datacenter can enable TLS and rotate its CA", { timeout: 600_000 }, async (t) => {
   const { path: dir, remove } = temporaryDir();
   const servers = await Promise.all(RUNTIMES.map((runtime) => ConfiguredAgent.create(dir, runtime, runtime)));
   const client = await ConfiguredAgent.create(dir, "client", "node");

@@ -120,7 +120,7 @@ test("an HTTP/2 check refuses a forged version 1 certificate", async () => {
 });
 
 if ("Deno" in globalThis)
-  test("Deno refuses a genuine version 1 certificate, since it cannot verify who holds the key", async (t) => {
+  test("on Deno, even a genuine version 1 certificate is refused, since key ownership cannot be verified", async (t) => {
     if (!openssl("x509 -text -in localhost.pem").includes("Version: 1")) return t.skip("OpenSSL made version 3");
     const { port, received } = await serve(forged, server.key);
     await assert.rejects(cliFetch({ ca: read("twin"), serverName: "localhost" })(local(port)), /version 1/);

@@ -35,7 +35,7 @@ test("each error in the TLS configuration names its setting", () => {
   for (const [defaults, message, more] of cases) assert.throws(() => holder(defaults, more), message);
 });
 
-test("ca_path reads a directory tree, unless there is a ca_file", () => {
+test("the agent loads CAs from the ca_path directory tree, unless ca_file is set", () => {
   const path = join(dir, "roots");
   mkdirSync(join(path, "more"), { recursive: true });
   writeFileSync(join(path, "a.pem"), ours.pem);
@@ -78,7 +78,7 @@ test("a certificate that expires within ninety days is reported in the log and b
   await agent.running.stop();
 });
 
-test("the certificate file watcher reports a settled change once, even behind a symbolic link", () => {
+test("the certificate file watcher reports a change once writes stop, even behind a symbolic link", () => {
   const link = join(dir, "current");
   symlinkSync(ours.file, link);
   const watch = new ConfigWatch(() => [link, dir]);
