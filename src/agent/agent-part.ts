@@ -11,6 +11,8 @@ export interface Part {
   prepareReload?(config: AgentConfig): () => void;
   /** Takes a new configuration. It must not fail. */
   reload?(config: AgentConfig): void;
+  /** A server has joined the LAN pool, has left it or has failed. */
+  serversChanged?(): void;
   /** The agent is about to stop or leave, and still serves. */
   handOver?(): Promise<void>;
   /** Stops at once. The agent waits for the result at the very end. */

@@ -136,6 +136,11 @@ export class Agent implements Topology {
     this.#parts.push(part);
   }
 
+  /** Tells the parts. */
+  serversChanged(): void {
+    for (const part of this.#parts) part.serversChanged?.();
+  }
+
   /** @throws AssertionError on a client agent. Check `config.server` first. */
   get serverRole(): ServerRole {
     assert(this.role.server !== null, "a client agent has no server");

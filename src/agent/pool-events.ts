@@ -21,6 +21,7 @@ interface ListeningAgent extends PooledAgent {
   readonly keyring: Keyring;
   readonly events: Events;
   readonly gossipCalls: PacedCalls;
+  serversChanged(): void;
   stopped(exitCode: number): void;
   failed(error: unknown): void;
 }
@@ -36,6 +37,7 @@ export function joinedPools(agent: ListeningAgent, ways: PoolConstructors | null
         agent.role.memberChanged(event, member);
         if (serverTags(member) === null) return;
         agent.role.wan?.lanChanged();
+        agent.serversChanged();
         if (member.status === "alive" && member.tags.acls === "0") agent.resolver?.warnings.inactive("");
       },
       userEvent({ name, time, payload }) {

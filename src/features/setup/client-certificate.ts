@@ -25,15 +25,29 @@ const form = record<KeptCertificate>({
 /** @throws OperationalError if the saved certificate is missing or damaged. */
 export async function keepCertificate(agent: Agent): Promise<Part> {
   const { config, platform, tokens, log } = agent;
-  let kept = parsed(await readOwn(platform.blobs, FILES.certificate));
-  let known = (): string[] => [];
+  let written = await readOwn(platform.blobs, FILES.certificate);
+  let kept = parsed(written);
+  let isPooled = false;
+  let saving = Promise.resolve();
+  const servers = (): string[] =>
+    [...new Set([...(isPooled ? inPool(agent) : []), ...kept.servers])].slice(0, SERVERS_KEPT_MAX);
+  // One write at a time, so that an older certificate never replaces a newer one.
+  const save = (): Promise<void> =>
+    (saving = saving.then(async () => {
+      const file = JSON.stringify(kept);
+      try {
+        if (file !== written) await platform.blobs.write(FILES.certificate, utf8(file));
+        written = file;
+      } catch (error) {
+        log.error("failed to save the agent's certificate", { error });
+      }
+    }));
   const configured = configuredServers(config, platform, log);
   const part = renewing(agent, kept, async () => {
     const key = await (await loadPki()).generateKey();
     const renewal = { token: tokens.agent, node: config.nodeName, csr: await requestFor(key, config.advertiseAddress) };
-    const servers = [...new Set([...known(), ...kept.servers])].slice(0, SERVERS_KEPT_MAX);
     // With an expired certificate there is no gossip, so only `retry_join` finds servers that have moved.
-    const candidates = [...new Set([...servers, ...(await configured())])];
+    const candidates = [...new Set([...servers(), ...(await configured())])];
     const ask = async (address: string): Promise<SignedCertificate> => {
       const signed = await askToRenew(platform.peers, address, renewal);
       // It would replace one that still works, and another server may know the time.
@@ -41,24 +55,31 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
         throw new OperationalError("conflict", "it signed a certificate that is not valid now: compare the clocks");
       return signed;
     };
-    kept = { ...(await askInTurn(candidates, ask)), key, servers };
-    await platform.blobs
-      .write(FILES.certificate, utf8(JSON.stringify(kept)))
-      .catch((error: unknown) => log.error("failed to save the agent's certificate", { error }));
+    kept = { ...(await askInTurn(candidates, ask)), key, servers: servers() };
+    await save();
     return kept;
   });
   return {
     ...part,
-    start() {
-      // The pool has no members before the start.
-      known = () => [
-        ...agent.lan.servers.map(({ address }) => address),
-        // Once the certificate has expired, gossip fails, and every server seems to have failed.
-        ...agent.lan.pool.members.flatMap((member) => serverTags(member)?.address ?? []),
-      ];
-      part.start?.();
+    // After a restart with an expired certificate, the saved servers are the only ones that the agent knows.
+    serversChanged() {
+      isPooled = true;
+      const current = servers();
+      if (current.some((address) => !kept.servers.includes(address))) kept = { ...kept, servers: current };
+      void save();
+    },
+    stop() {
+      part.stop?.();
+      return saving;
     },
   };
+}
+
+/** The live servers come first. Once the certificate has expired, gossip fails, and every server seems to have failed. */
+function inPool({ lan }: Agent): string[] {
+  return [...lan.servers, ...lan.serverMembers.flatMap((member) => serverTags(member) ?? [])].map(
+    ({ address }) => address,
+  );
 }
 
 function parsed(file: string): KeptCertificate {

@@ -52,14 +52,17 @@ const peersOf = (servers: Record<string, TestAgent>): Peers => ({
   },
 });
 
+const clientOptions = (platform: TestAgentOptions["platform"], retryJoin: string[]): TestAgentOptions => ({
+  flags: ["-data-dir=data"],
+  settings: { retry_join: retryJoin, acl: { enabled: true, tokens: { agent: TOKEN } } },
+  platform,
+});
+
 /** A client agent whose certificate was signed at `NOW_MS`, when its only server was 10.0.0.1. */
 async function client(t: TestContext, authority: string, platform: TestAgentOptions["platform"], retryJoin: string[]) {
   const signed = await (await AgentAuthority.open(authority, host)).forServer(testConfig({}));
-  return managed(t, [FILES.certificate, JSON.stringify({ ...signed, servers: ["10.0.0.1:8300"] })], {
-    flags: ["-data-dir=data"],
-    settings: { retry_join: retryJoin, acl: { enabled: true, tokens: { agent: TOKEN } } },
-    platform,
-  });
+  const file = JSON.stringify({ ...signed, servers: ["10.0.0.1:8300"] });
+  return managed(t, [FILES.certificate, file], clientOptions(platform, retryJoin));
 }
 
 const daysLeft = async (chain: string, nowMs: number): Promise<number> =>
@@ -74,6 +77,22 @@ test("setup: an expired client agent finds a server by retry_join, when those th
   const { presented, blobs } = await client(t, authority, { peers, wall: () => startMs }, ["10.0.0.9:8301"]);
   assert.equal(await daysLeft(presented[0], startMs), 30);
   assert.equal(JSON.parse(text((await blobs.read(FILES.certificate))!)).chain, presented[0]);
+});
+
+test("setup: an expired client agent renews at a server that joined after its last renewal", async (t) => {
+  const [authority, startMs] = [await newAuthority(host), NOW_MS + 40 * DAY_MS];
+  const flags = ["-dev", "-node=s9", `-node-id=${TOKEN}`, "-bind=10.0.0.9"];
+  const added = await server(t, authority, {}, { startMs, flags });
+  const gossip: Peers = { call: (_address, path, body) => added.running.peer(path, body, "127.0.0.1") };
+  const before = await client(t, authority, { peers: gossip }, []);
+  await before.agent.join("10.0.0.9:8301", false);
+  await before.stop();
+
+  const saved = text((await before.blobs.read(FILES.certificate))!);
+  assert.deepEqual(JSON.parse(saved).servers, ["10.0.0.9:8300", "10.0.0.1:8300"]);
+  const platform = { peers: peersOf({ "10.0.0.9:8300": added }), wall: () => startMs };
+  const { presented } = await managed(t, [FILES.certificate, saved], clientOptions(platform, []));
+  assert.equal(await daysLeft(presented[0], startMs), 30);
 });
 
 test("setup: a client agent asks the next server if one signs a certificate that is not valid yet", async (t) => {
