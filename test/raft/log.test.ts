@@ -38,7 +38,7 @@ for (const [lastIndex, lastTerm, expected] of [
   [1, 3, true],
   [9, 1, false],
 ] as const) {
-  test(`Raft: a log at ${lastIndex}@${lastTerm} is ${expected ? "" : "not "}as up to date as one at 3@2`, () => {
+  test(`Raft: a log with last index ${lastIndex} and term ${lastTerm} is ${expected ? "" : "not "}as up to date as index 3, term 2`, () => {
     assert.equal(logOf(start, [1, 2, 2]).isUpToDate(lastIndex, lastTerm), expected);
   });
 }
@@ -109,7 +109,7 @@ for (const [entriesMax, bytesMax, index] of [
   [2, 30, 4],
   [100, 0, 6],
 ] as const) {
-  test(`Raft: compaction at 6, keeping ${entriesMax} entries and ${bytesMax} bytes, stops at ${index}`, () => {
+  test(`Raft: compacting at index 6, keeping ${entriesMax} entries and ${bytesMax} bytes, stops at index ${index}`, () => {
     assert.equal(logOf(start, [1, 1, 1, 1, 1, 1, 1, 1]).trailing(6, entriesMax, bytesMax), index);
   });
 }

@@ -88,7 +88,7 @@ test("entries stored on only the leader and the witness survive the loss of the 
   assert.equal(group.member("w").raft.role, "follower");
 });
 
-test("a lagging server asks the witness for a vote, even if its configuration lists the witness as a non-voter", () => {
+test("a lagging server requests the witness's vote even if it lists the witness as a non-voter", () => {
   const b = new Machine({ id: "b", configuration: configurationOf(["a", "b"], ["w"]) });
   b.from("a", append({ prevIndex: 9, prevTerm: 2, commit: 9 }));
   let said: ReturnType<typeof sent> = [];

@@ -96,7 +96,7 @@ test("remote datacenter: a timeout does not count against a server that has resp
   assert.equal(servers.isSilent, true, "it was asked again, and did not answer");
 });
 
-test("remote datacenter: a lost ping is ignored if the server answered another call meanwhile", async () => {
+test("remote datacenter: a lost ping does not count against a server that answered another call meanwhile", async () => {
   let lose: (() => void) | null = null;
   const known = [server("s1", true)];
   let nowMs = 0;

@@ -99,7 +99,7 @@ describe("long lists between agents", () => {
     onCall = () => {};
   });
 
-  test("paged RPC: a caller on a released version gets the whole list in one reply", async () => {
+  test("paged RPC: a caller on an older version gets the whole list in one reply", async () => {
     const { value, more, index } = await call({ ...query, pages: undefined });
     assert.equal(more, undefined);
     assert.equal(index, (await call(query)).index);

@@ -91,7 +91,7 @@ describe("forwarded lists", () => {
     }
   });
 
-  test("a list arrives whole if the server behind the gateway runs a released version", async () => {
+  test("a list arrives whole if the server behind the gateway runs an older version", async () => {
     const expected = await read(server!, "catalog/nodes");
     for (released of cluster.serversOf("dc1")) assert.equal(await read(farClient!, "catalog/nodes"), expected);
     released = undefined;

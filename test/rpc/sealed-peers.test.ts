@@ -189,7 +189,7 @@ for (const [name, offMs, passes] of [
   ["more than a minute behind", -61_000, false],
   ["more than a minute ahead", 61_000, false],
 ] as const)
-  test(`an encrypted call from a clock ${name} ${passes ? "passes" : "is refused, showing both times"}`, async () => {
+  test(`an encrypted call from an agent whose clock is ${name} ${passes ? "passes" : "is refused, showing both times"}`, async () => {
     const { a, b } = pair();
     a.offMs = offMs;
     const call = a.peers.call("b", PATH, BODY, TIMEOUT_MS);

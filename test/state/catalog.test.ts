@@ -88,7 +88,7 @@ test("catalog: registering a node clears omitted fields, unless the node update 
   assert.notEqual(log.store.node("new").value, null);
 });
 
-test("a service without an ID uses its name as the ID", () => {
+test("a service registered without an ID uses its name as the ID", () => {
   const log = new Log();
   log.value(register("n", { service: service("web") }));
   log.value(register("n", { service: service("web", { Port: 80 }) }));
@@ -157,7 +157,7 @@ test("a known node ID with a new name renames the node, and drops its services a
   assert.deepEqual(log.store.serviceNodes("web").value, []);
 });
 
-test("catalog: a healthy node's name cannot be taken by another ID", () => {
+test("the catalog refuses to give a healthy node's name to another node ID", () => {
   const reserved = `Node name n is reserved by node ${ID_A} with name n (10.0.0.1)`;
   const log = new Log();
   log.value(register(node("n", { ID: ID_A }), { checks: [check("serfHealth")] }));

@@ -108,7 +108,7 @@ test("KV replication: a full scan returns keys in name order, including deleted 
   assert.deepEqual(parts, ["s/1=s/1 s/2=s/2", "s/3=- s/4=s/4", "s/5=s/5"]);
 });
 
-test("KV replication counts a session's deletion of a key as a local write, but not a lock", () => {
+test("KV replication: a key deleted with its session is a local write, but locking a key is not", () => {
   const log = new Log();
   log.value(register("n"));
   log.value({ type: "session.create", session: session("s", "n", { Behavior: "delete" }) });

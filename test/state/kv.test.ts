@@ -222,7 +222,7 @@ test("a prefix's index comes from the last write or deletion under that prefix",
   assert.deepEqual(indexes(), [6, 6, 2, 4, 1]);
 });
 
-test("the store shares a key's value instead of copying it", () => {
+test("the store keeps a reference to a key's value instead of a copy", () => {
   const log = new Log();
   const value = bytes("x");
   log.value({ type: "kv.set", key: "k", value, flags: 0 });

@@ -51,7 +51,7 @@ test("the store compares plain data deeply", () => {
   for (const [a, b] of other) assert.ok(!sameData(a, b));
 });
 
-test("comparing two records ignores their top-level indexes, but not nested ones", () => {
+test("record comparison ignores top-level indexes, but compares nested indexes", () => {
   assert.ok(sameRecord({ a: 1, CreateIndex: 1, ModifyIndex: 2 }, { a: 1 }));
   assert.ok(!sameRecord({ a: 1, CreateIndex: 1 }, { a: 2, CreateIndex: 1 }));
   assert.ok(!sameRecord({ a: { CreateIndex: 1 } }, { a: { CreateIndex: 2 } }));

@@ -175,7 +175,7 @@ test("at feature level 1, the store's rows, snapshot and metadata are byte-ident
   assert.deepEqual(own, released);
 });
 
-test("a secondary index tracks rows with zero, one or several terms", () => {
+test("a state table's secondary index tracks rows with zero, one or several index keys", () => {
   const table = new (class extends RowTable<string[]> {
     readonly byTerm = this.index((row) => row);
   })();

@@ -73,7 +73,7 @@ const CASES: [Machine, string | RegExp][] = [
 ];
 
 for (const [machine, expected] of CASES)
-  test(`the lookup of AWS credentials gives ${expected}`, async () => {
+  test(`the AWS credentials lookup returns ${expected}`, async () => {
     const found = awsCredentials(mockCloud({ routes, ...machine }), "eu-west-1")();
     if (typeof expected === "string") assert.equal((await found).accessKeyId, expected);
     else await assert.rejects(found, expected);

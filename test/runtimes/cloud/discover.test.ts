@@ -193,7 +193,7 @@ test("auto-join on Kubernetes finds ready pods and their ports from inside the c
   assert.equal((await find("k8s namespace=n kubeconfig=/missing", machine)).token, "pod");
 });
 
-test("auto-join on Kubernetes merges kubeconfig files, and resolves paths relative to each", async () => {
+test("auto-join on Kubernetes merges kubeconfig files, and resolves each file's relative paths", async () => {
   const { token } = await find("k8s", {
     env: { KUBECONFIG: "/missing:/a/config:/b/config" },
     files: {

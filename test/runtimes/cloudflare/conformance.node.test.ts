@@ -42,7 +42,7 @@ before(async () => {
 // Areas run concurrently, because they spend much of their time waiting.
 describe("conformance on a Worker", { concurrency: 2 }, () => {
   for (const area of AREAS) {
-    test(`conformance: ${area} on a Worker matches Consul, except for the listed differences`, async () => {
+    test(`a Worker's ${area} answers match Consul's, except for the listed differences`, async () => {
       const accepted = acceptedDifferences();
       const listed = Object.values(DIFFERENT)
         .flat()

@@ -38,7 +38,7 @@ async function until(path: string, body: string): Promise<Answer> {
   }
 }
 
-test("a replica answers a stale read like the datacenter, and follows its changes", async () => {
+test("a Worker's replica gives the same stale read as the datacenter, and follows later changes", async () => {
   await worker.put("/v1/kv/a", "one");
   const stale = await ask("/v1/kv/a?stale&raw");
   assert.deepEqual([stale.body, stale.region], ["one", "enam"]);

@@ -277,7 +277,7 @@ describe("a replica", () => {
     assert.deepEqual(await waiting, ["two", 0, true]);
   });
 
-  test("a replica resubscribes when the datacenter wakes, and reports staleness until then", async () => {
+  test("a Worker's replica reports staleness until it resubscribes to the woken datacenter", async () => {
     const world = new World();
     const first = world.ask("/v1/kv/a?stale");
     await settled();

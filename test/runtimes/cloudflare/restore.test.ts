@@ -86,7 +86,7 @@ test("Worker: a restore stages rows outside the Raft log while reads see the old
   assert.deepEqual((await again.fetch("GET", "/v1/kv/key/7?raw")).bytes, store.kvSnapshot().get("key/7")?.Value);
 });
 
-test("Worker: a restore also works on table storage that has no staging area, as in released versions", async () => {
+test("Worker: a restore works on older versions' table storage, which has no staging area", async () => {
   const storage = new FakeStorage();
   createTables(storage.sql);
   const own = new SqlTables(storage);

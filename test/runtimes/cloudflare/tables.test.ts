@@ -224,7 +224,7 @@ test("Worker: a large value is stored outside the lookup table, and removed when
   assert.deepEqual(sizes(), [[10, 0]]);
 });
 
-test("Worker: a released version can still read every large value, even after restores", () => {
+test("Worker: an older version can still read every large value, even after restores", () => {
   const storage = fake();
   const large = new Uint8Array(INLINE_BYTES_MAX + 1).fill(7);
   for (const restores of [0, 1, 2]) {

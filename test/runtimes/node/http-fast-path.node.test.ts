@@ -198,7 +198,7 @@ test("HTTP fast path: a client that half-closes still gets its replies", async (
   assert.equal(await client.ended(), true);
 });
 
-test("updating a cached reply's age header always starts from the original reply", () => {
+test("a cached reply with an updated age header is always derived from the original reply", () => {
   const twice = agedReply(agedReply(AGED, 17), 42);
   assert.ok(twice instanceof AgedReply && twice.origin === AGED);
   assert.equal(twice.headers[twice.at], "42");

@@ -62,15 +62,19 @@ for (const runtime of RUNTIMES)
       const output = await cli(tool, "exec", overSocket, "echo ran");
       assert.equal(output.includes("n1: ran"), config.disable_remote_exec === false);
     });
-    await t.test("the data directory has rotated log segments and server metadata", async () => {
+    await t.test("the data directory contains rotated Raft log segments and server metadata", async () => {
       for (const key of "abcd") await fetch(`${agent.base}/v1/kv/${key}`, { method: "PUT", body: key.repeat(400_000) });
       assert.ok(readdirSync(`${agent.dir}/data/raft`).includes("0000000002.log"));
       assert.ok(existsSync(`${agent.dir}/data/server_metadata.json`));
     });
-    await t.test("the connection limit does not apply to servers", { skip: process.platform !== "linux" }, async () => {
-      const port = agent.ports["server"] as number;
-      assert.deepEqual([await admitted(port, "127.0.0.1"), await admitted(port, "127.0.0.2")], [3, 2]);
-    });
+    await t.test(
+      "the connection limit per client does not apply to other servers",
+      { skip: process.platform !== "linux" },
+      async () => {
+        const port = agent.ports["server"] as number;
+        assert.deepEqual([await admitted(port, "127.0.0.1"), await admitted(port, "127.0.0.2")], [3, 2]);
+      },
+    );
     await t.test("a reload enables profiling, even after a failed reload", async () => {
       const get = (name: string) => fetch(`${agent.base}/debug/pprof/${name}`);
       writeFileSync(`${agent.dir}/agent.json`, "{");
@@ -81,7 +85,7 @@ for (const runtime of RUNTIMES)
       assert.ok(gunzipSync(await (await get("heap")).arrayBuffer()).includes("inuse_"));
       assert.ok(gunzipSync(await (await get("profile?seconds=1")).arrayBuffer()).includes("nanoseconds"));
     });
-    await t.test("an agent that leaves removes its Unix socket", async () => {
+    await t.test("an agent removes its Unix socket when it leaves the cluster", async () => {
       await cli(tool, "leave", overSocket);
       await eventually("it is gone", () => !existsSync(`${dir.path}/http`));
     });

@@ -222,7 +222,7 @@ for (const [name, ail, wanted] of ailments) {
   });
 }
 
-test("autopilot's health and state replies give a reason only for a server whose state has diverged", () => {
+test("autopilot reports a reason for bad health only for a server whose state has diverged", () => {
   const group = new Group();
   group.diverged.add("b");
   group.pass(2000);

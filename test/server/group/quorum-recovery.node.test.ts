@@ -135,7 +135,7 @@ for (const seed of [11, 12, 13]) {
   });
 }
 
-test("a quorum recovery is refused if there is a leader or a quorum, or if the plan is outdated", async () => {
+test("a quorum recovery is refused with a live leader, an intact quorum or an outdated plan", async () => {
   await withCluster(3, 21, async (cluster) => {
     const leader = await cluster.untilLeader();
     const others = cluster.nodes.filter((node) => node !== leader) as [Node, Node];

@@ -65,7 +65,7 @@ describe("snapshot upload", () => {
     assert.equal(await marker(), "after");
   });
 
-  test("snapshot restore: a leader on a released version gets the snapshot in one call", async () => {
+  test("snapshot restore: a leader on an older version gets the snapshot in one call", async () => {
     isReleased = true;
     assert.equal((await restore(client!, file)).status, 200);
     assert.equal(await marker(), "before");

@@ -312,7 +312,7 @@ const KEY = "kv watch/a";
 const first = "watch/a@2=MQ==";
 const second = "watch/a@3=Mg==";
 
-test("the simulator accepts a blocking query's answer on a change or at the end of the wait", () => {
+test("the simulator accepts a blocking query that returns on a change or a timeout", () => {
   const { a, sim, reference, watches } = watched();
   const node = sim.nodes[0] as SimNode;
   let asked = watches.begin(sim, KEY, node, "&stale", 2, 1000);

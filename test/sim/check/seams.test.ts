@@ -150,7 +150,7 @@ test("the simulator detects a double vote, a vote for an outdated log and a vote
   assert.throws(() => say({ from: c, to: a, message: vote(2) }), /no vote after a lost disk/);
 });
 
-test("the simulator accepts a delayed vote if the voter has since moved on to a new term or leader", () => {
+test("the simulator accepts a delayed vote from a server that has a newer term or leader", () => {
   for (const late of [{ term: 3 }, { leader: "c" }]) {
     const { a, b, sim, say } = world();
     new Promises().step(sim);

@@ -106,7 +106,7 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
       },
     );
 
-    test("the slow clients' remaining connections can be closed", () => {
+    test("the test's remaining slow clients close their connections", () => {
       for (const { client } of slow) client.close();
     });
   };

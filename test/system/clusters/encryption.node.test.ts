@@ -7,7 +7,7 @@ import { GroupProcesses } from "./group.ts";
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 
 test(
-  "encryption: servers on Node, Bun and Deno form a group with one key, and survive a restart",
+  "servers on Node, Bun and Deno form an encrypted cluster that survives a restart",
   { timeout: 120_000 },
   async () => {
     const group = await GroupProcesses.start(["node", "bun", "deno"], { words: [`-encrypt=${KEY}`] });

@@ -8,7 +8,7 @@ import { MemoryBlobs } from "../../../../src/host/memory-store.ts";
 import { testConfig } from "../../../support/agent.ts";
 import { temporaryDir } from "../../../support/eventually.ts";
 
-test("a node ID is derived from the machine only on request, and a stored ID is kept", async (t) => {
+test("an agent derives its node ID from the host only if configured, and keeps a stored ID", async (t) => {
   const { path, remove } = temporaryDir();
   t.after(remove);
   writeFileSync(`${path}/id`, `${"ab".repeat(16)}\n`);

@@ -80,7 +80,7 @@ for (const runtime of RUNTIMES)
     session.destroy();
   });
 
-test("a reload cannot turn TLS on", async (t) => {
+test("a reload cannot enable TLS on an agent that started without it", async (t) => {
   const { path: dir, remove } = temporaryDir();
   const agent = await ConfiguredAgent.create(dir, "plain", "node");
   t.after(() => agent.signal("SIGKILL").then(remove));
