@@ -52,7 +52,7 @@ const NEEDS: [rules: string, line: string, body?: TestBody][] = [
   ["node:hush:write node:HUSH:write", "PUT catalog/deregister", { Node: "HUSH" }],
 ];
 
-filledTest("each API request needs exactly the ACL rules that are listed for it", async (dc) => {
+filledTest("each API request needs exactly its expected ACL permissions", async (dc) => {
   await dc.must("PUT config", { Kind: "proxy-defaults", Config: { protocol: "http" } });
   for (const [all, line, body] of NEEDS) {
     const ask = async (rules: string): Promise<TestReply> =>
@@ -64,7 +64,7 @@ filledTest("each API request needs exactly the ACL rules that are listed for it"
   }
 });
 
-filledTest("CVE-2019-12291: deleting a tree obeys the rules below its prefix", async (dc) => {
+filledTest("CVE-2019-12291: a recursive KV delete obeys the ACL rules of keys under the prefix", async (dc) => {
   const token = await dc.token("key_prefix::write key:a/hush:deny");
   assert.equal((await dc.ask(token, "DELETE kv/a?recurse")).status, 403);
   assert.equal((await dc.ask(token, "PUT txn", [{ KV: { Verb: "delete-tree", Key: "a" } }])).status, 409);
@@ -81,17 +81,20 @@ filledTest("CVE-2020-7955: the agent's health routes need access to the service"
       assert.equal((await dc.ask(await dc.token(rules), `GET agent/health/service/${by}/hush`)).status, status);
 });
 
-filledTest("CVE-2022-3920: the web UI's lists and counts cover only visible instances", async (dc) => {
-  const token = await dc.token("node:n1:read service:hush:read service:hush-gw:read");
-  for (const path of ["services", "gateway-services-nodes/hush-gw"]) {
-    const [{ Nodes, InstanceCount, Tags }, ...others] = (await dc.ask(token, `GET internal/ui/${path}`)).json();
-    assert.deepEqual([Nodes, InstanceCount, Tags, others], [["n1"], 1, null, []]);
-  }
-  assert.equal((await dc.ask(token, "GET internal/ui/nodes")).json().length, 1);
-  const line = "GET internal/ui/service-topology/hush?kind=";
-  assert.equal((await dc.must(line)).json().Upstreams[0].Intention.Allowed, false);
-  assert.match(compact(await dc.ask(token, line)), /"Upstreams":\[\].*"FilteredByACLs":true/);
-});
+filledTest(
+  "CVE-2022-3920: the web UI's lists and counts include only instances that the token may read",
+  async (dc) => {
+    const token = await dc.token("node:n1:read service:hush:read service:hush-gw:read");
+    for (const path of ["services", "gateway-services-nodes/hush-gw"]) {
+      const [{ Nodes, InstanceCount, Tags }, ...others] = (await dc.ask(token, `GET internal/ui/${path}`)).json();
+      assert.deepEqual([Nodes, InstanceCount, Tags, others], [["n1"], 1, null, []]);
+    }
+    assert.equal((await dc.ask(token, "GET internal/ui/nodes")).json().length, 1);
+    const line = "GET internal/ui/service-topology/hush?kind=";
+    assert.equal((await dc.must(line)).json().Upstreams[0].Intention.Allowed, false);
+    assert.match(compact(await dc.ask(token, line)), /"Upstreams":\[\].*"FilteredByACLs":true/);
+  },
+);
 
 filledTest("CVE-2021-38698: a transaction cannot register a service, or a proxy for it, without access", async (dc) => {
   const token = await dc.token("node:hush:write service:p:write");
@@ -104,7 +107,7 @@ filledTest("CVE-2021-38698: a transaction cannot register a service, or a proxy 
   }
 });
 
-filledTest("a reply does not reveal whether an object that ACLs hide exists", async (dc) => {
+filledTest("a reply does not reveal whether an ACL-protected object exists", async (dc) => {
   for (const [rules, paths] of [
     [
       "service_prefix::read",
@@ -166,7 +169,7 @@ filledTest("two tokens never get each other's cached replies", async (dc) => {
     }
 });
 
-filledTest("a prepared query uses its stored token until that token is deleted, and never reveals it", async (dc) => {
+filledTest("a prepared query uses its stored token without revealing it, until the token is deleted", async (dc) => {
   const Token = await dc.token('acl = "write"\nnode:n1:read service:hush:read');
   const query = { Name: "q", Token, Service: { Service: "hush" } };
   assert.match((await dc.ask(ROOT, "POST query", { ...query, Token: "<hidden>" })).text, /Bad Token/);
@@ -185,22 +188,19 @@ filledTest("a prepared query uses its stored token until that token is deleted, 
   );
 });
 
-filledTest(
-  "a call between agents is refused if a name is not a string, or if it renews a session off the leader",
-  async (dc) => {
-    await dc.must("GET kv/hush");
-    await assert.rejects(
-      dc.call({ name: "kv.get", args: ["hush"], token: await dc.token("key_prefix::read key:hush:deny") }),
-      /malformed/,
-    );
-    await assert.rejects(dc.call({ name: "session.renew", args: dc.ids["session"], token: ROOT, local: true }), {
-      code: "not-leader",
-    });
-  },
-);
+filledTest("an RPC is refused if it has a non-string name or renews a session on a non-leader", async (dc) => {
+  await dc.must("GET kv/hush");
+  await assert.rejects(
+    dc.call({ name: "kv.get", args: ["hush"], token: await dc.token("key_prefix::read key:hush:deny") }),
+    /malformed/,
+  );
+  await assert.rejects(dc.call({ name: "session.renew", args: dc.ids["session"], token: ROOT, local: true }), {
+    code: "not-leader",
+  });
+});
 
 filledTest(
-  "the service list wakes its watcher when a hidden service gets an instance on a node that the token may read",
+  "a blocking query on the service list wakes when a service first becomes visible to the token",
   async (dc) => {
     const token = await dc.token("node:new:read service:hush:read");
     const before = await dc.ask(token, "GET catalog/services");

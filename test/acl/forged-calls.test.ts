@@ -12,7 +12,7 @@ import { hex } from "../../src/util/bytes.ts";
 import { aclOn, withServer } from "../agent/acl/fixture.ts";
 import { FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
-test("forged RPC: a cursor cannot leave the prefix that was authorized", () =>
+test("forged RPC: a pagination cursor cannot read outside the authorized prefix", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("key_prefix:z/:read");
     await dc.must("PUT kv/z/own", "1");
@@ -39,13 +39,13 @@ test("forged RPC: an argument of the wrong type does not poison other callers' a
     }
   }));
 
-test("forged RPC: a transaction has the same limit as over HTTP", () =>
+test("forged RPC: a transaction has the same operation limit as an HTTP transaction", () =>
   FilledDatacenter.use(async (dc) => {
     const args = Array.from({ length: 129 }, () => ({ kind: "kv", verb: "get-tree", key: "" }));
     for (const name of ["txn.read", "txn.apply"]) await assert.rejects(dc.call({ name, args }), /too many operations/);
   }));
 
-test("forged RPC: another caller's call id does not fetch its result", () =>
+test("forged RPC: reusing another caller's call ID does not return that caller's result", () =>
   FilledDatacenter.use(async (dc) => {
     const { AccessorID } = (await dc.must("GET acl/token/self")).json();
     const call = { id: ["1".repeat(24), 1], name: "acl.token-clone", args: { id: AccessorID, description: "" } };
@@ -61,7 +61,7 @@ test("forged RPC: a malformed config entry is not stored", () =>
     await assert.rejects(dc.call({ name: "config-entry.set", args: { entry, cas: null }, token }), /ExternalSNI/);
   }));
 
-test("forged RPC: replaying the IDs of an ACL bootstrap call does not return its token", () =>
+test("forged RPC: replaying an ACL bootstrap call's IDs does not return the bootstrap token", () =>
   withServer(
     async (agent) => {
       const dc = new FilledDatacenter(agent);
@@ -77,7 +77,7 @@ test("forged RPC: replaying the IDs of an ACL bootstrap call does not return its
     { config: { acl: aclOn({}, { initialManagement: "" }) } },
   ));
 
-test("forged RPC: another spelling of a node does not reveal its coordinates", () =>
+test("forged RPC: changing the case of a node name does not reveal a hidden node's coordinates", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("node_prefix::read node:hush:deny");
     assert.equal((await dc.ask(token, "GET coordinate/node/HUSH")).status, 403);
@@ -89,7 +89,7 @@ test("forged RPC: long names count against the capacity of the read cache", () =
   assert.equal(first?.fresh, false);
 });
 
-test("forged RPC: the call IDs that client agents see do not reveal the IDs of a server's writes", () =>
+test("forged RPC: client agents cannot derive a server's write IDs from its call IDs", () =>
   withServer(async ({ agent: { config, platform, timers, log } }) => {
     const { client, memberClient } = new PeerNetwork({
       config,

@@ -68,7 +68,7 @@ for (const [seed, capacity] of [
   [1, 4],
   [2, 4096],
 ] as const) {
-  test(`ACL tokens that share policies get the same decisions as from a naive model (cache of ${capacity})`, () => {
+  test(`ACL decisions for tokens that share policies match a naive model (cache of ${capacity})`, () => {
     const random = new Random(seed);
     const pick = <T>(items: readonly T[]): T => items[random.below(items.length)]!;
     const some = <T>(most: number, make: () => T): T[] => Array.from({ length: random.below(most + 1) }, make);

@@ -227,7 +227,7 @@ async function callFaults(dc: FilledDatacenter, token: string, known: Map<string
   return [...new Set(faults)];
 }
 
-test("a token without rights gets a refusal or a filtered answer from every route, and changes nothing", () =>
+test("no route lets a token without permissions read protected data or change anything", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
@@ -251,7 +251,7 @@ test("a token without rights gets a refusal or a filtered answer from every rout
     assert.deepEqual(await state(), before);
   }));
 
-test("DNS shows nothing to a token without rights, even after it answered the same for another token", () =>
+test("DNS returns nothing to a token without permissions, even after answering another token's identical question", () =>
   FilledDatacenter.use(async (dc) => {
     const token = await dc.token("");
     for (const question of [

@@ -35,7 +35,7 @@ const ACCEPTED: [string, string][] = [
   ['key "a" { policy = "deny" } key = { b { policy = "read" } } x = 1 x { }', "key=a deny, key=b read"],
 ];
 
-test("the ACL policy parser accepts both syntaxes and Consul's oddities", () => {
+test("the ACL policy parser accepts HCL, JSON and Consul's syntax quirks", () => {
   for (const [source, rules] of ACCEPTED) assert.equal(summary(source), rules, source);
 });
 
@@ -60,7 +60,7 @@ test("the ACL policy parser refuses invalid rules and says why", () => {
   for (const [source, message] of cases) assert.throws(() => parsePolicy(source), { code: "refused", message }, source);
 });
 
-test("a duplicate HCL argument is refused in a new policy, but the last one wins in a stored policy", () => {
+test("a duplicate HCL argument is refused in a new policy but tolerated in a stored policy", () => {
   const cases: [string, string][] = [
     ['operator = "write"\noperator = "read"', "operator* read"],
     ['key "a" { policy = "deny" Policy = "write" policy = "read" }', "key=a read"],
@@ -73,7 +73,7 @@ test("a duplicate HCL argument is refused in a new policy, but the last one wins
   for (const [source] of ACCEPTED) parsePolicy(source, { isNew: true });
 });
 
-test("a corrupted ACL policy is parsed or refused, and never causes another error", () => {
+test("parsing a corrupted ACL policy never throws an unexpected error", () => {
   const random = new Random(1);
   const pieces = [...'{}[]",:=\\#\n\0\ud800', "", "/*", "<<E\n", "${", "null", "1e999", "key", "[".repeat(99)];
   const outcomes = { parsed: 0, refused: 0 };

@@ -7,7 +7,7 @@ import { Cluster } from "../server/cluster.ts";
 import { type TestBody, testConfig, type TestReply } from "../support/agent.ts";
 import { NODE, ROOT, rulesOf } from "./filled-datacenter.ts";
 
-test("a prepared query uses its token only for its failover, and a remote session needs only session:write", async () => {
+test("a prepared query's token applies only to its failover, and a remote session needs only session:write", async () => {
   const tokens = { initial_management: ROOT, agent: ROOT, replication: ROOT };
   const { acl } = testConfig({ settings: { acl: { enabled: true, default_policy: "deny", tokens } } });
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { seed: 5, config: { acl, primaryDatacenter: "dc1" } });

@@ -46,7 +46,7 @@ test("a templated policy with an invalid name produces no rules", () => {
   assert.throws(() => previewTemplate("none", undefined), /"none" does not exist/);
 });
 
-test("the API gateway's policy template accepts unusual names, but none that could inject a rule", () => {
+test("the API gateway's policy template accepts unusual names unless they could inject a rule", () => {
   assert.match(renderTemplate("builtin/api-gateway", "Edge.1 é"), /^service "Edge.1 é" \{$/m);
   for (const name of ["", "*", 'x" { policy = "write" } service "y', "x\\", "$`", "${x}", "x\ny"])
     assert.equal(renderTemplate("builtin/api-gateway", name), "", name);

@@ -13,13 +13,13 @@ const LIST: Need = { resource: "key", name: "a", access: "list" };
 const READ_A = 'key "a" { policy = "read" }';
 const DENY_A = 'key "a" { policy = "deny" }';
 
-test("CVE-2019-12291: a rule below a prefix protects its key from a tree delete", () => {
+test("CVE-2019-12291: an ACL rule on a key protects the key from a recursive delete", () => {
   const rules = new RuleCache().compile(['key_prefix "" { policy = "write" } key "a/b" { policy = "deny" }'], DENY);
   assert.equal(rules.meets({ ...toWrite("key", "a"), scope: "prefix" }), false);
   assert.equal(rules.meets({ ...toWrite("key", "a/c"), scope: "prefix" }), true);
 });
 
-test("listing keys needs the list right only with enable_key_list_policy", () => {
+test("listing keys needs the list permission only when enable_key_list_policy is set", () => {
   const cache = new RuleCache();
   assert.equal(cache.compile([], DENY).meets(LIST), true);
   assert.equal(cache.compile([], DENY).allows("key", "a", "list"), false);
@@ -46,7 +46,7 @@ test("the built-in rule sets for agent recovery, allow-all and deny-all grant th
   assert.ok(!needs.some((need) => DENY_ALL.meets(need)));
 });
 
-test("equal ACL rules share one cached rule set, which keeps its fingerprint after an eviction", () => {
+test("identical ACL rules share a cached rule set, whose fingerprint survives eviction", () => {
   const cache = new RuleCache(8);
   const first = cache.compile([READ_A, DENY_A], DENY);
   assert.equal(cache.compile([DENY_A, READ_A], DENY), first);
@@ -79,7 +79,7 @@ test("a token's rules come only from linked policies and identities that apply t
   assert.deepEqual(names("dc2"), ["reads", "builtin/dns", "n1"]);
 });
 
-test("an ACL explanation names the rule that decided and its source, or the setting that decided", () => {
+test("an ACL explanation names the deciding rule and its source, or the deciding setting", () => {
   const cases: [Need, boolean, string][] = [
     [toRead("key", "a"), false, `${DENY_A} in policy "denies" of role "ops"`],
     [

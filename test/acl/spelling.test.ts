@@ -20,7 +20,7 @@ function level(texts: string[], resource: Resource, defaultPolicy: "allow" | "de
   return first!;
 }
 
-test('an ACL rule such as operator = "Write", with a capital letter, grants nothing but still restricts', () => {
+test('a capitalized ACL rule such as operator = "Write" grants nothing but still restricts', () => {
   for (const resource of RESOURCES.filter((each) => !hasNames(each))) {
     for (const rule of [(word: string) => `${resource} = "${word}"`, (word: string) => `{"${resource}": "${word}"}`]) {
       for (const word of ["Read", "READ", "Write", "wRITE"]) assert.equal(level([rule(word)], resource), "none");
@@ -36,7 +36,7 @@ test('an ACL rule such as operator = "Write", with a capital letter, grants noth
   assert.equal(level(['mesh = "Read" operator = "Read"'], "mesh"), "none");
 });
 
-test('a named ACL rule with a capitalized level such as "Write" works alone, but never widens another rule', () => {
+test('a named ACL rule with a capitalized level ("Write") works alone but never widens another rule', () => {
   for (const resource of RESOURCES.filter((each) => hasNames(each) && each !== "intention")) {
     for (const kind of [resource, `${resource}_prefix`]) {
       const hcl = (word: string) => `${kind} "a" { policy = "${word}" }`;
@@ -54,7 +54,7 @@ test('a named ACL rule with a capitalized level such as "Write" works alone, but
   assert.equal(level([service("deny", "Write"), service("read")], "intention"), "none");
 });
 
-test("an ACL policy with unusual Unicode or nested lists keeps its restrictions, or is refused", () => {
+test("unusual Unicode or nested lists never weaken an ACL policy's restrictions", () => {
   assert.equal(level(['\u017fervice "a" { policy = "deny" }'], "service", "allow"), "none");
   assert.equal(level(['service "a" { policy = "read" intention\u017f = "deny" }'], "intention"), "none");
   assert.throws(() => parsePolicy('{"x": [[1]], "acl": "write"}'), /inside another list/);

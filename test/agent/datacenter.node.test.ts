@@ -56,7 +56,7 @@ async function memberLists(cluster: Cluster): Promise<Map<string, string>> {
   return lists;
 }
 
-test("every agent of a datacenter lists the same members, and the catalog has them all", async () => {
+test("all agents of a datacenter list the same members as the catalog", async () => {
   await withDatacenter(2, 31, async (cluster) => {
     for (const list of (await memberLists(cluster)).values()) assert.equal(list, "c4:1,c5:1,s1:1,s2:1,s3:1");
     const consul = (await json(cluster, cluster.nodes[4] as Node, "/v1/catalog/service/consul")) as { Node: string }[];
@@ -125,7 +125,7 @@ test("a client agent's blocking query wakes, and survives the death of its serve
   });
 });
 
-test("a dead agent shows as failed in gossip and as critical in the catalog until it returns", async () => {
+test("a dead agent is failed in gossip and critical in the catalog until it restarts", async () => {
   await withDatacenter(2, 34, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     await client.crash();
@@ -178,7 +178,7 @@ test("leave and force-leave remove a node and its services from the catalog", as
   });
 });
 
-test("a failed member that the pool reaps is removed from the catalog", async () => {
+test("reaping a failed member removes its node from the catalog", async () => {
   const cluster = await Cluster.startByJoin(3, { seed: 42, reconnectTimeoutMs: 20_000 });
   try {
     const client = await cluster.join("client");
@@ -213,7 +213,7 @@ test("client agents find the servers within seconds after a long partition heals
   });
 });
 
-test("a leaf agent is a full member, survives the death of its anchor, and is marked as failed if it dies", async () => {
+test("a leaf agent is a full member whose liveness is tracked even after its anchor dies", async () => {
   await withDatacenter(1, 40, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const leaf = await cluster.join("leaf");
@@ -249,7 +249,7 @@ test("a leaf agent is a full member, survives the death of its anchor, and is ma
   });
 });
 
-test("an event fired at one agent is listed at all of them, once", async () => {
+test("a user event fired at one agent is listed exactly once on every agent", async () => {
   await withDatacenter(1, 36, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     const fired = await cluster.run(client.fetch("PUT", "/v1/event/fire/deploy", "v1"));
@@ -266,7 +266,7 @@ test("an event fired at one agent is listed at all of them, once", async () => {
   });
 });
 
-test("a restarting agent gets an event for a service that it has not loaded yet", async () => {
+test("a restarting agent receives a service-filtered event that arrives before its services have loaded", async () => {
   const cluster = await Cluster.start(1, { seed: 45, config: { dataDir: "/data" } });
   try {
     const client = await cluster.join("client");
@@ -350,7 +350,7 @@ test("an abandoned snapshot download leaves nothing on the server", async () => 
   });
 });
 
-test("a client agent reports that it has no server, and recovers when one returns", async () => {
+test("a client agent reports that no server is reachable, and recovers when a server returns", async () => {
   await withDatacenter(1, 38, async (cluster, [client]) => {
     assert.ok(client !== undefined);
     for (const server of cluster.servers) await server.crash();

@@ -96,7 +96,7 @@ test("agent cache: with all servers down, ?cached returns the last answer and it
   });
 });
 
-test("agent cache: answers follow changes before and after an outage, and wake blocking queries", async () => {
+test("agent cache: cached answers update and wake blocking queries, before and after an outage", async () => {
   await withClient(52, {}, async (cluster, client) => {
     const ports = async (path = "/v1/health/service/web?cached"): Promise<[string, number[]]> => {
       const reply = await cluster.run(client.fetch("GET", path));
@@ -126,7 +126,7 @@ test("agent cache: answers follow changes before and after an outage, and wake b
   });
 });
 
-test("agent cache: DNS keeps answering without servers only with dns_config.use_cache", async () => {
+test("agent cache: DNS answers during a server outage only if dns_config.use_cache is set", async () => {
   for (const [dns, rcode] of [
     [{ useCache: true }, "NOERROR"],
     [{ useCache: true, cacheMaxAgeMs: 1000 }, "NOERROR"],

@@ -49,7 +49,7 @@ test("request_limits refuses forwarded writes without applying them", async (t) 
   }
 });
 
-test("request_limits does not keep a client agent from resolving tokens", async (t) => {
+test("request_limits does not block a client agent's token resolution", async (t) => {
   const { client, leader, send } = await datacenter(t, 1, { acl: aclOn({ downPolicy: "deny" }) });
   const { secret } = await newToken({ fetch: (...request) => send(leader, ...request) }, READ_AGENT);
   reload(leader, enforcing({ read_rate: 0 }));

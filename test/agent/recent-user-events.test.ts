@@ -28,7 +28,7 @@ test("a user event survives encoding and decoding, and gets the gossip pool's La
   assert.deepEqual(decodeEvent(encodeEvent({ ...event, Payload: null }), 7), { ...event, Payload: null, LTime: 7 });
 });
 
-test("malformed user events and those of another version are rejected", () => {
+test("user events that are malformed or have another version are rejected", () => {
   const rows: [string, unknown][] = [
     ["a number", 7],
     ["null", null],

@@ -27,11 +27,18 @@ const rows: [
 ][] = [
   ["no checks", "web", [], true, "passing", "No checks found."],
   ["no service", "web", [], false, "critical", "Service web could not be found on node n2"],
-  ["no service, node fine", "web", ["m@:passing"], false, "critical", "Service web could not be found on node n2"],
-  ["its check passes", "web", ["a@web:passing"], false, "passing", allPassing],
-  ["node's check passes", "web", ["m@:passing"], true, "passing", allPassing],
   [
-    "its check warns",
+    "the service is missing and the node is healthy",
+    "web",
+    ["m@:passing"],
+    false,
+    "critical",
+    "Service web could not be found on node n2",
+  ],
+  ["the service's check passes", "web", ["a@web:passing"], false, "passing", allPassing],
+  ["the node's check passes", "web", ["m@:passing"], true, "passing", allPassing],
+  [
+    "the service's check warns",
     "web",
     ["a@web:warning", "b@web:passing"],
     true,
@@ -63,14 +70,14 @@ const rows: [
     'Aliased check "m check" failing: said',
   ],
   ["another service is critical", "web", ["a@web:passing", "o@db:critical"], true, "passing", allPassing],
-  ["only another service", "web", ["o@db:critical"], true, "passing", "No checks found."],
+  ["only another service has checks", "web", ["o@db:critical"], true, "passing", "No checks found."],
   ["a node's alias ignores its services", "", ["a@web:critical", "m@:passing"], false, "passing", allPassing],
   ["a node without checks", "", [], false, "passing", "No checks found."],
   ["the alias ignores itself", "", ["me@:critical", "m@:passing"], false, "passing", allPassing],
 ];
 
 for (const [situation, serviceId, checks, exists, status, output] of rows) {
-  test(`an alias check is ${status} in this case: ${situation}`, () => {
+  test(`an alias check is ${status} (${situation})`, () => {
     const outcome = aliasOutcome("me", { node: "n2", serviceId }, checks.map(checkOf), exists);
     assert.deepEqual(outcome, { status, output });
   });

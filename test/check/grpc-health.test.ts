@@ -20,7 +20,7 @@ const answers: [string, Record<string, string>, number[], string, string][] = [
   ["a web server", { ":status": "404" }, [60], "critical", "no gRPC server: HTTP status 404"],
 ];
 for (const [what, headers, body, status, said] of answers)
-  test(`a gRPC health response gives the right check result in this case: ${what}`, () => {
+  test(`a gRPC health response maps to the right check result (${what})`, () => {
     const output = `gRPC check a:1: ${said}`;
     assert.deepEqual(healthOutcome("a:1", headers, Uint8Array.from(body)), { status, output });
   });

@@ -31,7 +31,7 @@ test("an expired TTL check's message includes its last output, if there was one"
   assert.equal(expiredOutput("all good"), "TTL expired (last output before timeout follows): all good");
 });
 
-test("a check's captured output states its full size when it is truncated", () => {
+test("truncated check output states its original size", () => {
   assert.equal(capturedOutput(utf8("all"), 3), "all");
   assert.equal(capturedOutput(utf8("tail"), 10), "Captured 4 of 10 bytes\n...\ntail");
 });
@@ -99,5 +99,6 @@ const addresses: [string, ReturnType<typeof splitAddress>][] = [
   ["a:-1", 'invalid port "-1"'],
 ];
 for (const [address, parts] of addresses) {
-  test(`the check address ${address} is split as expected`, () => assert.deepEqual(splitAddress(address), parts));
+  test(`the check address ${address} is split into host and port`, () =>
+    assert.deepEqual(splitAddress(address), parts));
 }

@@ -63,7 +63,7 @@ test("a check's statuses from several regions combine into one status", () => {
   }
 });
 
-test("one region's output is shown as it is, and several outputs are labelled by region", () => {
+test("check output is labelled by region only when there are several regions", () => {
   assert.equal(verdict(reports("p"))?.output, "p");
   assert.equal(verdict(reports("pc-"))?.output, "r0: passing: p\nr1: critical: c\nr2: no result yet");
   assert.equal(verdict(reports("Pc"))?.output, "r0: passing (no recent report, not counted): P\nr1: critical: c");

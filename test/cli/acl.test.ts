@@ -60,7 +60,7 @@ function cli(line: string, prepare?: (io: FakeIo) => void): Promise<Ran> {
   );
 }
 
-test("ACL commands turn flags into request fields, and an update keeps the other fields", async () => {
+test("ACL commands map flags to request fields, and updates keep unspecified fields", async () => {
   const added = { Name: "new" };
   const rows: [line: string, fields: object][] = [
     ["bootstrap secret", { BootstrapSecret: "s3" }],
@@ -130,7 +130,7 @@ test("an expanded token shows the rules of its policies, identities and roles", 
   assert.match(out, /\n\t{3}acl = "read".*service "web".*query_prefix.*Role Name: old.*\n\t{5}acl = "read"/s);
 });
 
-test("`acl explain` prints each decision, and exits with 2 if one is a denial", async () => {
+test("`acl explain` prints each decision, and exits with 2 if any is a denial", async () => {
   const needs = [
     { Resource: "key", Segment: "a:b", Access: "read" },
     { Resource: "acl", Segment: "", Access: "write" },
@@ -150,7 +150,7 @@ test("`acl explain` prints each decision, and exits with 2 if one is a denial", 
   assert.deepEqual([one.code, JSON.parse(one.out)], [0, [allowed]]);
 });
 
-test("`login` writes the secret to a private file, and logs out if it cannot", async () => {
+test("`login` writes the secret to a private file, and logs out if the write fails", async () => {
   const line = "login -token old -method m -bearer-token-file secret -token-sink-file sink -meta a=b";
   const { code, out, io } = await cli(line);
   assert.deepEqual([code, out, text(io.files.get("sink")!), io.modes.get("sink")], [0, "", "s", 0o600]);

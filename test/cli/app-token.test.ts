@@ -14,7 +14,7 @@ async function createApp({ running }, ...words) {
 const asking = (agent, secret) => async (method, path, body) =>
   (await agent.fetch(method, `/v1/${path}`, body, as(secret))).status;
 
-test("an app's token can discover, register, write and lock, and nothing more", () =>
+test("an app token grants only discovery, registration, KV writes and locks", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "catalog/register", { Node: "n", Address: "10.0.0.1", Service: { Service: "api" } });
     await manage(agent, "PUT", "kv/flags/on", "1");
@@ -35,7 +35,7 @@ test("an app token made with -no-locks has no rights to sessions", () =>
     assert.equal(await asking(agent, secret)("PUT", "session/create", {}), 403);
   }));
 
-test("a second token for an app reuses its policy, and is refused if it asks for different rules", () =>
+test("a second token for an app reuses the app's policy, and must request the same rules", () =>
   withServer(async (agent) => {
     const [first, second] = [await createApp(agent, "shop"), await createApp(agent, "shop")];
     assert.deepEqual([first.code, second.code], [0, 0]);

@@ -179,7 +179,7 @@ Value
     answer: { "PUT /v1/kv/a": "true" },
     asked: ["PUT /v1/kv/a line\n"],
   },
-  "kv put from a file that is not there": {
+  "kv put from a missing file": {
     line: "kv put a @v.txt",
     code: 1,
     err: /Failed to read file: open v.txt: no such file/,
@@ -197,7 +197,7 @@ Value
     code: 1,
     err: "Error! Did not write to a: CAS failed\n",
   },
-  "kv put -cas of a key that is there": {
+  "kv put -cas of an existing key": {
     line: "kv put -cas a b",
     answer: { "PUT /v1/kv/a?cas=0": "false" },
     code: 1,
@@ -259,7 +259,7 @@ Value
     out: "Imported: under/a/\nImported: under/b\n",
     asked: ["PUT /v1/kv/under/a/?flags=18446744073709551615 hi", "PUT /v1/kv/under/b?flags=0"],
   },
-  "kv import of what the API lists": {
+  "kv import of the API's key listing": {
     line: "kv import -",
     prepare: input(
       '[{"LockIndex":0,"Key":"a","Flags":18446744073709551615,"Value":"aGk=","CreateIndex":5,"ModifyIndex":5},{"Key":"b/","Value":null}]',
@@ -540,7 +540,7 @@ n1    8a1c9f3e-1  127.0.0.1  dc1  lan=127.0.0.1    a=1, b=2
     out: "Registered service: web\n",
     asked: ['PUT /v1/agent/service/register {"name":"web","id":"web-1","port":80,"check":{"ttl":"30s"}}'],
   },
-  "services register of several": {
+  "services register of several services": {
     line: "services register two.json",
     prepare: file("two.json", '{"services":[{"name":"db","id":"db-1"},{"name":"db","id":"db-2"}]}'),
     answer: { "PUT /v1/agent/service/register": {} },
@@ -668,7 +668,7 @@ n1    8a1c9f3e-1  127.0.0.1  dc1  lan=127.0.0.1    a=1, b=2
     },
     out: "Node:\n  Name:   n1\n  Reason: testing\n\nService:\n  ID:     web-1\n  Reason: moving\n\n",
   },
-  "maint with both": { line: "maint -enable -disable", code: 1, err: /Only one of/, asked: [] },
+  "maint with both -enable and -disable": { line: "maint -enable -disable", code: 1, err: /Only one of/, asked: [] },
   "maint -reason alone": { line: "maint -reason=x", code: 1, err: /Reason may only/, asked: [] },
   "maint -service alone": { line: "maint -service=x", code: 1, err: /Service requires/, asked: [] },
   "maint of an unknown service": {
@@ -1022,7 +1022,7 @@ Servers:
 };
 
 for (const [name, row] of Object.entries(rows))
-  test(`the command ${name} sends the right requests and prints the right output`, async () => {
+  test(`the command "${name}" sends the right requests and prints the right output`, async () => {
     const { code, out, err, io } = await run(row.line, row.answer, row.prepare);
     assert.equal(code, row.code ?? 0, err);
     if (row.out !== undefined) assert.equal(out, row.out);

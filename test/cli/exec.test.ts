@@ -37,7 +37,7 @@ async function fired({ io, events }: { io: FakeIo; events: string[] }): Promise<
   await until(() => events.length === 1);
 }
 
-test("`exec` uploads its job under a session, announces it by an event, and ends if no node responds", async () => {
+test("`exec` uploads its job and fires an event, then exits if no node responds", async () => {
   const run = start(["-node=^n", "echo", "hi"]);
   const { io, store, done, events } = run;
   await until(() => store.entries.has(`${dir}job`));

@@ -74,7 +74,7 @@ test("the CLI requires the agent's certificate to have a trusted CA and the righ
 test("the CLI refuses an agent's expired certificate", () =>
   withServer("expired", {}, (env) => expect(env, [["", {}, /x509: .*certificate has expired/]])));
 
-test("the CLI checks its client certificate and presents it to the agent", () =>
+test("the CLI validates its client certificate and presents it to the agent", () =>
   withServer("dc1", MUTUAL, (env) =>
     expect(env, [
       [`-client-cert=${CERT} -client-key=${KEY}`, {}],

@@ -49,7 +49,7 @@ async function run(line: string, pieces: (Uint8Array | Error)[]) {
   return { code, out: io.out, err: io.err, outBeforeEnd };
 }
 
-test("kv export: the output is the same wherever the answer is split", async () => {
+test("`kv export` prints the same output however the response is chunked", async () => {
   for (let at = 0; at < ANSWER.length; at++) {
     const { code, out } = await run("kv export", [ANSWER.slice(0, at), ANSWER.slice(at)]);
     assert.deepEqual([code, out], [0, EXPORT], `at ${at}`);
@@ -57,7 +57,7 @@ test("kv export: the output is the same wherever the answer is split", async () 
   assert.equal((await run("kv export", [utf8("[]")])).out, "[]\n");
 });
 
-test("kv export and kv get -recurse: keys are printed before the answer has ended", async () => {
+test("`kv export` and `kv get -recurse` print keys before the response is complete", async () => {
   const bytes = () => Array.from(ANSWER, (byte) => Uint8Array.of(byte));
   assert.match((await run("kv export", bytes())).outBeforeEnd, /é/);
   const { out, outBeforeEnd } = await run("kv get -recurse", bytes());
@@ -65,7 +65,7 @@ test("kv export and kv get -recurse: keys are printed before the answer has ende
   assert.match(outBeforeEnd, /é/);
 });
 
-test("kv export: an answer that is cut off is an error, and the output is not valid JSON", async () => {
+test("`kv export` fails on a truncated response, and leaves its output as invalid JSON", async () => {
   for (let at = 0; at < ANSWER.length; at++)
     for (const ending of [[], [new TypeError("terminated")]]) {
       const { code, out, err } = await run("kv export", [ANSWER.slice(0, at), ...ending]);

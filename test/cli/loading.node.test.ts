@@ -19,7 +19,7 @@ const PROGRAM = `
   process.on("exit", () => process.stderr.write(JSON.stringify([files, process.moduleLoadList])));
   await (await import("./runtimes/main.ts")).main(process.argv.slice(1));`;
 
-test("kv get loads neither the agent, nor other commands, nor TLS, nor Node's fetch", async (t) => {
+test("`kv get` does not load the agent, other commands, TLS or Node's fetch", async (t) => {
   const server = createServer((_, reply) => void reply.end('[{"Key":"key","Value":"dmFsdWU="}]'));
   after(() => server.close());
   const { port } = await listen(server, { address: "127.0.0.1", port: 0 });

@@ -28,7 +28,7 @@ function start(
 }
 const ok: ChildExit = { code: 0, signal: null };
 
-test("`lock` runs its command in a shell while it holds the lock, and cleans up afterwards", async () => {
+test("`lock` holds the lock while its command runs in a shell, then cleans up", async () => {
   const { io, store, done } = start(["jobs/a", "echo", "held now"], { env: { SHELL: "/bin/dash", HOME: "/h" } });
   await until(() => io.children.length === 1);
   const [child] = io.children;
@@ -74,7 +74,7 @@ test("`lock` reports a command that cannot be started, and releases the lock", a
   assert.deepEqual([store.entries.size, store.sessions.size], [0, 0]);
 });
 
-test("`lock` ends its command when the lock is lost: SIGTERM, and SIGKILL five seconds later", async () => {
+test("`lock` sends its command SIGTERM when the lock is lost, then SIGKILL five seconds later", async () => {
   const { io, store, done } = start(["-verbose", "a", "sleep"]);
   await until(() => io.children.length === 1 && store.blocked === 1);
   const [child] = io.children;
@@ -90,7 +90,7 @@ test("`lock` ends its command when the lock is lost: SIGTERM, and SIGKILL five s
   assert.match(io.err, /Lock lost, killing child/);
 });
 
-test("`lock` does not kill an interrupted command that ends by itself", async () => {
+test("`lock` sends no SIGKILL if its command exits after an interrupt", async () => {
   const { io, store, done } = start(["a", "sleep"]);
   await until(() => io.children.length === 1);
   io.signal("SIGINT");
@@ -102,7 +102,7 @@ test("`lock` does not kill an interrupted command that ends by itself", async ()
   assert.deepEqual([store.entries.size, store.sessions.size], [0, 0]);
 });
 
-test("`lock` stops waiting when -try runs out or when it is interrupted", async () => {
+test("`lock` stops waiting on a -try timeout or an interrupt", async () => {
   const first = start(["a", "sleep"]);
   await until(() => first.io.children.length === 1 && first.store.blocked === 1);
   const trying = start(["-try=3s", "a", "x"], { store: first.store });
@@ -121,7 +121,7 @@ test("`lock` stops waiting when -try runs out or when it is interrupted", async 
   assert.equal(await first.done, 0);
 });
 
-test("`lock -n` admits several holders, and blocks others until one is done", async () => {
+test("`lock -n` admits several holders, and blocks further contenders until a slot is free", async () => {
   const store = new FakeStore();
   const started = ["1", "2", "3"].map((name) => start(["-n=2", "sem", name], { store }));
   const running = (): Started[] => started.filter(({ io }) => io.children.length === 1);

@@ -41,7 +41,7 @@ async function newWorker(args: string[], source: PackageSource | null = { url: U
   return { code, said };
 }
 
-test("new worker: the name comes from the folder, which may be a fresh repository", async () => {
+test("`new worker` names the Worker after its folder, which may be a fresh repository", async () => {
   write({ "My Edge_DC!/.git/HEAD": "" });
   const { code, said } = await newWorker([at("My Edge_DC!/")]);
   assert.equal(code, 0, said);
@@ -50,7 +50,7 @@ test("new worker: the name comes from the folder, which may be a fresh repositor
   assert.equal(dependencyOf("My Edge_DC!"), URL_OF_GIT);
 });
 
-test("new worker: -package takes a URL or an archive, which is copied", async () => {
+test("`new worker -package` accepts a URL, or an archive that it copies", async () => {
   write({ "given.tgz": "bytes" });
   await newWorker([at("by-url"), "-package", "github:acme/proconsul#v1"], null);
   assert.equal(dependencyOf("by-url"), "github:acme/proconsul#v1");
@@ -58,7 +58,7 @@ test("new worker: -package takes a URL or an archive, which is copied", async ()
   assert.equal(read("deep/by-archive", dependencyOf("deep/by-archive").replace("file:", "")), "bytes");
 });
 
-test("new worker: -all-objects keeps the classes and migrations of a Worker deployed from a clone", async () => {
+test("`new worker -all-objects` keeps the classes and migrations of a Worker deployed from a clone", async () => {
   await newWorker([at("all"), "-all-objects"]);
   const configOf = (config: string): unknown[] => {
     const { durable_objects: objects, migrations, observability } = readConfig({ config });
@@ -68,7 +68,7 @@ test("new worker: -all-objects keeps the classes and migrations of a Worker depl
   assert.deepEqual(configOf(at("all/wrangler.jsonc")), configOf(join(import.meta.dirname, "../../wrangler.toml")));
 });
 
-test("new worker: wrong input is refused before anything is written", async () => {
+test("`new worker` refuses invalid input before writing anything", async () => {
   write({ "used/notes.txt": "mine" });
   const rows: [string[], RegExp][] = [
     [[at("used")], /used is not empty: it has notes.txt. Name a new or empty folder/],
@@ -88,7 +88,7 @@ test("new worker: wrong input is refused before anything is written", async () =
   assert.deepEqual([readdirSync(at("used")), existsSync(at("none"))], [["notes.txt"], false]);
 });
 
-test("a CLI that npm or Bun installed finds the URL it came from, and strips the password", async () => {
+test("a CLI installed by npm or Bun finds its package URL and strips the password", async () => {
   const resolved = URL_OF_GIT.replace("//", "//user:password@");
   write({
     "npm/node_modules/proconsul/package.json": DESCRIBED,
@@ -100,7 +100,7 @@ test("a CLI that npm or Bun installed finds the URL it came from, and strips the
     assert.deepEqual(await ownPackage(at(manager, "node_modules/proconsul/dist/cli.js")), { url: URL_OF_GIT });
 });
 
-test("a CLI run from a clone finds its commit, and the origin's URL if the origin has that commit", async () => {
+test("a CLI run from a clone uses the origin's URL only if the origin has the current commit", async () => {
   write({ "clone/package.json": DESCRIBED });
   const git = (...words: string[]): string =>
     execFileSync("git", ["-c", "user.name=test", "-c", "user.email=test@localhost", ...words], {
@@ -122,7 +122,7 @@ test("a CLI run from a clone finds its commit, and the origin's URL if the origi
   assert.match((await source()).warning ?? "", /changes that are not committed/);
 });
 
-test("a CLI that is copied into another project does not mistake that project for Proconsul's package", async () => {
+test("a CLI copied into another project does not mistake that project for Proconsul's package", async () => {
   write({ "other/package.json": '{ "name": "other" }', "other/dist/cloudflare.js": "" });
   assert.equal(await ownPackage(at("other/dist/cli.js")), null);
 });

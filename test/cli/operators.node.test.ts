@@ -58,7 +58,7 @@ const SECRETS = {
   ],
 };
 
-test("a debug archive has every target, and no secret", async (t) => {
+test("a debug archive contains every capture target and no secrets", async (t) => {
   const exec = { run: async () => ({ exitCode: 1, timedOut: false, output: utf8("x\u2028hush-14"), outputTotal: 11 }) };
   const host = { hostname: "h", facts: () => ({ Host: "h" }), memory: () => process.memoryUsage() };
   const agent = await start(t, { settings: SECRETS, platform: { cipher, exec, host } });
@@ -89,7 +89,7 @@ test("a debug archive has every target, and no secret", async (t) => {
   );
 });
 
-test("an interrupted `debug` command saves what it has, and says what is missing", async (t) => {
+test("an interrupted `debug` command saves a partial archive and reports what is missing", async (t) => {
   const agent = await start(t, { settings: { enable_debug: false } });
   const { io, exit } = command(agent, ["debug", "-archive=false", "-output=out", "-capture=logs,pprof"]);
   await until(() => io.err.includes("set enable_debug"));
@@ -117,7 +117,7 @@ test("`debug` and `operator usage` refuse wrong flags before any request", async
   }
 });
 
-test("operator usage instances counts the catalog", async (t) => {
+test("`operator usage instances` counts the service instances in the catalog", async (t) => {
   const agent = await start(t);
   for (const Node of ["a", "b"])
     await agent.fetch("PUT", "/v1/catalog/register", {
@@ -160,7 +160,7 @@ test("remote exec runs commands and scripts once, and reports their output and e
   assert.equal(agent.platform.logs.filter(({ message }) => message === "running a remote exec job").length, 3);
 });
 
-test("remote exec kills a job when its client gives up", async (t) => {
+test("remote exec kills a job when the calling CLI cancels it", async (t) => {
   const agent = await start(t);
   t.after(serveRemoteExec(agent.agent).close);
   const { io, exit } = command(agent, ["exec", "-wait-repl=0s", "-wait=100ms", "echo $$; exec sleep 60"]);

@@ -53,7 +53,7 @@ test("--version prints the version", async () => {
   }
 });
 
-test("a command group lists its subcommands, and exits with 0 with -help or 1 without", async () => {
+test("a command group lists its subcommands, and exits with 0 only when given -help", async () => {
   for (const line of ["kv", "operator", "operator raft", "catalog -x"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""]);
@@ -74,14 +74,14 @@ test("every command has help with all of its flags", async () => {
     }
 });
 
-test("each command is found when only the modules for its name are loaded", async () => {
+test("each command is found when only its own modules are loaded", async () => {
   for (const { name } of commandTable.filter((command) => command.run !== undefined)) {
     const words = name.split(" ");
     assert.equal(findCommand(await loadCommands(cliFeatures.commands, words), words)?.name, name);
   }
 });
 
-test("no two commands have one name, and every group has members", () => {
+test("command names are unique, and no command group is empty", () => {
   const names = commandTable.map(({ name }) => name);
   assert.equal(new Set(names).size, names.length);
   for (const { name } of commandTable.filter((command) => command.run === undefined))
@@ -91,7 +91,7 @@ test("no two commands have one name, and every group has members", () => {
     );
 });
 
-test("a help flag among the operands shows help, but not after -- or in a child command's arguments", async () => {
+test("a help flag after operands shows help, unless it follows -- or belongs to a child command", async () => {
   assert.equal((await run("kv get a -h")).code, 0);
   assert.match((await run("kv put a -- -h", { "PUT /v1/kv/a": "true" })).err, /Too many arguments/);
   const { io } = await run("exec -h");
@@ -178,7 +178,7 @@ const IGNORING = [
   ),
 ];
 
-test("a read-only command warns about extra arguments and ignores them, but refuses a misplaced option", async () => {
+test("a read-only command ignores extra arguments with a warning, but refuses a misplaced option", async () => {
   for (const name of IGNORING) {
     const [plain, extra] = [await run(name), await run(`${name} x`)];
     assert.deepEqual([extra.code, extra.out, extra.lines], [plain.code, plain.out, plain.lines], name);
@@ -189,7 +189,7 @@ test("a read-only command warns about extra arguments and ignores them, but refu
   assert.match(err, /Options come before the arguments/);
 });
 
-test("other commands refuse too many or too few operands before any request", async () => {
+test("commands refuse too many or too few operands before sending any request", async () => {
   const commands = commandTable.filter(({ hidden, raw, run: act }) => !hidden && !raw && act !== undefined);
   assert.deepEqual(
     Object.keys(OPERANDS).filter((name) => commands.every((command) => command.name !== name)),
@@ -228,7 +228,7 @@ test("an option after the arguments is refused, and the error shows the right or
   assert.equal((await run("kv put a -stale", { "PUT /v1/kv/a": "true" })).code, 0, "a value may look like an option");
 });
 
-test("a command that this build lacks says that it is not available", async () => {
+test("a command missing from this build reports that it is not available", async () => {
   for (const line of ["peering list", "connect proxy -service=x", "troubleshoot", "operator utilization"]) {
     const { code, out, err } = await run(line);
     assert.deepEqual([code, out], [1, ""], line);
@@ -236,7 +236,7 @@ test("a command that this build lacks says that it is not available", async () =
   }
 });
 
-test("the CLI's flags override the environment, which overrides the default", async () => {
+test("CLI flags override environment variables, which override the defaults", async () => {
   const asked = async (line: string, env: Record<string, string>): Promise<[string, string | null, string | null]> => {
     const { io } = await run(line, { "GET /v1/catalog/datacenters": ["dc1"] }, (fake) => {
       fake.env = env;
@@ -339,7 +339,7 @@ test("the CLI reports a failed connection in Go's wording on every runtime", asy
   }
 });
 
-test("using https:// with a plain HTTP agent is explained on every runtime", async () => {
+test("the CLI explains an https:// address for a plain HTTP agent on every runtime", async () => {
   const failures = [
     {
       cause: {

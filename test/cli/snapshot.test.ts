@@ -43,7 +43,7 @@ test("`snapshot save` writes the snapshot unchanged, readable only by its owner"
   assert.equal(io.modes.get("s.snap"), 0o600);
 });
 
-test("a snapshot that arrives damaged is not saved", async () => {
+test("`snapshot save` does not save a snapshot that was damaged in transit", async () => {
   const flipped = good.slice();
   const middle = good.length >> 1;
   flipped[middle] = (flipped[middle] ?? 0) ^ 1;
@@ -82,7 +82,7 @@ test("-append-filename adds the version, datacenter, node and status to a saved 
   assert.match((await run("snapshot save -append-filename=size s.snap")).err, /Unknown part "size"/);
 });
 
-test("`snapshot restore` explains a proxy's refusal of a large file, and shows an agent's own reason", async () => {
+test("`snapshot restore` distinguishes a proxy's size limit from an agent's refusal", async () => {
   const refusal = async (body: string): Promise<string> => {
     const put = { "PUT /v1/snapshot": { status: 413, body } };
     return (await run("snapshot restore s.snap", put, (fake) => void fake.files.set("s.snap", good))).err;
@@ -108,7 +108,7 @@ test("`snapshot restore` sends the file unchanged", async () => {
   assert.match(bad.err, /Error restoring snapshot: .*no gzip/);
 });
 
-test("`snapshot inspect` shows what a file holds", async () => {
+test("`snapshot inspect` summarizes a snapshot file's contents", async () => {
   const { code, out, err } = await run(
     "snapshot inspect -kvdetails s.snap",
     {},
@@ -177,7 +177,7 @@ test("`snapshot inspect` counts and filters records in its JSON output", async (
   assert.deepEqual([StatsKV, TotalSizeKV], [null, 0]);
 });
 
-test("`snapshot inspect` shows a snapshot from another program without its records", async () => {
+test("`snapshot inspect` shows only the metadata of another program's snapshot", async () => {
   const foreign = await snapshotOf([utf8("\x84\xa5"), utf8("msgpack records")]);
   const { code, out, err } = await run("snapshot inspect s.snap", {}, (io) => void io.files.set("s.snap", foreign));
   assert.equal(code, 0);
@@ -227,7 +227,7 @@ function withPlaces(places: Map<string, Uint8Array>, alter = (bytes: Uint8Array)
   };
 }
 
-test("a snapshot can be saved to, inspected at and restored from a URL", async () => {
+test("`snapshot save`, `inspect` and `restore` accept a storage URL", async () => {
   const places = new Map<string, Uint8Array>();
   const url = "s3://bucket/consul/prod.snap?region=eu";
   const saved = await run(`snapshot save ${url}`, answer(good), withPlaces(places));
@@ -241,7 +241,7 @@ test("a snapshot can be saved to, inspected at and restored from a URL", async (
   assert.ok(equal(restored.io.agent.asked.at(-1)?.bytes ?? new Uint8Array(0), good));
 });
 
-test("a storage URL is an error if the upload is corrupted, or the snapshot or the backend is missing", async () => {
+test("snapshot commands fail on a corrupted upload, a missing snapshot or a missing storage backend", async () => {
   const cut = withPlaces(new Map(), (bytes) => bytes.subarray(1));
   const lost = await run("snapshot save redis://host:6379/0/s.snap", answer(good), cut);
   assert.match(lost.err, /the stored snapshot differs from the one written/);

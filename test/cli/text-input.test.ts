@@ -38,7 +38,7 @@ const READERS: readonly [line: string, text: string][] = [
 ];
 
 for (const [line, text] of READERS)
-  test(`${line} reads UTF-16 and byte order marks, and refuses Windows-1252 with the line number`, async () => {
+  test(`${line} accepts UTF-16 and byte order marks, but refuses Windows-1252 and gives the line number`, async () => {
     const sent = async (bytes: Uint8Array | string): Promise<string[]> =>
       (await given(line, bytes)).io.agent.asked.map((asked) => `${decodeURI(asked.line)} ${asked.body}`);
     const plain = await sent(text);
@@ -49,7 +49,7 @@ for (const [line, text] of READERS)
     assert.match(refused.err, /(?: f|standard input): line 2 is not UTF-8 but perhaps Windows-1252/);
   });
 
-test("kv put stores a file's bytes as they are", async () => {
+test("`kv put` stores a file's bytes unchanged", async () => {
   const bytes = utf16("\ufeffcafé");
   const { io } = await given("kv put k @f", bytes);
   assert.deepEqual(io.agent.asked[0]?.bytes, new Uint8Array(bytes));
@@ -95,7 +95,7 @@ const MISTAKES: readonly [line: string, text: string, cause: RegExp][] = [
   ["config write f", "", /the input is empty/],
 ];
 for (const [line, text, cause] of MISTAKES)
-  test(`${line} with ${JSON.stringify(text)} names the cause`, async () => {
+  test(`${line} explains why the input ${JSON.stringify(text)} is invalid`, async () => {
     const { code, lines, err } = await given(line, text);
     assert.deepEqual([code, lines], [1, []]);
     assert.match(err, cause);

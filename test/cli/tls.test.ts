@@ -18,7 +18,7 @@ function after(earlier: Ran, line: string, days: number = 0): Promise<Ran> {
   });
 }
 
-test("tls ca create writes a CA, and a key that only its owner can read", async () => {
+test("`tls ca create` writes a CA certificate and an owner-only key file", async () => {
   const made = await run("tls ca create -domain=x -cluster-id=id -name-constraint -additional-name-constraint=y");
   assert.equal(made.out, "==> Saved x-agent-ca.pem\n==> Saved x-agent-ca-key.pem\n");
   assert.deepEqual([...made.io.modes.values()], [0o644, 0o600]);
@@ -28,7 +28,7 @@ test("tls ca create writes a CA, and a key that only its owner can read", async 
   assert.deepEqual([info.uris, info.permittedDomains], [["spiffe://id.x"], ["y", "x", "localhost"]]);
 });
 
-test("tls cert create names its files by role and numbers them", async () => {
+test("`tls cert create` names its files by role and sequence number", async () => {
   let ran = await run("tls ca create");
   for (const [flags, stem, names] of [
     ["-server", "dc1-server-consul-0", "server.dc1.consul localhost 127.0.0.1"],

@@ -96,7 +96,7 @@ const nested = (path: string, value: unknown): unknown =>
 const TLS_KEY = /tls|https|verify_|^(?:ca|cert|key)_|^auto_(?:config|encrypt)/;
 
 for (const server of [true, false])
-  test(`the validate command and a ${server ? "server" : "client agent"} agree on every config key`, async () => {
+  test(`\`validate\` accepts the same config keys as a ${server ? "server" : "client agent"} does at startup`, async () => {
     const base = JSON.stringify({ ...BASE, server });
     const disagreements: string[] = [];
     let [started, refused] = [0, 0];
@@ -128,6 +128,6 @@ for (const server of [true, false])
     assert.ok(started > 200 && refused > 50, `${started} started, ${refused} refused`);
   });
 
-test("an agent starts with keys of Consul Enterprise", async () => {
+test("an agent starts with Consul Enterprise keys in its config", async () => {
   assert.equal(await agentFault([JSON.stringify({ ...BASE, license_path: "x", partition: "p" })]), null);
 });

@@ -75,13 +75,13 @@ const rows: Record<string, Row> = {
     code: 1,
     err: /data_dir "a.json" is not a directory/,
   },
-  "a check of a service that only the data directory can hold": {
+  "a check whose service may be saved in the data directory": {
     files: { "a.json": '{"data_dir":"d","check":{"name":"c","ttl":"1s","service_id":"web"}}', "d/node-id": "" },
     line: "validate a.json",
     out: "Configuration is valid!\n",
     err: /no file defines the service "web", so the agent starts only if/,
   },
-  "an assertion of auto_config with an unknown variable": {
+  "an auto_config assertion with an unknown variable": {
     files: {
       "a.hcl": `data_dir = "d" server = true connect { enabled = true }
         tls { defaults { ca_file = "ca" cert_file = "cert" key_file = "key" } }
@@ -116,7 +116,7 @@ const rows: Record<string, Row> = {
     code: 1,
     err: /data_dir cannot be empty/,
   },
-  "a file that is not there": { files: {}, line: "validate absent.json", code: 1, err: /no such file or directory/ },
+  "a missing file": { files: {}, line: "validate absent.json", code: 1, err: /no such file or directory/ },
   "a bad format": { files: {}, line: "validate -config-format=yaml x", code: 1, err: /must be either 'hcl' or 'json'/ },
   "no file": { files: {}, line: "validate", code: 1, err: /Must specify at least one/ },
 };

@@ -93,13 +93,13 @@ test("invalid watch arguments are refused", async () => {
   }
 });
 
-test("an agent that cannot be reached ends the watch at once", async () => {
+test("`watch` exits immediately if the agent is unreachable", async () => {
   const { code, err } = await run("watch -type=nodes", { "GET /v1/agent/self": { status: 500, body: "no" } });
   assert.equal(code, 1);
   assert.match(err, /Error querying Consul agent/);
 });
 
-test("`watch` runs its command at the start and on each change, with JSON on stdin and the index set", async () => {
+test("`watch` runs its command at startup and on each change, passing the JSON and the index", async () => {
   const values = ["MQ==", "MQ==", "Mg=="];
   let at = 0;
   const io = new FakeIo(["watch", "-type=key", "-key=k", "./handle", "-h"], (asked) => {
@@ -127,7 +127,7 @@ test("`watch` runs its command at the start and on each change, with JSON on std
   );
 });
 
-test("an event watch first delivers the events that the agent still has, then each new event once", async () => {
+test("an event watch delivers the agent's buffered events, then each new event once", async () => {
   const event = (ID: string): object => ({ ID, Name: "deploy", Payload: null });
   const [a, b, c, d] = ["a", "b", "c", "d"].map(event);
   // An event list's index is not ordered, so it may decrease. A restarted agent has forgotten the old events.

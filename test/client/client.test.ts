@@ -27,7 +27,7 @@ const rows: Record<string, Row> = {
     answer: { body: [entry] },
     result: { ...entry, Value: new TextEncoder().encode("hi") },
   },
-  "kv.get of a key that is not there": {
+  "kv.get of a missing key": {
     call: async (c) => (await c.kv.get("a")).value,
     line: "GET /v1/kv/a",
     answer: { status: 404 },
@@ -45,7 +45,7 @@ const rows: Record<string, Row> = {
     answer: { body: [entry] },
     result: ["a/b"],
   },
-  "kv.list of nothing": {
+  "kv.list of an empty prefix": {
     call: async (c) => (await c.kv.list("none")).value,
     line: "GET /v1/kv/none?recurse=",
     answer: { status: 404 },
@@ -162,7 +162,7 @@ const rows: Record<string, Row> = {
     answer: { status: 503, body: { AggregatedStatus: "critical" } },
     result: "critical",
   },
-  "agent.service that is not there": {
+  "agent.service of a missing service": {
     call: async (c) => (await c.agent.service("x", { hash: "h" })).value,
     line: "GET /v1/agent/service/x?hash=h",
     answer: { status: 404, body: "unknown service ID: x" },
@@ -289,7 +289,7 @@ const rows: Record<string, Row> = {
 };
 
 for (const [name, row] of Object.entries(rows))
-  test(`the client's ${name} sends its request and reads the answer`, async () => {
+  test(`the client's ${name} sends the right request and parses the response`, async () => {
     const { client, agent } = clientOf(row.answer ?? {});
     const result = await row.call(client);
     assert.deepEqual(agent.lines, [row.line]);
@@ -297,7 +297,7 @@ for (const [name, row] of Object.entries(rows))
     if ("result" in row) assert.deepEqual(result, row.result);
   });
 
-test("the client sends and receives flags, lock indexes and indexes above 2^53 exactly", async () => {
+test("the client keeps flags and indexes above 2^53 exact in requests and responses", async () => {
   const { client } = clientOf({
     headers: { "X-Consul-Index": "17293822569102704643" },
     body: '[{"Key":"k","Flags":3304740253564472344,"LockIndex":18446744073709551615,"ModifyIndex":12}]',
@@ -362,7 +362,7 @@ test("a custom `fetch` is called as a function, not a method, as browsers and Wo
   assert.deepEqual(callers, [undefined]);
 });
 
-test("an answer with an error status is a ClientError with status and text", async () => {
+test("the client throws a ClientError with the status and text of an error response", async () => {
   const { client } = clientOf({ status: 403, body: "Permission denied\n" });
   await assert.rejects(client.kv.put("a", "b"), (error: unknown) => {
     assert.ok(error instanceof ClientError);
@@ -372,7 +372,7 @@ test("an answer with an error status is a ClientError with status and text", asy
   });
 });
 
-test("an agent that cannot be reached is a ClientError that says why", async () => {
+test("the client throws a ClientError with the cause if the agent is unreachable", async () => {
   const cause = new Error("connect ECONNREFUSED 127.0.0.1:1");
   const { client } = clientOf(() => {
     throw new TypeError("fetch failed", { cause });
@@ -394,7 +394,7 @@ test("an aborted request rejects with the signal's reason", async () => {
   await assert.rejects(client.kv.get("a", { signal: AbortSignal.abort(reason) }), reason);
 });
 
-test("the client refuses a key that a URL would rewrite", async () => {
+test("the client refuses a key that URL normalization would change", async () => {
   const { client, agent } = clientOf({});
   await assert.rejects(async () => client.kv.get("a/../b"), ClientError);
   await assert.rejects(async () => client.agent.deregisterService(".."), ClientError);

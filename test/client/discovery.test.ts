@@ -55,7 +55,7 @@ const reset = (): never => {
   throw new TypeError("fetch failed", { cause: Object.assign(new Error("read"), { code: "ECONNRESET" }) });
 };
 
-test("an instance's address is its service's address, or else its node's", async () => {
+test("an instance uses its service address, falling back to the node address", async () => {
   const rows: [FakeInstance, DiscoverOptions, string][] = [
     [{ id: "a", address: "10.0.0.1", port: 8080 }, {}, "http://10.0.0.1:8080/x?y=1"],
     [{ id: "a", address: "", port: 80 }, {}, "http://10.9.9.9:80/x?y=1"],
@@ -77,7 +77,7 @@ test("an instance's address is its service's address, or else its node's", async
   }
 });
 
-test("load balancer: the method, headers and body are forwarded, but the client's own options are not", async () => {
+test("the load balancer forwards the method, headers and body, but not the client's own options", async () => {
   const it = world(named("a"));
   await it.web.fetch("/", { method: "POST", headers: { A: "b" }, body: "text", retries: 1, timeoutMs: 1_000 });
   const { signal, ...init } = it.calls[0]?.init ?? {};
@@ -139,7 +139,7 @@ test("load balancer: requests are shared according to the weights", async () => 
   await Promise.all(sent);
 });
 
-test("load balancer: a failing instance is ejected and returns, and each ejection lasts longer", async () => {
+test("the load balancer ejects a failing instance temporarily, for longer each time", async () => {
   const it = world(named("good", "bad"));
   it.answer = ({ host }) => (host === "bad" ? new Response("", { status: 500 }) : new Response("ok"));
   while (it.web.ejected.length === 0) await send(it, 1);
@@ -172,7 +172,7 @@ test("load balancer: at most half of the instances are ejected", async () => {
   assert.deepEqual([alone.web.ejected.length, alone.calls.length], [0, 20]);
 });
 
-test("load balancer: an instance that fails fast attracts no requests once no more can be ejected", async () => {
+test("the load balancer avoids a fast-failing instance even when the ejection limit is reached", async () => {
   const it = world(named("good", "bad", "worse"));
   it.answer = async ({ host }) => {
     await it.clock.sleep(host === "good" ? 20 : 1);
@@ -183,7 +183,7 @@ test("load balancer: an instance that fails fast attracts no requests once no mo
   assert.ok((shares(hostsOf(it)).good ?? 0) > 40, JSON.stringify(shares(hostsOf(it))));
 });
 
-test("load balancer: a request is retried only if it is idempotent or cannot have arrived", async () => {
+test("the load balancer retries only requests that are idempotent or were never delivered", async () => {
   const stream = (): ReadableStream => new Response("x").body as ReadableStream;
   // Node takes these, and its own streams, as bodies too.
   const generated = async function* generated(): AsyncGenerator<string> {
@@ -215,7 +215,7 @@ test("load balancer: a request is retried only if it is idempotent or cannot hav
   }
 });
 
-test("load balancer: the caller gets the successful retry, or else the last response", async () => {
+test("the load balancer returns the successful retry, or the last response if all attempts fail", async () => {
   const it = world(named("a", "b", "c"));
   it.answer = () => (it.calls.length < 3 ? new Response("", { status: 502 }) : new Response("third"));
   assert.equal(await (await it.web.fetch("/")).text(), "third");
@@ -236,7 +236,7 @@ test("load balancer: at most a fifth of the requests are retried once the initia
   assert.ok(it.calls.length >= 125 && it.calls.length <= 131, String(it.calls.length));
 });
 
-test("load balancer: an instance that sends no headers in time counts as failed, and the next is tried", async () => {
+test("the load balancer tries the next instance when response headers time out", async () => {
   const it = world(named("a", "b"));
   const silent = new Set<string>();
   it.answer = ({ host, init }) => {
@@ -253,7 +253,7 @@ test("load balancer: an instance that sends no headers in time counts as failed,
   assert.equal(new Set(hostsOf(it)).size, 2);
 });
 
-test("load balancer: an abort before or during the response works, and is not held against the instance", async () => {
+test("the load balancer passes on an abort without counting it as an instance failure", async () => {
   const it = world(named("a"));
   const controller = new AbortController();
   const reason = new Error("enough");
@@ -271,7 +271,7 @@ test("load balancer: an abort before or during the response works, and is not he
   assert.equal(it.calls.at(-1)?.init.signal?.aborted, true);
 });
 
-test("load balancer: the local zone is preferred, and other zones are used when it is overloaded or down", async () => {
+test("the load balancer prefers the local zone unless that zone is overloaded or down", async () => {
   const instances = [
     { id: "a1", address: "a1", zone: "a" },
     { id: "a2", address: "a2", zone: "a" },
@@ -306,14 +306,14 @@ test("load balancer: the local zone is preferred, and other zones are used when 
   assert.equal(Object.keys(shares(hostsOf(elsewhere))).length, 4);
 });
 
-test("load balancer: with a location, the nearest half of the instances is preferred", async () => {
+test("the load balancer prefers the nearest half of the instances when given a location", async () => {
   const it = world(named("n1", "n2", "n3", "n4", "n5", "n6"), { near: "_agent" });
   await send(it, 40);
   assert.deepEqual(Object.keys(shares(hostsOf(it))).sort(), ["n1", "n2", "n3"]);
   assert.match(it.consul.agent.lines[0] ?? "", /near=_agent/);
 });
 
-test("load balancer: the error distinguishes no instances from no answer yet", async () => {
+test("the load balancer throws different errors for an empty service and a failed discovery", async () => {
   await assert.rejects(world([]).web.fetch("/"), new NoInstanceError("no instance of web is known"));
   const it = world(named("a"));
   it.consul.gone = 500;

@@ -51,7 +51,7 @@ test("100,000 request handlers share one watch per query, and decode each answer
   assert.deepEqual([it.consul.held, it.clock.sleeps.size], [0, 0]);
 });
 
-test("concurrent client lookups share one request, at the start and after a long pause", async () => {
+test("concurrent client lookups share one request, both initially and after a long idle period", async () => {
   const { clock, consul, client } = world();
   const burst = (): Promise<unknown[]> =>
     Promise.all(
@@ -63,7 +63,7 @@ test("concurrent client lookups share one request, at the start and after a long
   assert.deepEqual([new Set(await burst()), consul.requests], [new Set([false]), 2]);
 });
 
-test("one caller's abort does not fail others that share its request", async () => {
+test("one caller's abort does not fail other callers that share the request", async () => {
   const { consul, client } = world();
   consul.gone = "silent";
   const leaving = new AbortController();
@@ -77,7 +77,7 @@ test("one caller's abort does not fail others that share its request", async () 
   assert.equal((await second).value, true);
 });
 
-test("lookups with different codecs share a replica, and lookups with different tokens do not", async () => {
+test("lookups share a cache entry across codecs, but not across tokens", async () => {
   const { consul, client } = world();
   const read = async (codec: Codec<unknown>, token?: string): Promise<unknown> =>
     (await client.kv.follow("flag", codec, { ...onDemand, token }).ready()).value;
@@ -103,7 +103,7 @@ test("a followed key keeps its last good value even if each call passes a new co
   await it.client.close();
 });
 
-test("a shared watch keeps running until the last replica that uses it is closed", async () => {
+test("a shared watch runs until its last replica is closed", async () => {
   const it = world();
   const kept = it.client.kv.follow("flag", json(flag));
   const brief = it.client.kv.follow("flag", json(flag));
@@ -123,7 +123,7 @@ test("a shared watch keeps running until the last replica that uses it is closed
   await it.client.close();
 });
 
-test("the client limits its watches and replicas when many keys are followed, and evicted replicas still work", async () => {
+test("the client caps its watches and replicas, and evicted replicas still work", async () => {
   let [streams, reads, value] = [0, 0, "old"];
   const clock = new FakeClock();
   const fetch: ClientFetch = async (url) => {
@@ -152,7 +152,7 @@ test("the client limits its watches and replicas when many keys are followed, an
   await client.close();
 });
 
-test("a replica without a watch refreshes on lookup, and does not count as stale just because it was idle", async () => {
+test("a replica without a watch refreshes on lookup, and idle time alone does not make it stale", async () => {
   const { clock, consul, client } = world();
   const replica = client.kv.follow("flag", json(flag), onDemand);
   await replica.ready();
@@ -179,7 +179,7 @@ test("a replica whose refreshes are all cancelled becomes stale", async () => {
   assert.equal(replica.lookup().stale, true);
 });
 
-test("each call's background refreshes go to its own waitUntil", async () => {
+test("each lookup passes its background refresh to its own waitUntil callback", async () => {
   const { clock, client } = world();
   const calls: string[] = [];
   const pending: Promise<unknown>[] = [];
@@ -193,7 +193,7 @@ test("each call's background refreshes go to its own waitUntil", async () => {
   assert.deepEqual(calls, ["first", "first", "second", "second"]);
 });
 
-test("discover calls with different transports share the instances and ejections", async () => {
+test("`discover` calls with different transports share their instance list and ejections", async () => {
   const { consul, client } = world();
   const binding = {
     reply: "binding",
@@ -210,7 +210,7 @@ test("discover calls with different transports share the instances and ejections
   assert.deepEqual([other.ejected, consul.requests], [["node-a/a"], 1]);
 });
 
-test("the client forgets a closed registration, and accepts extra slashes in a tree's prefix", async () => {
+test("the client drops closed registrations, and `followTree` accepts extra slashes in a prefix", async () => {
   const { consul, client } = world();
   const registration = await client.register({ Name: "web" }, onDemand);
   await registration.close();

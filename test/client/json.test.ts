@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeBase64, encodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
 
-test("the client's JSON keeps integers above 2^53 exact in any position, and never mistakes strings for them", () => {
+test("the client's JSON parser keeps integers above 2^53 exact, and leaves numeric strings unchanged", () => {
   const text = `{"a":18446744073709551615,"b":[-9223372036854775808,9007199254740991,9007199254740993],"c":1234567890123456,
     "s":"18446744073709551615","n18446744073709551615":"n18446744073709551615","q":"a \\"12345678901234567890\\\\","e":1.2345678901234567890e3,
     "t":"s","k" : "12345678901234567890: ","empty":""}`;
@@ -30,7 +30,7 @@ test("the client's JSON parser treats __proto__ as an ordinary key", () => {
   }
 });
 
-test("the client's JSON parser reads a large value among long integers", () => {
+test("the client's JSON parser handles a large value next to long integers", () => {
   const value = "QUJD".repeat(200_000);
   assert.deepEqual(parseJson(`[{"Flags":12345678901234567890,"Value":"${value}"}]`), [
     { Flags: 12345678901234567890n, Value: value },

@@ -77,7 +77,7 @@ test("no concurrent update of a key is lost", async () => {
   assert.equal((await kv.entry("n", json<number>()).get()).value, 8);
 });
 
-test("a watch yields the current value, then each different one", async () => {
+test("a key watch yields the current value, then each changed value", async () => {
   const store = new FakeStore();
   const controller = new AbortController();
   const seen: unknown[] = [];
@@ -108,7 +108,7 @@ function followed(): Followed {
   return { clock, consul, kv: client.kv, close: () => client.close() };
 }
 
-test("a followed key is cached, and keeps its last good value if a new one cannot be decoded", async () => {
+test("a followed key keeps its last good value if a new value cannot be decoded", async () => {
   const { clock, consul, kv, close } = followed();
   const flag = kv.follow("flag", checked, { background: true });
   assert.equal((await flag.ready()).value, null);
@@ -131,7 +131,7 @@ test("a followed key is cached, and keeps its last good value if a new one canno
   await close();
 });
 
-test("followed keys are named relative to the prefix, and an undecodable one does not block the rest", async () => {
+test("`followTree` names keys relative to the prefix, and an undecodable key does not block other keys", async () => {
   const { clock, consul, kv, close } = followed();
   consul.keys = new Map([
     ["flags/a", '{"color":"blue"}'],

@@ -37,7 +37,7 @@ test("a free lock is acquired at once, and its key is deleted after release and 
   assert.deepEqual([...store.entries], []);
 });
 
-test("a contender waits for a held lock, and cleanup leaves the lock to its new owner", async () => {
+test("a contender waits for a held lock, and the previous holder's cleanup does not remove it", async () => {
   const { store, client, options } = world();
   const first = await acquireLock(client, "k", options);
   assert.ok(first);
@@ -52,7 +52,7 @@ test("a contender waits for a held lock, and cleanup leaves the lock to its new 
   await second.release();
 });
 
-test("a lock attempt with a timeout ends without the lock when the time is up", async () => {
+test("a lock attempt gives up when its timeout expires", async () => {
   const { store, client, clock, options } = world();
   const first = await acquireLock(client, "k", options);
   assert.ok(first);
@@ -66,7 +66,7 @@ test("a lock attempt with a timeout ends without the lock when the time is up", 
   await first.release();
 });
 
-test("an aborted attempt to lock ends without the lock and without its session", async () => {
+test("an aborted lock attempt leaves no lock or session behind", async () => {
   const { store, client, options } = world();
   const first = await acquireLock(client, "k", options);
   const controller = new AbortController();
@@ -134,7 +134,7 @@ test("a lock is lost when its session ends", async () => {
   await aborted(lock.lost);
 });
 
-test("a lock is lost when someone takes the key away", async () => {
+test("a lock is lost when its key is deleted", async () => {
   const { store, client, options } = world();
   const lock = await acquireLock(client, "k", options);
   assert.ok(lock);
@@ -144,7 +144,7 @@ test("a lock is lost when someone takes the key away", async () => {
   await aborted(lock.lost);
 });
 
-test("a session is renewed at half its TTL, and is lost when the agent does not know it", async () => {
+test("a session is renewed at half its TTL, and is lost once the agent has forgotten it", async () => {
   const { store, client, clock, options } = world();
   const lock = await acquireLock(client, "k", options);
   assert.ok(lock);
@@ -162,7 +162,7 @@ test("a session is renewed at half its TTL, and is lost when the agent does not 
   await aborted(lock.lost);
 });
 
-test("a lock is lost to failed reads only when consecutive failures exceed the retries", async () => {
+test("a lock survives failed reads until consecutive failures exceed monitorRetries", async () => {
   for (const [failures, isLost] of [
     [2, false],
     [3, true],
@@ -214,7 +214,7 @@ test("a semaphore admits holders up to its limit, then blocks", async () => {
   assert.deepEqual([...store.entries], []);
 });
 
-test("a semaphore's dead holder is removed", async () => {
+test("a semaphore removes a holder whose session has ended", async () => {
   const { store, client, options } = world();
   const first = await acquireSemaphore(client, "s", 1, options);
   assert.ok(first);
@@ -228,7 +228,7 @@ test("a semaphore's dead holder is removed", async () => {
   await second.release();
 });
 
-test("a semaphore with another limit, or a key that is not a semaphore, is refused", async () => {
+test("the client refuses a semaphore with a conflicting limit, or a key that is not a semaphore", async () => {
   const { store, client, options } = world();
   const first = await acquireSemaphore(client, "s", 2, options);
   await assert.rejects(acquireSemaphore(client, "s", 3, options), LockConflict);
@@ -237,7 +237,7 @@ test("a semaphore with another limit, or a key that is not a semaphore, is refus
   await assert.rejects(acquireSemaphore(client, "t", 3, options), LockConflict);
 });
 
-test("locking throws an agent's refusal, and leaves no session behind", async () => {
+test("a lock attempt that the agent refuses throws and leaves no session behind", async () => {
   const { store, client, options } = world();
   store.failReads = 403;
   await assert.rejects(acquireLock(client, "k", options), ClientError);
@@ -303,7 +303,7 @@ test("a lock is lost after its TTL if the agent does not respond", async () => {
   assert.equal(clock.sleeps.size, 0);
 });
 
-test("the client acquires a lock again if it is lost right after the acquire request", async () => {
+test("the client reacquires a lock that is lost right after the acquire request", async () => {
   const { store, client, options } = world();
   store.onAcquired = (key) => {
     store.onAcquired = () => {};

@@ -8,7 +8,7 @@ import { eventually, startAgent, temporaryDir } from "../support/process.ts";
 
 const CALLS = 100;
 
-test("no lookup or call fails while the agent is dead, and the client reconnects to its successor", async () => {
+test("lookups and calls succeed while the agent is down, and the client reconnects to a new agent", async () => {
   const service = createServer((_, response) => response.end("here"));
   await new Promise<void>((resolve) => service.listen(0, "127.0.0.1", resolve));
   const { port } = service.address() as AddressInfo;

@@ -8,7 +8,7 @@ import { eventually } from "../support/eventually.ts";
 
 const echo = async (url: string): Promise<Response> => new Response(url);
 
-test("a service URL is registered as host and port, checked by the agent, and called below its path", async () => {
+test("a service registered by URL is health-checked and called under that URL's path", async () => {
   const checked = new Set<string>();
   let status = 200;
   await using agent = await startTestAgent({
@@ -34,7 +34,7 @@ test("a service URL is registered as host and port, checked by the agent, and ca
   assert.deepEqual((await client.agent.services()).value, {});
 });
 
-test("a service is called at the URL that it was registered with, in every form of URL", async () => {
+test("a service is called at its registered URL, for every URL form", async () => {
   await using agent = await startTestAgent({ fetch: () => new Response() });
   const { client } = agent;
   const rows: [given: string, called: string, address: string][] = [
@@ -57,7 +57,7 @@ test("a service is called at the URL that it was registered with, in every form 
     await assert.rejects(client.registerUrl("bad", bad), /needs http\(s\):\/\/host:port\/path/, bad);
 });
 
-test("a discovery error names the missing rights if ACLs hide the instances, but not if the name is misspelled", async () => {
+test("a discovery error mentions missing permissions only if ACLs hide the instances", async () => {
   const tokens = { initial_management: "root", agent: "root" };
   await using agent = await startTestAgent({ config: { acl: { enabled: true, default_policy: "deny", tokens } } });
   await agent.client.catalog.register({ Node: "n", Address: "10.0.0.1", Service: { Service: "web", Port: 80 } });
@@ -83,7 +83,7 @@ test("a discovery error names the missing rights if ACLs hide the instances, but
   await assert.rejects(client.kv.follow("flag", text, { background: false }).ready(), /key:read/);
 });
 
-test("answers with a lock can be passed to JSON.stringify, and keep their exact flags", async () => {
+test("JSON.stringify works on KV responses that contain a lock, and keeps the 64-bit flags exact", async () => {
   await using agent = await startTestAgent();
   const { client } = agent;
   await using lock = await client.lock("jobs/lock", { value: "me" });
@@ -111,7 +111,7 @@ test("answers with a lock can be passed to JSON.stringify, and keep their exact 
   assert.match(stringifyJson(list), /"Flags":3304740253564472344,/);
 });
 
-test("the client skips a byte order mark in a JSON value, and keeps it in a text value", async () => {
+test("the client strips a byte order mark from JSON values but not from text values", async () => {
   await using agent = await startTestAgent();
   const { kv } = agent.client;
   await kv.put("flag", '\uFEFF{"on":true}');

@@ -34,7 +34,7 @@ const statuses = ({ agent }: World): unknown[] =>
     .filter(({ line }) => line.includes("/check/update/"))
     .map(({ body }) => (JSON.parse(body) as { Status: string }).Status);
 
-test("a service registers with a TTL check, sends three heartbeats per TTL, and deregisters on close", async () => {
+test("a registered service sends three heartbeats per TTL, and deregisters on close", async () => {
   const it = world();
   const registration = await it.client.register(
     { Name: "web", ID: "web-1", Port: 80, Tags: ["a"] },
@@ -117,7 +117,7 @@ test("an unanswered heartbeat times out after the TTL", async () => {
   await registration.close();
 });
 
-test("the check function's status is sent, and an exception counts as critical", async () => {
+test("a heartbeat sends the check function's status, or critical if the function throws", async () => {
   const it = world();
   const says: (CheckStatus | Error)[] = ["passing", "warning", new Error("disk"), "passing"];
   const check = (): CheckStatus => {
@@ -165,7 +165,7 @@ test("a service with its own node is written to the catalog on each heartbeat, a
   assert.deepEqual(JSON.parse(it.agent.asked[2]?.body ?? ""), { Node: "edge-1", ServiceID: "web" });
 });
 
-test("closing the client, aborting its signal and `using` each end a registration", async () => {
+test("a registration ends when the client closes, its signal aborts or its `using` scope exits", async () => {
   const gone = (it: World): number => it.agent.lines.filter((line) => line.includes("/deregister/")).length;
   const byClient = world();
   await byClient.client.register({ Name: "web" }, { background: true });

@@ -55,7 +55,7 @@ test("client cache: the watch keeps the instances up to date", async () => {
   await client.close();
 });
 
-test("client cache: identical queries share one watch, and different queries do not", async () => {
+test("client cache: only identical queries share a watch", async () => {
   const { client, consul, web } = world();
   assert.equal(web(), web());
   assert.notEqual(web(), web({ tag: "x" }));
@@ -77,7 +77,7 @@ test("client cache: the wait times of blocking queries vary between clients", as
   await client.close();
 });
 
-test("client cache: after an error the last value is kept, with its age, its staleness and the reason", async () => {
+test("client cache: a lookup after an error returns the last value, with its age and the error", async () => {
   const { clock, consul, client, web } = world();
   await web().ready();
   await held(consul, 1);
@@ -140,7 +140,7 @@ test("client cache: a server that does not block queries is not polled in a tigh
   await client.close();
 });
 
-test("client cache: a constantly changing value is fetched at most ten times a second", async () => {
+test("client cache: a constantly changing value is fetched at most ten times per second", async () => {
   const { clock, consul, client, web } = world();
   await web().ready();
   for (let step = 0; step < 100; step += 1) {
@@ -233,7 +233,7 @@ test("client cache without a watch: no lookup fails while all servers are down f
   }
 });
 
-test("client cache: each change is reported once, as it arrives", async () => {
+test("client cache: each change is reported once, immediately", async () => {
   const { consul, client, web } = world();
   const seen: string[][] = [];
   const watching = (async (): Promise<void> => {
@@ -251,7 +251,7 @@ test("client cache: each change is reported once, as it arrives", async () => {
   assert.deepEqual(seen, [["a"], ["a", "b"]]);
 });
 
-test("client cache: closing ends the requests and timers, and keeps the last value", async () => {
+test("client cache: closing stops all requests and timers but keeps the last value", async () => {
   const { clock, consul, web, client } = world();
   const service = web();
   await service.ready();
@@ -271,7 +271,7 @@ test("client cache: closing ends the requests and timers, and keeps the last val
   assert.equal(clock.sleeps.size, 0);
 });
 
-test("client cache: a waiting lookup ends on its signal or its timeout, and says why", async () => {
+test("client cache: a waiting lookup rejects with the reason on abort or timeout", async () => {
   const { clock, consul, client, web } = world();
   consul.gone = "silent";
   const reason = new Error("enough");
@@ -290,7 +290,7 @@ test("client cache: a waiting lookup ends on its signal or its timeout, and says
   await client.close();
 });
 
-test("client cache without a watch: a lookup refreshes an aging value in the background, and waits if it is too old", async () => {
+test("client cache without a watch: a lookup waits for a refresh only if the value is too old", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   const pending: Promise<unknown>[] = [];
@@ -319,7 +319,7 @@ test("client cache without a watch: a lookup refreshes an aging value in the bac
   await client.close();
 });
 
-test("client cache without a watch: lookups share one request, and a cancelled request blocks no other lookup", async () => {
+test("client cache without a watch: cancelling a shared request does not block other lookups", async () => {
   const { clock, consul, client, web } = world();
   const options = { background: false };
   await web(options).ready();
@@ -350,7 +350,7 @@ test("client cache without a watch: a failure starts a backoff, even if nothing 
   await client.close();
 });
 
-test("client cache: a new process starts from the storage while all servers are down", async () => {
+test("client cache: a new process loads stored answers while all servers are down", async () => {
   for (const background of [true, false]) {
     const storage = new MemoryStorage();
     const first = world({ storage, token: "t" });
@@ -389,7 +389,7 @@ test("client cache: stored answers are not shared between tokens or agent addres
   }
 });
 
-test("client cache: a storage that fails, hangs or holds garbage does not break lookups", async () => {
+test("client cache: lookups work even if the storage fails, hangs or is corrupt", async () => {
   const broken: ClientStorage[] = [
     { get: () => Promise.reject(new Error("no")), set: () => Promise.reject(new Error("no")) },
     { get: () => new Promise(() => {}), set: () => new Promise(() => {}) },
@@ -411,7 +411,7 @@ test("client cache: a storage that fails, hangs or holds garbage does not break 
   }
 });
 
-test("client cache: an undecodable value does not replace the last good one in the storage", async () => {
+test("client cache: an undecodable value does not overwrite the last good value in storage", async () => {
   const storage = new MemoryStorage();
   for (const [at, written] of ['{"on":true}', "{on:}", "{on:}"].entries()) {
     const { consul, client } = world({ storage }, new FakeClock(1_700_000_000_000 + at * HOUR_MS));
@@ -431,7 +431,7 @@ test("client cache: an undecodable value does not replace the last good one in t
   assert.ok(new TextDecoder().decode(kept).includes(btoa('{"on":false}')));
 });
 
-test("client cache without a watch: an interrupted write to the storage blocks nobody", async () => {
+test("client cache without a watch: an interrupted storage write does not block later lookups", async () => {
   const storage = new MemoryStorage();
   const { clock, consul, client, web } = world({ storage });
   const options = { background: false };
@@ -453,7 +453,7 @@ test("client cache without a watch: an interrupted write to the storage blocks n
   await client.close();
 });
 
-test("client cache without a watch: a lookup's result is in the storage when the lookup ends", async () => {
+test("client cache without a watch: a lookup stores its result before returning", async () => {
   const storage = new MemoryStorage();
   const { clock, consul, client, web } = world({ storage });
   const { set } = storage;

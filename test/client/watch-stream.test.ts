@@ -116,7 +116,7 @@ test("watch stream: a broken stream resumes from its last ID without duplicates"
   await client.close();
 });
 
-test("a watch stream that breaks in the middle of a state restarts, and discards the partial state", async () => {
+test("a watch stream that breaks during a multi-part state discards the partial state and restarts", async () => {
   const { client, asked } = served(
     { says: [state("1.x", put("p/a", "1"), put("p/b", "1"))], end: "breaks" },
     {
@@ -154,7 +154,7 @@ test("watch stream: a large message in many chunks is joined once, not once per 
   await client.close();
 });
 
-test("watch stream: the end of a message is found wherever the chunks are split", async () => {
+test("watch stream: message boundaries are found however the stream is chunked", async () => {
   const whole = state("1.x", put("p/a", "1")) + event("change", "2.x", { Changes: [put("p/b", "é")] });
   const bytes = new TextEncoder().encode(whole);
   for (const size of [1, 2, 3, bytes.length]) {
@@ -219,7 +219,7 @@ test("the client falls back to long polls after ten seconds if a proxy buffers t
   }
 });
 
-test("watch stream: a typed key is watched through the stream, but a query with `near` is polled", async () => {
+test("the client watches a typed key over the stream, but long-polls a query with `near`", async () => {
   const { client, asked } = served({
     says: [state("1.x"), event("change", "2.x", { Changes: [put("k", "v")] })],
     end: "open",

@@ -80,7 +80,7 @@ test("gossip message: every request and answer survives a round trip", () => {
   for (const answer of answers) assert.deepEqual(decodeAnswer(encodeAnswer(answer)), answer);
 });
 
-test("gossip message: a request does not decode as an answer, nor an answer as a request", () => {
+test("gossip message: requests and answers cannot be decoded as each other", () => {
   for (const request of requests) assert.equal(decodeAnswer(encodeRequest(request)), null);
   for (const answer of answers) assert.equal(decodeRequest(encodeAnswer(answer)), null);
 });

@@ -43,7 +43,7 @@ test("raft message: a batch keeps its order, and may be empty", () => {
   assert.deepEqual(decodeBatch(encodeBatch([])), []);
 });
 
-test("raft message: a batch skips the forwarded reads of version 0.2.0, and keeps the rest", () => {
+test("raft message: decoding a batch skips only the forwarded reads of version 0.2.0", () => {
   const [request, response] = [new Uint8Array(17).fill(5, 0, 1), new Uint8Array(26).fill(6, 0, 1)];
   assert.deepEqual(decodeBatch(encodeBatch([request, encodeMessage(append), response])), [append]);
   assert.equal(decodeBatch(encodeBatch([new Uint8Array(17).fill(7, 0, 1)])), null);

@@ -129,7 +129,7 @@ test("encoding an unsupported value fails an assertion, and the encoder stays us
   assert.deepEqual(decode(encode({ a: [1] }), ordinary), { a: [1] });
 });
 
-test("the binary decoder returns objects as user maps, or as plain objects with __proto__ as an own key", () => {
+test("the binary decoder returns maps or plain objects, and treats __proto__ as an ordinary key", () => {
   const encoded = encode(
     toUserMap<unknown>([
       ["__proto__", { admin: true }],
@@ -268,7 +268,7 @@ function plain(value: unknown): unknown {
   return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, plain(field)]));
 }
 
-test("decoding mutated bytes gives a value or an operational error, nothing else", () => {
+test("decoding mutated bytes never throws an unexpected error", () => {
   const random = new Random(23);
   let refused = 0;
   for (let i = 0; i < 20_000; i += 1) {

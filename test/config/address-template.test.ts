@@ -173,7 +173,7 @@ for (const [text, message] of faults) {
   });
 }
 
-test("without a known default route, only address templates that do not need it are expanded", () => {
+test("address templates that depend on the default route fail when the route is unknown", () => {
   const undecided = /no default route is known that decides between eth2 \(172\.16\.3\.4\) and eth0 \(10\.0\.0\.1\)/;
   for (const machine of [more, more.map((each) => ({ ...each, defaultRoute: false }))]) {
     for (const text of [
@@ -197,7 +197,7 @@ test("without a known default route, only address templates that do not need it 
   assert.equal(expandTemplate("{{ GetPrivateIP }}", []), "");
 });
 
-test("loopback counts as a private IPv4 address only when there is no other", () => {
+test("loopback counts as a private IPv4 address only if no other private address exists", () => {
   assert.deepEqual(privateIpv4(interfaces), ["10.0.0.1"]);
   assert.deepEqual(privateIpv4(more), ["10.0.0.1", "172.16.3.4"]);
   assert.deepEqual(privateIpv4(interfaces.filter(({ name }) => name === "eth1")), []);

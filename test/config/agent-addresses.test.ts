@@ -105,7 +105,7 @@ const readings: readonly [string, Given, Pick, unknown][] = [
 ];
 
 for (const [name, given, pick, wanted] of readings) {
-  test(`the agent's addresses are derived from its config in this case: ${name}`, () =>
+  test(`the agent derives the right addresses from its config (${name})`, () =>
     assert.deepEqual(pick(built(given)), wanted));
 }
 
@@ -194,7 +194,7 @@ for (const [name, given, message] of refusals) {
   test(`agent addresses: ${name} is refused`, () => assert.deepEqual(errorsOf(given), [message]));
 }
 
-test("agent addresses: a runtime without interfaces needs an address, or a template that uses no interface", () => {
+test("a runtime that cannot list network interfaces needs an explicit agent address", () => {
   const unknown = { interfaces: null };
   assert.match(errorsOf({ ...client({}), ...unknown })[0] ?? "", /^Error detecting private IPv4 address: this runtime/);
   assert.match(
@@ -208,7 +208,7 @@ test("agent addresses: a runtime without interfaces needs an address, or a templ
   assert.ok("config" in build({ flags: ["-dev"], ...unknown }));
 });
 
-test("agent addresses: a template that cannot be evaluated gives one error, and an empty result a warning", () => {
+test("an address template gives one error if it fails, and a warning if its result is empty", () => {
   const two = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {
     const [name = "", address = ""] = each.split(" ");
     return { name, address, prefixBits: 16, loopback: false };

@@ -10,30 +10,30 @@ const server = (more: Record<string, unknown>): Given => client({ server: true, 
 const NO_LAN_PORT = "serf-lan-port must be greater than zero (a client may use -1 to accept no incoming calls)";
 
 // The steps of `validate` in the recordings of Consul's command line.
-test("validating ok.json succeeds, with a warning about bootstrap", () => {
+test("a valid JSON config passes validation with a warning about bootstrap", () => {
   const json = { server: true, bootstrap: true, data_dir: "x", node_name: "v" };
   assert.deepEqual(warningsOf({ json }), ["bootstrap = true: do not enable unless necessary"]);
 });
-test("validating ok.hcl succeeds", () => {
+test("a valid HCL config passes validation", () => {
   assert.equal(built({ hcl: 'server = true\nbootstrap = true\ndata_dir = "x"\n' }).nodeName, "host");
 });
-test("validating unknown.json names the unknown key and the file", () => {
+test("the error for an unknown config key names the key and the file", () => {
   assert.deepEqual(errorsOf({ json: { servr: true } }), [
     "failed to parse a.json: invalid config key servr (line 1, column 2)",
   ]);
 });
-test("validating broken.json fails with the position of the error", () => {
+test("the error for malformed JSON config gives the position", () => {
   const sources = [{ name: "broken.json", format: "json" as const, text: "{" }];
   assert.deepEqual(errorsOf({ sources }), [
     "failed to parse broken.json: At 1:2: expected a key in double quotes, got the end of the text",
   ]);
 });
-test("validating types.json names the key and its wrong value", () => {
+test("the error for a config value of the wrong type names the key and the value", () => {
   assert.deepEqual(errorsOf({ json: { server: "maybe", data_dir: "x" } }), [
     `failed to parse a.json: 'server' expected true or false, got the string "maybe" (line 1, column 2)`,
   ]);
 });
-test("validating nodata.json says that data_dir is needed", () => {
+test("a config without data_dir fails validation", () => {
   assert.deepEqual(errorsOf({ json: { server: true } }), ["data_dir cannot be empty"]);
 });
 
@@ -112,7 +112,7 @@ test("a client agent has the expected defaults", () => {
   assert.equal(config.ports.grpcTls, -1);
 });
 
-test("a server has different defaults for leaving, and a port for gRPC over TLS", () => {
+test("a server's defaults differ from a client agent's in leave behaviour and the gRPC TLS port", () => {
   const config = built(server({}));
   assert.deepEqual([config.leaveOnTerminate, config.skipLeaveOnInterrupt, config.ports.grpcTls], [false, true, 8503]);
   const own = built(server({ leave_on_terminate: true, skip_leave_on_interrupt: false, ports: { grpc_tls: -1 } }));
@@ -327,8 +327,7 @@ const settings: readonly [string, Given, Pick, unknown][] = [
 ];
 
 for (const [name, given, pick, wanted] of settings) {
-  test(`the agent config gets the right value in this case: ${name}`, () =>
-    assert.deepEqual(pick(built(given)), wanted));
+  test(`the agent config has the right value (${name})`, () => assert.deepEqual(pick(built(given)), wanted));
 }
 
 const refusals: readonly [string, Given, string][] = [
@@ -394,7 +393,7 @@ const refusals: readonly [string, Given, string][] = [
   ["no server port", client({ ports: { server: 0 } }), "server-port must be greater than zero"],
   ["no LAN port at a server", server({ ports: { serf_lan: -1 } }), NO_LAN_PORT],
   [
-    "sidecar ports",
+    "an inverted sidecar port range",
     client({ ports: { sidecar_min_port: 10, sidecar_max_port: 5 } }),
     "sidecar_min_port must be less than sidecar_max_port. To disable, set both to zero.",
   ],
@@ -454,7 +453,7 @@ const refusals: readonly [string, Given, string][] = [
     "server_rejoin_age_max: duration '1h0m0s' cannot be less than: 6h0m0s",
   ],
   [
-    "a recursor strategy",
+    "an invalid recursor strategy",
     client({ dns_config: { recursor_strategy: "x" } }),
     'dns_config.recursor_strategy: invalid strategy: "x"',
   ],
@@ -469,7 +468,7 @@ const refusals: readonly [string, Given, string][] = [
     "dns_config.a_record_limit cannot be -1. Must be greater than or equal to zero",
   ],
   [
-    "an soa value",
+    "an invalid SOA value",
     client({ dns_config: { soa: { retry: -1 } } }),
     "dns_config.soa.retry cannot be -1. Must be between 0 and 4294967295",
   ],
@@ -489,7 +488,7 @@ const refusals: readonly [string, Given, string][] = [
     "gossip_lan.gossip_interval must be greater than zero",
   ],
   [
-    "a limits mode",
+    "an invalid request limits mode",
     client({ limits: { request_limits: { mode: "x" } } }),
     'limits.request_limits.mode: invalid mode: "x"',
   ],
@@ -499,22 +498,26 @@ const refusals: readonly [string, Given, string][] = [
     "limits.kv_max_value_size cannot be -1. Must be greater than or equal to zero",
   ],
   [
-    "a cidr",
+    "an invalid CIDR",
     client({ http_config: { allow_write_http_from: ["x"] } }),
     "http_config.allow_write_http_from: invalid cidr: x",
   ],
   [
-    "a cidr of gossip",
+    "an invalid gossip CIDR",
     client({ serf_lan_allowed_cidrs: ["10.0.0.0/33"] }),
     "serf_lan_allowed_cidrs: invalid cidr: 10.0.0.0/33",
   ],
   [
-    "a log level",
+    "an invalid log level",
     client({ log_level: "loud" }),
     "Invalid log level: loud. Valid log levels are: [TRACE DEBUG INFO WARN ERR ERROR]",
   ],
-  ["a default policy", client({ acl: { default_policy: "maybe" } }), 'unexpected ACL default policy value of "maybe"'],
-  ["a down policy", client({ acl: { down_policy: "maybe" } }), 'unexpected ACL down policy value of "maybe"'],
+  [
+    "an invalid default policy",
+    client({ acl: { default_policy: "maybe" } }),
+    'unexpected ACL default policy value of "maybe"',
+  ],
+  ["an invalid down policy", client({ acl: { down_policy: "maybe" } }), 'unexpected ACL down policy value of "maybe"'],
   [
     "node_meta without key",
     client({ node_meta: { "": "v" } }),
@@ -551,22 +554,22 @@ const refusals: readonly [string, Given, string][] = [
     'ui_config.metrics_provider_options_json must be empty or a string containing a valid JSON object. received: "[]"',
   ],
   [
-    "a metrics provider",
+    "an invalid metrics provider",
     client({ ui_config: { metrics_provider: "A" } }),
     'ui_config.metrics_provider can only contain lowercase alphanumeric, - or _ characters. received: "A"',
   ],
   [
-    "a proxy url",
+    "an invalid metrics proxy URL",
     client({ ui_config: { metrics_proxy: { base_url: "ftp://x" } } }),
     'ui_config.metrics_proxy.base_url must be a valid http or https URL. received: "ftp://x"',
   ],
   [
-    "a proxy path",
+    "an invalid metrics proxy path",
     client({ ui_config: { metrics_proxy: { path_allowlist: ["x"] } } }),
     'ui_config.metrics_proxy.path_allowlist: path "x" is not an absolute path',
   ],
   [
-    "a dashboard",
+    "an invalid dashboard template",
     client({ ui_config: { dashboard_url_templates: { a: "x" } } }),
     'ui_config.dashboard_url_templates values must be a valid http or https URL. received: "x"',
   ],
@@ -601,24 +604,24 @@ const refusals: readonly [string, Given, string][] = [
     server({ connect: { enable_mesh_gateway_wan_federation: true }, retry_join_wan: ["a"] }),
     "'retry_join_wan' is incompatible with 'connect.enable_mesh_gateway_wan_federation = true'",
   ],
-  ["a CA provider", client({ connect: { ca_provider: "x" } }), "x is not a valid CA provider"],
+  ["an invalid CA provider", client({ connect: { ca_provider: "x" } }), "x is not a valid CA provider"],
   [
-    "a virtual network",
+    "an invalid virtual IP range",
     client({ connect: { virtual_ip_cidr_v4: "::/8" } }),
     'invalid virtual_ip_cidr_v4: "::/8" is not an IPv4 network',
   ],
   [
-    "a log store",
+    "an invalid log store backend",
     server({ raft_logstore: { backend: "x" } }),
     "raft_logstore.backend must be one of 'boltdb' or 'wal'",
   ],
   [
-    "a log segment",
+    "an invalid log segment size",
     server({ raft_logstore: { wal: { segment_size_mb: 0 } } }),
     "raft_logstore.wal.segment_size_mb cannot be less than 1MB",
   ],
   [
-    "a cache burst",
+    "an invalid cache burst",
     client({ cache: { entry_fetch_max_burst: 0 } }),
     "cache.entry_fetch_max_burst must be strictly positive, was: 0",
   ],
@@ -643,12 +646,12 @@ const refusals: readonly [string, Given, string][] = [
     `tls.${block}.tls_min_version: invalid TLS version: no matching TLS version found for tls13, please specify one of [TLS_AUTO, TLSv1_0, TLSv1_1, TLSv1_2, TLSv1_3]`,
   ]),
   [
-    "a cipher suite",
+    "an invalid cipher suite",
     client({ tls: { defaults: { tls_cipher_suites: "X,Y" } } }),
     "tls.defaults.tls_cipher_suites: invalid TLS cipher suites: no matching Consul Agent TLS cipher suite found for X,Y",
   ],
   [
-    "suites for TLS 1.3",
+    "a cipher suite list for TLS 1.3",
     client({ tls: { https: { tls_min_version: "TLSv1_3", tls_cipher_suites: "X" } } }),
     "tls.https.tls_cipher_suites: TLS 1.3 cipher suites are not configurable",
   ],
@@ -658,27 +661,27 @@ const refusals: readonly [string, Given, string][] = [
     'failed to parse a.json: service "": Missing service name (line 1, column 27)',
   ],
   [
-    "a service's meta",
+    "an invalid service meta entry",
     client({ service: { name: "a", meta: { "b c": "d" } } }),
     `failed to parse a.json: service "a": invalid meta: Couldn't load metadata pair ('b c', 'd'): Key contains invalid characters (line 1, column 27)`,
   ],
   [
-    "a service's weights",
+    "an invalid service weight",
     client({ service: { name: "a", weights: { passing: 0 } } }),
     'failed to parse a.json: service "a": Invalid weight definition: Passing must be greater than 0 (line 1, column 27)',
   ],
   [
-    "a service's check",
+    "an invalid service check",
     client({ service: { name: "a", check: { name: "c", http: "x" } } }),
     'failed to parse a.json: service "a": check "c": Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks (line 1, column 47)',
   ],
   [
-    "a service's unknown field",
+    "an unknown service field",
     client({ service: { name: "a", prot: 1 } }),
     'failed to parse a.json: service "a": unknown field "prot" (line 1, column 39)',
   ],
   [
-    "a socket and a port",
+    "a service with both a socket and a port",
     client({ service: { name: "a", port: 1, socket_path: "/x" } }),
     'failed to parse a.json: service "a": cannot have both socket path /x and address/port (line 1, column 27)',
   ],
@@ -693,7 +696,7 @@ const refusals: readonly [string, Given, string][] = [
     `failed to parse a.json: service "a": sidecar_service can't have a nested sidecar_service (line 1, column 27)`,
   ],
   [
-    "a check",
+    "an invalid check",
     client({ check: { name: "c", os_service: "x" } }),
     'failed to parse a.json: check "c": Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks (line 1, column 25)',
   ],
@@ -708,7 +711,7 @@ const refusals: readonly [string, Given, string][] = [
     `failed to parse a.json: service "a": Scripts are disabled on this agent; to enable, configure 'enable_script_checks' or 'enable_local_script_checks' to true (line 1, column 47)`,
   ],
   [
-    "a check's duration",
+    "an invalid check duration",
     client({ check: { name: "c", ttl: "x" } }),
     'failed to parse a.json: check "c": time: invalid duration "x" (line 1, column 37)',
   ],
@@ -777,7 +780,7 @@ test("agent config: a service in a file may have any address, as in Consul", () 
     assert.deepEqual(errorsOf(client({ service: { name: "web", address } })), []);
 });
 
-test("agent config: numbers are refused for every duration of services, checks and watches, in JSON and HCL", () => {
+test("agent config: durations in services, checks and watches cannot be bare numbers", () => {
   const check = { name: "c", http: "http://localhost", interval: "1s" };
   for (const key of ["interval", "timeout", "ttl", "deregister_critical_service_after"]) {
     const faulty = { ...check, [key]: 86_400 };
@@ -805,7 +808,7 @@ test("agent config: numbers are refused for every duration of services, checks a
   );
 });
 
-test("agent config: a custom UI together with the built-in one is refused, except with -dev", () => {
+test("agent config: enabling both a custom UI and the built-in UI is refused, except with -dev", () => {
   const json = { data_dir: "d", ui_config: { enabled: true, dir: "x" } };
   assert.match(errorsOf({ json })[0] ?? "", /^Both the ui_config\.enabled and ui_config\.dir .+ were specified/);
   assert.deepEqual(errorsOf({ json, flags: ["-dev"] }), []);
@@ -904,7 +907,7 @@ for (const [name, given, warnings] of doubts) {
   test(`the agent config warns of ${name}`, () => assert.deepEqual(warningsOf(given), warnings));
 }
 
-test("the agent config warns of scripts that anyone may register", () => {
+test("the agent config warns if script checks can be registered without access control", () => {
   const given = client({ enable_script_checks: true });
   assert.match(warningsOf(given)[0] ?? "", /^using enable-script-checks without ACLs .+ is DANGEROUS/);
   const fenced = client({ enable_script_checks: true, http_config: { allow_write_http_from: ["127.0.0.0/8"] } });
@@ -927,7 +930,7 @@ test("agent config: an unknown initial check status is only a warning", () => {
   ]);
 });
 
-test("agent config: hostile texts end in errors, not in exceptions", () => {
+test("agent config: hostile input gives validation errors, never exceptions", () => {
   for (const text of ["\u0000", "{".repeat(10_000), '{"a":'.repeat(10_000), '"', "a = <<", "[", "null", "\ud800 = 1"]) {
     for (const format of ["json", "hcl"] as const) {
       const result = build({ sources: [{ name: "x", format, text }] });

@@ -94,7 +94,7 @@ for (const [word, key, value] of flags) {
   });
 }
 
-test("the agent flags that name configuration sources are collected", () => {
+test("the flag parser collects the agent flags that name config sources", () => {
   const parsed = parseAgentFlags([
     "-config-file=a.hcl",
     "-config-dir",
@@ -114,7 +114,7 @@ test("the agent flags that name configuration sources are collected", () => {
   assert.deepEqual(parsed.hcl, ["x = 1", "y = 2"]);
 });
 
-test("an agent flag's value is not mistaken for the flag that it looks like", () => {
+test("an agent flag's value that looks like a flag is still parsed as a value", () => {
   const parsed = parseAgentFlags(["-node", "-config-dir", "-config-dir=d"]);
   assert.ok(!("error" in parsed));
   assert.deepEqual(parsed.configPaths, ["d"]);

@@ -36,7 +36,7 @@ for (const [entry, message] of [
     assert.doesNotMatch(parseCloudEntry(entry) as string, /SECRET/);
   });
 
-test("auto-join secrets are hidden however they are written", () => {
+test("auto-join secrets are redacted in every syntax", () => {
   const entry = `provider=aws secret_access_key = "a \\" b=c" session_token='d e' endpoint=http://u:p@h region=r`;
   assert.equal(
     hideJoinSecrets(entry),

@@ -12,7 +12,7 @@ const configOf = (...flags: string[]): AgentConfig => testConfig({ flags: ["-dat
 const tls = (rpc: string): string =>
   `-hcl=tls { defaults { ca_file = "a", cert_file = "b", key_file = "c" } internal_rpc { ${rpc} } }`;
 
-test("the API counts as exposed if it listens beyond loopback and ACLs do not deny by default", () => {
+test("the API is reported as exposed on a non-loopback address unless ACLs deny by default", () => {
   const api = (...flags: string[]) => exposureOf(configOf(...flags), false).API;
   assert.deepEqual(api(), []);
   assert.deepEqual(api("-client=0.0.0.0"), ["0.0.0.0"]);
@@ -20,7 +20,7 @@ test("the API counts as exposed if it listens beyond loopback and ACLs do not de
   assert.deepEqual(api("-client=0.0.0.0", DENY), []);
 });
 
-test("the agents' ports count as exposed until they require a key or a certificate, even with ACLs", () => {
+test("gossip and RPC ports are reported as exposed unless they require a key or certificate", () => {
   const agents = (hasKey: boolean, ...flags: string[]) => exposureOf(configOf(...flags), hasKey).Agents;
   assert.deepEqual(agents(false, "-server"), []);
   assert.deepEqual(agents(false, "-server", "-serf-wan-bind=10.0.0.2"), ["10.0.0.2"]);
@@ -33,7 +33,7 @@ test("the agents' ports count as exposed until they require a key or a certifica
   assert.deepEqual(agents(false, ...SERVER, tls("verify_incoming = true, verify_gossip = true")), []);
 });
 
-test("the warning about exposed ports lists only those still open, suggests init, and is updated on reload", () => {
+test("the exposed-ports warning lists only the ports that are still open, and updates on reload", () => {
   const open = configOf(...SERVER, "-client=0.0.0.0");
   assert.match(exposureWarning(open, false) ?? "", /API listens on 0\.0\.0\.0.*listen on 10\.0\.0\.1.*proconsul init/);
   assert.doesNotMatch(exposureWarning(open, true) ?? "encrypt", /encrypt/);

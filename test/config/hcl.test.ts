@@ -56,7 +56,7 @@ const readings: readonly [string, string, unknown][] = [
   ["bytes as escapes", String.raw`a = "\x41\101\xc3\xa9"`, { a: "AAé" }],
   ["text in UTF-8", 'a = "grüße 😀"', { a: "grüße 😀" }],
   ["an interpolation with quotes", 'a = "x ${ f("y", {z}) } \\n"', { a: 'x ${ f("y", {z}) } \n' }],
-  ["an interpolation over lines", 'a = "${\n1\n}"', { a: "${\n1\n}" }],
+  ["a multi-line interpolation", 'a = "${\n1\n}"', { a: "${\n1\n}" }],
   ["a dollar sign that starts no interpolation", 'a = "cost: $5 {x}"', { a: "cost: $5 {x}" }],
   ["a heredoc", "a = <<EOF\none\n  two\nEOF\nb = 1", { a: "one\n  two\n", b: 1 }],
   ["a heredoc with blanks after its anchor", "a = <<EOF  \none\nEOF\n", { a: "one\n" }],
@@ -72,7 +72,7 @@ const readings: readonly [string, string, unknown][] = [
 ];
 
 for (const [name, text, wanted] of readings) {
-  test(`HCL is parsed correctly in this case: ${name}`, () => assert.deepEqual(read(text), wanted));
+  test(`HCL is parsed correctly (${name})`, () => assert.deepEqual(read(text), wanted));
 }
 
 const faults: readonly [string, string, string][] = [
@@ -84,20 +84,20 @@ const faults: readonly [string, string, string][] = [
   ["a number as key", "1 = 2", "At 1:1: expected a key, got '1'"],
   ["a boolean as key", "true = 2", "At 1:1: expected a key, got 'true'"],
   ["an extra closing brace", "a = 1\n}", "At 2:1: expected a key, got '}'"],
-  ["an open block", "a {\n  b = 1\n", "At 3:1: expected a key, got the end of the text"],
+  ["an unclosed block", "a {\n  b = 1\n", "At 3:1: expected a key, got the end of the text"],
   ["a list without commas", "a = [1 2]", "At 1:8: expected ',' or ']', got '2'"],
   ["an unescaped quote", 'a = ["b="secret""]', `At 1:10: expected ',' or ']'; inside a string, write a quote as \\"`],
   ["a list with two commas", "a = [1,,2]", "At 1:8: expected a value, got ','"],
-  ["an open list", "a = [1,", "At 1:8: expected a value, got the end of the text"],
+  ["an unclosed list", "a = [1,", "At 1:8: expected a value, got the end of the text"],
   ["a bare word as value", "a = yes", "At 1:5: expected a value, got 'yes'"],
   ["a colon", "a: 1", "At 1:2: illegal char"],
-  ["a strange character", "a = 1\nb = ?", "At 2:5: illegal char"],
-  ["an open string", 'a = "x', "At 1:5: literal not terminated"],
-  ["a string over lines", 'a = "x\ny"', "At 1:5: literal not terminated"],
-  ["an open interpolation", 'a = "${x"', "At 1:5: literal not terminated"],
+  ["an unexpected character", "a = 1\nb = ?", "At 2:5: illegal char"],
+  ["an unclosed string", 'a = "x', "At 1:5: literal not terminated"],
+  ["a multi-line string", 'a = "x\ny"', "At 1:5: literal not terminated"],
+  ["an unclosed interpolation", 'a = "${x"', "At 1:5: literal not terminated"],
   ["an unknown escape", String.raw`a = "\q"`, "At 1:6: illegal char escape"],
   ["a truncated escape", String.raw`a = "\u12"`, "At 1:6: illegal char escape"],
-  ["an open comment", "a = 1 /* x", "At 1:7: comment not terminated"],
+  ["an unclosed comment", "a = 1 /* x", "At 1:7: comment not terminated"],
   ["a lone slash", "a = 1 / 2", "At 1:7: expected '/' for comment"],
   ["hexadecimal without digits", "a = 0x", "At 1:5: illegal hexadecimal number"],
   ["octal with 8", "a = 018", "At 1:5: illegal octal number"],
@@ -114,7 +114,7 @@ const faults: readonly [string, string, string][] = [
 ];
 
 for (const [name, text, message] of faults) {
-  test(`HCL parser: ${name} is refused with its position`, () => {
+  test(`the HCL parser reports an error with its position for ${name}`, () => {
     assert.throws(
       () => parseHcl(text),
       (error) => error instanceof ConfigSyntaxError && error.message.startsWith(message),

@@ -8,7 +8,7 @@ function build(settings: Record<string, unknown>): ReturnType<typeof buildConfig
   return buildConfig({ sources: [{ name: "a", format: "json", text }], flags: null, hostname: "h", interfaces: null });
 }
 
-test("an https address in retry_join makes the agent a leaf, with no gossip and infrequent full syncs", () => {
+test("an https URL in retry_join makes the agent a leaf agent that does not gossip", () => {
   const built = build({ retry_join: ["HTTPS://Dc.example.workers.dev/"], gateway_token: "0123456789abcdef" });
   assert.ok("config" in built, JSON.stringify(built));
   const { anchor, ports, gossipLan, gossipWan, timings, disableCoordinates } = built.config;
@@ -20,7 +20,7 @@ test("an https address in retry_join makes the agent a leaf, with no gossip and 
   assert.equal("config" in plain && plain.config.anchor, "");
 });
 
-test("a URL in retry_join must be a client agent's only join address, and may use plain http only on loopback", () => {
+test("a retry_join URL must be a client agent's only join address, and needs https except on loopback", () => {
   const faults = (settings: Record<string, unknown>): string => {
     const built = build(settings);
     return "errors" in built ? built.errors.join("\n") : "";

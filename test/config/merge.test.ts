@@ -81,13 +81,13 @@ const precedence: readonly [string, Given, string, unknown][] = [
   ],
   ["blocks: key by key", { hcl: ["ports { http = 1 dns = 1 }", "ports { dns = 2 }"] }, "ports.http", 1],
   [
-    "services: one and many, of all files",
+    "service and services from all files are combined",
     { json: ['{"service": {"name": "b"}, "services": [{"name": "a"}]}', '{"service": {"name": "c"}}'] },
     "services",
     [{ name: "a" }, { name: "b" }, { name: "c" }],
   ],
   [
-    "checks: one and many, of all files",
+    "check and checks from all files are combined",
     { hcl: ['check { name = "a" }', 'checks { name = "b" }\nchecks { name = "c" }'] },
     "checks",
     [{ name: "a" }, { name: "b" }, { name: "c" }],
@@ -96,8 +96,7 @@ const precedence: readonly [string, Given, string, unknown][] = [
 ];
 
 for (const [name, given, path, wanted] of precedence) {
-  test(`config sources are merged in the right order in this case: ${name}`, () =>
-    assert.deepEqual(valueOf(given, path), wanted));
+  test(`config sources merge in the right order (${name})`, () => assert.deepEqual(valueOf(given, path), wanted));
 }
 
 const moved: readonly [string, string, unknown, string[]][] = [

@@ -20,13 +20,13 @@ const rows: readonly [flags: string, hcl: string, isReadReplica: boolean, warnin
   ["-server -bootstrap-expect=1 -read-replica", "", false, /no effect on a server that starts a group alone/],
 ];
 for (const [flags, hcl, isReadReplica, warning] of rows)
-  test(`${flags} ${hcl} starts ${isReadReplica ? "a" : "no"} read replica`, () => {
+  test(`the flags ${flags} ${hcl} start ${isReadReplica ? "a" : "no"} read replica`, () => {
     const given = { flags: [...BASE, ...flags.split(" ")], hcl };
     assert.equal(built(given).readReplica, isReadReplica);
     assert.match(warningsOf(given).join("\n"), warning);
   });
 
-test("a read replica without retry_join is told what it lacks", () => {
+test("a read replica without retry_join gets a message about the missing setting", () => {
   const config = built({ flags: [...BASE, "-server", "-read-replica", "-bootstrap-expect=3"] });
   assert.match(lonelyAdvice(config) ?? "", /read replica knows no server.*-retry-join/);
 });

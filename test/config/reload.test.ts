@@ -7,8 +7,8 @@ const config = (more: Record<string, unknown>): ReturnType<typeof built> => buil
 
 const diffs: readonly [string, Record<string, unknown>, Record<string, unknown>, string[], string[]][] = [
   ["nothing", { node_meta: { a: "1", b: "2" } }, { node_meta: { b: "2", a: "1" } }, [], []],
-  ["a level", {}, { log_level: "debug" }, ["log_level"], []],
-  ["a key that is gone", { log_level: "debug" }, {}, ["log_level"], []],
+  ["the log level", {}, { log_level: "debug" }, ["log_level"], []],
+  ["a removed key", { log_level: "debug" }, {}, ["log_level"], []],
   ["a node's name", { node_name: "a" }, { node_name: "b" }, [], ["node_name"]],
   ["a key set to its current value", {}, { log_level: "INFO", server: false }, [], []],
   [
@@ -35,12 +35,12 @@ const diffs: readonly [string, Record<string, unknown>, Record<string, unknown>,
 ];
 
 for (const [name, before, after, reloadable, restart] of diffs) {
-  test(`a reload finds which config keys changed in this case: ${name}`, () => {
+  test(`a reload detects which config keys changed (${name})`, () => {
     assert.deepEqual(diffReloadable(config(before), config(after)), { reloadable, restart });
   });
 }
 
-test("the warning about a needed restart names the changed keys, and is absent if there are none", () => {
+test("the restart warning appears only if keys that need a restart changed, and names them", () => {
   assert.equal(restartWarning({ reloadable: ["log_level"], restart: [] }), null);
   assert.equal(
     restartWarning({ reloadable: [], restart: ["node_name", "ports.http"] }),

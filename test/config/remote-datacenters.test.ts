@@ -32,7 +32,7 @@ test("remote datacenters: an address is normalized, and keeps its port", () => {
   }
 });
 
-test("remote datacenters: a sleeping datacenter is distinguished from the others", () => {
+test("remote_datacenters: the `sleeps` setting is read and must be a boolean", () => {
   const built = build({ remote_datacenters: [{ ...edge, sleeps: true }] });
   assert.ok("config" in built, JSON.stringify(built));
   assert.equal(built.config.remoteDatacenters[0]?.sleeps, true);

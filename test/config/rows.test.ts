@@ -27,7 +27,7 @@ function read(given: Record<string, SettingValue>) {
   return { config, debugConfig, errors: reader.errors };
 }
 
-test("one declaration gives a setting its config key, its default, its field and its line in DebugConfig", () => {
+test("a single declaration defines a setting's config key, default, field and DebugConfig entry", () => {
   const { type, support, reloadable, default: value } = keys.get("kettle.boil_time")!;
   assert.deepEqual([type, support, reloadable, value], ["duration", "supported", true, "90s"]);
   assert.deepEqual(read({}), {
@@ -37,7 +37,7 @@ test("one declaration gives a setting its config key, its default, its field and
   });
 });
 
-test("a declared setting reads the given value, and DebugConfig hides it if it is secret", () => {
+test("a declared setting takes the configured value, and DebugConfig redacts secret settings", () => {
   assert.deepEqual(read({ "kettle.boil_time": "2m", "kettle.pin": "1234" }), {
     config: { kettle: { boilTimeMs: 120_000, pin: "1234", restTimeMs: 0 } },
     debugConfig: { Kettle: { BoilTime: "2m0s" }, KettlePIN: "hidden" },
@@ -45,7 +45,7 @@ test("a declared setting reads the given value, and DebugConfig hides it if it i
   });
 });
 
-test("config errors name their keys, in the order in which the settings are declared", () => {
+test("config errors name their keys and are listed in declaration order", () => {
   const { errors } = read({ "kettle.rest_time": "soon", "kettle.boil_time": "5ms" });
   assert.equal(errors[0], "kettle.boil_time: duration '5ms' cannot be less than: 1s");
   assert.match(errors[1] ?? "", /^kettle\.rest_time: invalid duration: "soon"/);

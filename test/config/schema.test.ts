@@ -32,7 +32,7 @@ const nested = (path: string, value: unknown): unknown =>
 
 const read = (value: unknown): ReturnType<typeof settingsOf> => settingsOf(parseJson(JSON.stringify(value)));
 
-test("every config key accepts a value of its type, and a value of another type gets an error that names the key", () => {
+test("every config key accepts its own type, and a type error names the key", () => {
   for (const { path, type } of configKeys.values()) {
     const { good, bad } = samples[type];
     const right = read(nested(path, good));
@@ -47,7 +47,7 @@ test("every config key accepts a value of its type, and a value of another type 
   }
 });
 
-test("the config schema is consistent in its paths, its defaults and its renamed keys", () => {
+test("the config schema's paths, defaults and renamed keys are consistent", () => {
   assert.ok(configKeys.size > 390);
   for (const { path, type, default: value, dev, replacedBy } of configKeys.values()) {
     assert.ok(!configBlocks.has(path), path);
@@ -140,7 +140,7 @@ test("HCL blocks become an object, a list or plain data, depending on the key", 
   });
 });
 
-test("when settings are merged, plain values replace, lists append and maps overlay", () => {
+test("merging settings replaces scalars, appends lists and merges maps by key", () => {
   const layer = (entries: Record<string, unknown>): Settings => new Map(Object.entries(entries)) as Settings;
   const merged = mergeSettings([
     layer({ datacenter: "a", retry_join: ["1"], node_meta: { x: "1", y: "1" }, services: [{ name: "a" }] }),
@@ -183,7 +183,7 @@ test("-dev changes the same defaults as in Consul", () => {
   assert.equal(usual.size + 1, dev.size);
 });
 
-test("every config key without an effect has a stated reason, and no other key has one", () => {
+test("exactly the config keys that have no effect document a reason", () => {
   for (const { path, support } of configKeys.values())
     assert.equal(whyUnused(path) !== undefined, support === "accepted", path);
 });

@@ -42,25 +42,33 @@ const services: readonly [string, unknown, string][] = [
     "Invalid check: Interval and TTL cannot both be specified",
   ],
   [
-    "a check's status",
+    "an invalid check status",
     { Name: "x", Check: { TTL: "10s", Status: "odd" } },
     "Status for checks must 'passing', 'warning', 'critical'",
   ],
-  ["a check's duration", { Name: "x", Check: { TTL: "abc" } }, 'Request decode failed: time: invalid duration "abc"'],
-  ["a weight", { Name: "x", Weights: { Passing: -1, Warning: 1 } }, "Invalid Weights: Passing must be greater than 0"],
+  [
+    "an invalid check duration",
+    { Name: "x", Check: { TTL: "abc" } },
+    'Request decode failed: time: invalid duration "abc"',
+  ],
+  [
+    "an invalid weight",
+    { Name: "x", Weights: { Passing: -1, Warning: 1 } },
+    "Invalid Weights: Passing must be greater than 0",
+  ],
   ["0.0.0.0", { Name: "x", Address: "0.0.0.0" }, "Invalid service address"],
   [
-    "an empty key",
+    "an empty meta key",
     { Name: "x", Meta: { "": "v" } },
     "Invalid Service Meta: Couldn't load metadata pair ('', 'v'): Key cannot be blank",
   ],
   [
-    "a bad key",
+    "an invalid meta key",
     { Name: "x", Meta: { "bad key": "v" } },
     "Invalid Service Meta: Couldn't load metadata pair ('bad key', 'v'): Key contains invalid characters",
   ],
   [
-    "a long value",
+    "an overlong meta value",
     { Name: "x", Meta: { k: "v".repeat(600) } },
     `Invalid Service Meta: Couldn't load metadata pair ('k', '${"v".repeat(600)}'): Value is too long (limit: 512 characters)`,
   ],
@@ -100,12 +108,12 @@ const services: readonly [string, unknown, string][] = [
     "Invalid Weights: Passing must be greater than 0",
   ],
   [
-    "65 pairs",
+    "meta with 65 pairs",
     { Name: "x", Meta: Object.fromEntries(Array.from({ length: 65 }, (_, i) => [`k${i}`, ""])) },
     "Invalid Service Meta: Node metadata cannot contain more than 64 key/value pairs",
   ],
   [
-    "a reserved key",
+    "a reserved meta key",
     { Name: "x", Meta: { "consul-x": "" } },
     "Invalid Service Meta: Couldn't load metadata pair ('consul-x', ''): Key prefix 'consul-' is reserved for internal use",
   ],
@@ -117,7 +125,7 @@ const services: readonly [string, unknown, string][] = [
   ["a port without name", { Name: "x", Ports: [{ Port: 1, Default: true }] }, validation("Ports.Name cannot be empty")],
   ["a port of 0", { Name: "x", Ports: [{ Name: "a" }] }, validation("Ports.Port must be greater than zero")],
   [
-    "a port's name twice",
+    "a duplicate port name",
     {
       Name: "x",
       Ports: [
@@ -250,7 +258,7 @@ const services: readonly [string, unknown, string][] = [
     validation("A SidecarService cannot have a nested SidecarService"),
   ],
   [
-    "a sidecar's check",
+    "an invalid sidecar check",
     { Name: "x", Connect: { SidecarService: { Checks: [{ TCP: "x" }] } } },
     `Invalid check in sidecar_service: ${interval}`,
   ],
@@ -266,7 +274,7 @@ for (const [name, body, message] of services) {
   test(`service definition: ${name} is refused`, () => assert.equal(service(body), `invalid-request: ${message}`));
 }
 
-test("service definition: a tagged address of the wrong family is refused as Consul does, with 500", () => {
+test("service definition: a tagged address of the wrong IP family gets 500, as in Consul", () => {
   for (const [tag, family] of [
     ["lan_ipv4", 4],
     ["wan_ipv6", 6],
@@ -281,7 +289,7 @@ const accepted: readonly [string, unknown][] = [
   ["a check whose fields are all empty", { Name: "x", Check: { HTTP: "", Interval: 0, Header: {}, Args: [] } }],
   ["an unknown kind", { Name: "x", Kind: "odd" }],
   [
-    "null for everything",
+    "null in every field",
     {
       Name: "x",
       Tags: null,
@@ -308,7 +316,7 @@ for (const [name, body] of accepted) {
   test(`service definition: ${name} is accepted`, () => assert.equal(service(body), "accepted"));
 }
 
-test("service definition: a name alone gives the defaults", () => {
+test("a service definition with only a name gets the defaults", () => {
   assert.deepEqual(decodeServiceDefinition({ Name: "web" }, http), {
     kind: "",
     id: "web",
@@ -369,7 +377,7 @@ test("service definition: both spellings of a field are equivalent, in any lette
   );
 });
 
-test("service definition: `Check` is numbered before `Checks` in a request, but after them in a file", () => {
+test("service definition: `Check` is numbered before `Checks` in a request, but last in a file", () => {
   const body = { name: "x", check: { name: "one", ttl: "1s" }, checks: [{ name: "two", ttl: "1s" }] };
   const names = (source: typeof http | typeof file): string[] =>
     decodeServiceDefinition(body, source).checks.map(({ name }) => name);
@@ -377,13 +385,13 @@ test("service definition: `Check` is numbered before `Checks` in a request, but 
   assert.deepEqual(names(file), ["two", "one"]);
 });
 
-test("service definition: in a file, an unknown kind is a plain service, and a missing weight is 1", () => {
+test("a service definition in a file treats an unknown kind as a plain service, and defaults weights to 1", () => {
   const decoded = decodeServiceDefinition({ name: "x", kind: "odd", weights: { warning: 3 } }, file);
   assert.deepEqual([decoded.kind, decoded.weights], ["", { Passing: 1, Warning: 3 }]);
   assert.equal(decodeServiceDefinition({ Name: "x", Kind: "odd" }, http).kind, "odd");
 });
 
-test("service definition: in a file, a single block counts as a list of one", () => {
+test("a service definition in a file treats a single block as a one-item list", () => {
   const decoded = decodeServiceDefinition(
     { name: "x", checks: { ttl: "1s" }, ports: { name: "a", port: 1, default: true } },
     file,
@@ -449,7 +457,7 @@ const checks: readonly [string, unknown, string][] = [
   ["a name alone", { Name: "c" }, "Invalid check: TTL must be > 0 for TTL checks"],
   ["a TTL of 0", { Name: "c", TTL: "0s" }, "Invalid check: TTL must be > 0 for TTL checks"],
   ["a negative TTL", { Name: "c", TTL: "-1s" }, "Invalid check: TTL must be > 0 for TTL checks"],
-  ["a status", { Name: "c", TTL: "1s", Status: "odd" }, "Bad check status"],
+  ["an invalid status", { Name: "c", TTL: "1s", Status: "odd" }, "Bad check status"],
   [
     "a body that is a string",
     "nonsense",
@@ -545,7 +553,7 @@ test("a check definition gets defaults for omitted fields", () => {
   assert.equal(of({ TTL: "1s", FailuresBeforeCritical: 3, FailuresBeforeWarning: 1 }).failuresBeforeWarning, 1);
 });
 
-test("check definition: in a file, the ID can replace the name, and errors have no prefix", () => {
+test("a check definition in a file may have an ID instead of a name, and its errors have no prefix", () => {
   assert.equal(decodeCheckDefinition({ id: "i", ttl: "1s" }, file).id, "i");
   assert.equal(
     refused(() => decodeCheckDefinition({ name: "c" }, file)),

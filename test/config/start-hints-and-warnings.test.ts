@@ -36,12 +36,12 @@ for (const [line, wanted] of refused)
   test(`\`agent ${line}\` gets the right advice at start-up`, () =>
     assert.deepEqual(advice(...line.split(" ").filter(Boolean)), wanted));
 
-test("the command that is suggested after a refused start is accepted", () => {
+test("the command suggested after a failed start is itself valid", () => {
   const [, command = ""] = advice();
   assert.deepEqual(errorsOf({ flags: command.split(" agent ")[1]?.split(" ") ?? [], interfaces }), []);
 });
 
-test("an agent with no join address and no bootstrap setting gets advice", () => {
+test("an agent with no join address and no bootstrap setting gets a startup hint", () => {
   const told = (line: string): string | null =>
     lonelyAdvice(built({ flags: `-data-dir=./d -bind=127.0.0.1 ${line}`.trim().split(" ") }));
   assert.match(told("") ?? "", /^This client knows no server.+-retry-join=.+-server -bootstrap-expect=1$/);

@@ -8,7 +8,7 @@ import { archiveAccess } from "../../runtimes/node/backup/open-archive.ts";
 import { shownUrl } from "../../src/config/backup.ts";
 import { hidePasswords } from "../../src/config/definitions/definition-display.ts";
 
-test("a URL's password is hidden even if it has an @, and so is a token in place of the user", () => {
+test("URL redaction hides a password containing @, and a token used as the user name", () => {
   assert.equal(hidePasswords("https://me@corp:p@ss@host/a@b"), "https://me@corp:hidden@host/a@b");
   assert.equal(hidePasswords("https://tok@host:1/ https://tok:@host"), "https://hidden@host:1/ https://hidden@host");
 });
@@ -25,7 +25,7 @@ test("the URL of a backup archive is shown without secrets, even if they are not
     assert.equal(shownUrl(url), shown);
 });
 
-test("an error of the backup archive does not repeat the secrets of its URL", async () => {
+test("a backup archive error does not leak the secrets in the archive's URL", async () => {
   const server = createServer((request, reply) =>
     reply.writeHead(403, { connection: "close" }).end(`Cannot GET ${request.url}`),
   );

@@ -29,7 +29,7 @@ test("a witness's URL combines the Worker's address and the datacenter, and its 
   assert.doesNotMatch(shown, /secret-secret/);
 });
 
-test("two servers without a witness get a warning that they tolerate no failure", () => {
+test("two servers without a witness get a warning about zero failure tolerance", () => {
   const built = build("");
   assert.ok("config" in built, JSON.stringify(built));
   assert.equal(built.config.witness, null);

@@ -21,7 +21,7 @@ const web = (node: string, address: string, service: object = {}, more: object =
   ...more,
 });
 
-test("DNS: a service's TTL comes from its exact name, else the longest prefix, else the wildcard", () => {
+test("DNS: a service's TTL is chosen by exact name, then longest prefix, then wildcard", () => {
   const source = sourceOf(
     ...["db", "db-one", "db-one-two", "cache"].map((name) => ({
       Node: "n",
@@ -86,7 +86,7 @@ test("DNS: a_record_limit limits address records for every client, but never SRV
   }
 });
 
-test("DNS: A and AAAA return their own family, ANY and SRV return both, and the tagged address wins", () => {
+test("DNS: A and AAAA questions return only their own IP family, while ANY and SRV return both", () => {
   const source = sourceOf(
     web("four", "10.0.0.1"),
     web("six", "2001:db8::1"),
@@ -153,7 +153,7 @@ test("DNS: the WAN address of a remote node gets an SRV target that encodes the 
   assert.equal(srv, "SRV web.service.dc2.consul 0 1 1 80 c6336401.addr.dc2.consul");
 });
 
-test("DNS: a named port returns the instances that have it, and an unknown one is NXDOMAIN", () => {
+test("DNS: a named-port lookup returns only instances with that port, or NXDOMAIN if there are none", () => {
   const ports = (http: number) => [
     { Name: "http", Port: http, Default: true },
     { Name: "admin", Port: http + 1, Default: false },
@@ -172,7 +172,7 @@ test("DNS: a named port returns the instances that have it, and an unknown one i
   assert.match(plain[0]!, /a\.node/);
 });
 
-test("DNS: one host name is returned as a CNAME, and only if no instance has an IP address", () => {
+test("DNS: a single CNAME is returned only if no instance has a matching IP address", () => {
   const source = sourceOf(web("a", "10.0.0.1"), web("b", "b.example.org"), web("c", "c.example.org."));
   const service = serviceFor(source);
   assert.deepEqual(lines(ask(service, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.1"]);
@@ -232,7 +232,7 @@ test("DNS: a service whose address is its own .consul name resolves to its node'
   assert.deepEqual(lines(reply.answers), ["A WEB.service.consul 0 10.0.0.1"]);
 });
 
-test("invalid DNS names are left out of answers, and nodes with such names use their address", () => {
+test("DNS: answers omit invalid host names, and use an .addr name for a node with an invalid name", () => {
   const source = sourceOf(
     web("n".repeat(64), "10.0.0.1"),
     web("ok", "10.0.0.2"),
@@ -246,7 +246,7 @@ test("invalid DNS names are left out of answers, and nodes with such names use t
   assert.equal(ask(service, "PTR", "1.0.0.10.in-addr.arpa").rcode, "NXDOMAIN");
 });
 
-test("DNS: node metadata is returned as TXT where requested, with RFC 1464 quoting and long values split", () => {
+test("DNS: node metadata is returned as TXT records, quoted per RFC 1464 and split if long", () => {
   const meta = { "a=b": "v`w", "rfc1035-plain": "x=y", " pad ": "p", long: "l".repeat(400) };
   const source = sourceOf(web("a", "10.0.0.1", {}, { NodeMeta: meta }));
   const texts = [
@@ -265,7 +265,7 @@ test("DNS: node metadata is returned as TXT where requested, with RFC 1464 quoti
   assert.equal(ask(without, "SRV", "web.service.consul", { transport: "tcp" }).additionals.length, 1);
 });
 
-test("DNS: a virtual IP of the requested family is the answer, and one of the other family is an additional record", () => {
+test("DNS: a virtual IP of the other IP family is returned as an additional record", () => {
   const source = new MemorySource();
   source.virtualAddresses.set("web", "240.0.0.1").set("six", "2000::1");
   const service = serviceFor(source, { nodeTtlSeconds: 9 });
@@ -287,7 +287,7 @@ test("DNS: an .addr name of the other IP family is returned as an additional rec
   assert.equal(ask(service, "ANY", "0a000001.addr.consul").answers.length, 1);
 });
 
-test("DNS: a prepared query uses its own TTL and order, and gets the client's address", () => {
+test("DNS: a prepared query receives the client's address, and sets the answer's TTL and order", () => {
   const source = new MemorySource();
   for (let i = 1; i <= 5; i += 1) source.register(web(`n${i}`, `10.0.0.${i}`));
   source.query({ Name: "near", Service: "web", ttlSeconds: 3, ordered: true });
@@ -354,7 +354,7 @@ test("DNS: NS and SOA questions are answered even if no server is known", () => 
   assert.deepEqual(lines(ask(service, "SOA", "consul").answers), [SOA]);
 });
 
-test("DNS: the SOA's serial is the current time, even in cached answers, and its TTL is the minimum", () => {
+test("DNS: the SOA record has the current time as its serial, even in cached answers", () => {
   const source = new MemorySource();
   const soa = { refreshSeconds: 1, retrySeconds: 2, expireSeconds: 3, minimumTtlSeconds: 4 };
   const service = serviceFor(source, { soa });
@@ -383,7 +383,7 @@ test("DNS: the alternative domain answers under its own name", () => {
   ]);
 });
 
-test("DNS: no path to a datacenter gives NXDOMAIN, and a failed lookup gives SERVFAIL", () => {
+test("DNS: an unreachable datacenter gives NXDOMAIN, and a failed lookup gives SERVFAIL", () => {
   const source = sourceOf(web("a", "10.0.0.1"));
   const service = serviceFor(source);
   const rcode = () => ask(service, "A", "web.service.consul").rcode;
@@ -400,7 +400,7 @@ test("DNS: no path to a datacenter gives NXDOMAIN, and a failed lookup gives SER
   assert.throws(rcode, TypeError);
 });
 
-test("DNS: a zone transfer gets NOTIMP, a name outside our domain REFUSED, and a newer EDNS version BADVERS", () => {
+test("DNS: zone transfers, foreign names and newer EDNS versions get NOTIMP, REFUSED and BADVERS", () => {
   const service = serviceFor(new MemorySource());
   assert.equal(ask(service, "AXFR", "consul").rcode, "NOTIMP");
   const refused = ask(service, "A", "www.example.com", { edns: 1232 });
@@ -414,7 +414,7 @@ test("DNS: a zone transfer gets NOTIMP, a name outside our domain REFUSED, and a
   assert.equal(reply.additionals[0]?.extendedRcode, 1);
 });
 
-test("DNS: an answer is asynchronous only if the source is, and is the same either way", async () => {
+test("DNS: synchronous and asynchronous data sources give the same answers", async () => {
   const source = sourceOf(
     web("a", "10.0.0.1", {}, { NodeMeta: { k: "v" } }),
     web("b", "b.example.org"),

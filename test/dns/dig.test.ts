@@ -56,7 +56,7 @@ const header = (lines: string[]): string => lines.find((line) => line.includes("
 const status = (lines: string[]): string => /status: (\w+)/.exec(lines.join("\n"))?.[1] ?? "";
 
 for (const [title, runtime, command] of runtimes) {
-  test(`dig asks ${title} by UDP and TCP, over IPv4`, { skip }, async (t) => {
+  test(`dig gets the right answers from the listener on ${title}, by UDP and TCP over IPv4`, { skip }, async (t) => {
     const dig = await listener(t, runtime, command, "127.0.0.1");
     const few = await dig("web.service.consul", "A", "+noedns", "+ignore");
     assert.match(header(few), /qr aa tc rd ra; QUERY: 1, ANSWER: 3,/);
@@ -80,7 +80,7 @@ for (const [title, runtime, command] of runtimes) {
     assert.equal(status(await dig("www.example.com")), "SERVFAIL");
   });
 
-  test(`dig asks ${title} over IPv6`, { skip: skipIpv6 }, async (t) => {
+  test(`dig gets the right answers from the listener on ${title} over IPv6`, { skip: skipIpv6 }, async (t) => {
     const dig = await listener(t, runtime, command, "::1");
     assert.equal((await dig("web.service.consul", "A", "+short", "+bufsize=4096")).length, 40);
     assert.equal((await dig("web.service.consul", "A", "+short", "+tcp")).length, 40);

@@ -63,7 +63,7 @@ for (const { name: scenario, steps } of area.scenarios) {
   });
 }
 
-test("golden DNS answers: every recorded question was asked", () => {
+test("the golden DNS tests cover every recorded question", () => {
   const recorded = Object.keys(golden).filter((id) => id.includes(". DNS "));
   assert.ok(recorded.length > 60);
   assert.equal(asked, recorded.length * 2);

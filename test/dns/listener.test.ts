@@ -89,7 +89,7 @@ async function messages(socket: Socket, count: number): Promise<Uint8Array[]> {
   return found;
 }
 
-test("DNS: malformed UDP packets get an error or are dropped, and the next question is answered", async (t) => {
+test("DNS: the listener keeps answering after malformed UDP packets", async (t) => {
   const { port } = await listening(t);
   const question = queryPacket("A", "web.service.consul", { id: 9 });
   const told = await askUdp(port, new Uint8Array(3), question.subarray(0, 15));
@@ -138,7 +138,7 @@ test("DNS: delayed answers are sent when ready, and a half-closed connection wai
   );
 });
 
-test("DNS: a connection with too many pending answers is not read until some are sent", async (t) => {
+test("DNS: the listener stops reading from a connection that has too many pending answers", async (t) => {
   const release: (() => void)[] = [];
   const { port } = await listening(t, (packet, transport) => {
     const answer = service.handle(Uint8Array.from(packet), transport) as Uint8Array;
@@ -154,7 +154,7 @@ test("DNS: a connection with too many pending answers is not read until some are
   assert.equal((await answers).length, 200);
 });
 
-test("DNS: clients that are idle, stall or do not read are dropped, and active ones are not", async (t) => {
+test("DNS: the listener drops idle, stalled and non-reading clients, but keeps active clients", async (t) => {
   const { port } = await listening(t, answerNow, { idleMs: 400 });
   const silent = await connected(t, port);
   const slow = await connected(t, port);
@@ -202,7 +202,7 @@ test("DNS: connections are limited per client address", async (t) => {
   }
 });
 
-test("DNS: an exception in the handler is reported, and loses only that answer", async (t) => {
+test("DNS: an exception in the handler is reported and affects only that question", async (t) => {
   const errors: unknown[] = [];
   let calls = 0;
   const handle: DnsHandle = (packet, transport) => {
@@ -290,7 +290,7 @@ test("a recursor's UDP answer is accepted only if it has the question's ID", asy
   assert.deepEqual(Uint8Array.from(await recurse(question, "tcp", place, 20_000)), answerTo(question));
 });
 
-test("a silent recursor times out, and a missing one is unreachable", async (t) => {
+test("an unresponsive recursor times out, and a closed port is reported as unreachable", async (t) => {
   const question = queryPacket("A", "www.example.com");
   const place = await recursor(t, () => []);
   await assert.rejects(recurse(question, "udp", place, 50), { code: "timeout" });

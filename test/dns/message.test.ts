@@ -81,7 +81,7 @@ const samples: [ResourceRecord, unknown][] = [
   ],
 ];
 
-test("dns-packet decodes every kind of DNS record that we encode", () => {
+test("dns-packet decodes every record type that our DNS codec encodes", () => {
   for (const compress of [true, false]) {
     for (const [record, data] of samples) {
       const bytes = encodeMessage(message({ answers: [record] }), { compress });
@@ -93,7 +93,7 @@ test("dns-packet decodes every kind of DNS record that we encode", () => {
   }
 });
 
-test("we decode every kind of DNS record that dns-packet encodes", () => {
+test("our DNS codec decodes every record type that dns-packet encodes", () => {
   for (const [record, data] of samples) {
     if (record.type === "OPT") continue;
     const bytes = packets.encode({
@@ -104,7 +104,7 @@ test("we decode every kind of DNS record that dns-packet encodes", () => {
   }
 });
 
-test("DNS codec: records of unknown types keep their data, and EDNS its fields", () => {
+test("the DNS codec preserves unknown record types and EDNS fields", () => {
   const records: ResourceRecord[] = [
     { type: "other", code: 257, name: "consul", ttl: 1, class: 1, data: Uint8Array.of(0, 5, 1, 2) },
     {
@@ -227,7 +227,7 @@ test("DNS codec: looping, forward and out-of-range pointers make a message malfo
   assert.ok(decodeMessage(Uint8Array.from([...head, 1, 0x61, 0, ...rest])));
 });
 
-test("DNS codec: a name grown past 255 bytes by pointers is malformed", () => {
+test("DNS codec: a name that pointers expand past 255 bytes is malformed", () => {
   // Each question's name is a 60-byte label followed by a pointer to the previous name.
   const bytes = [0, 1, 0x80, 0, 0, 5, 0, 0, 0, 0, 0, 0];
   let before = -1;

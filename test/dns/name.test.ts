@@ -54,7 +54,7 @@ test("DNS names that do not fit the wire format are detected", () => {
   for (const [name, fits] of rows) assert.equal(isWireName(name), fits, name);
 });
 
-test("a DNS label of any bytes survives a round trip as one label", () => {
+test("a DNS label with arbitrary bytes survives a round trip", () => {
   for (let byte = 0; byte < 256; byte += 1) {
     const packet = Uint8Array.of(3, 0x61, byte, 0x62, 1, 0x78, 0);
     const name = new WireReader(packet).name();

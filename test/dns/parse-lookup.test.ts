@@ -42,7 +42,7 @@ test("DNS: service names are parsed with tags, RFC 2782 labels and locality", ()
   for (const [name, want] of rows) assert.deepEqual(lookup(name), want, name);
 });
 
-test("DNS: SRV questions may leave the keyword out", () => {
+test("DNS: SRV questions may omit the `service` label", () => {
   assert.deepEqual(lookup("_db._tcp.consul", TYPE.SRV), service("db"));
   assert.deepEqual(lookup("_db._tcp.dc2.consul", TYPE.SRV), service("db", { datacenter: "dc2" }));
   assert.deepEqual(lookup("_db._tcp.consul", TYPE.A), invalid);
@@ -82,7 +82,7 @@ test("DNS: node, mesh, virtual IP, query and literal address names are parsed", 
   assert.equal(ipv6.type === "addr" && ipv6.address.length, 16);
 });
 
-test("DNS: if a name has several keywords such as `service` and `node`, the rightmost one decides the lookup", () => {
+test("DNS: the rightmost keyword in a name, such as `service` or `node`, selects the lookup type", () => {
   assert.deepEqual(lookup("service.node.consul"), node("service"));
   assert.deepEqual(lookup("node.service.consul"), service("node"));
 });
@@ -116,7 +116,7 @@ test("DNS: answers keep the question's domain and its letter case", () => {
   assert.equal(parse("1.0.0.10.in-addr.arpa").domain, "consul");
 });
 
-test("DNS: names outside our domain go to the recursors, and so do DS questions if recursors are set", () => {
+test("DNS: foreign names and DS questions are forwarded to the configured recursors", () => {
   for (const name of ["", "www.example.com", "example", "xconsul", "consul.example"]) {
     assert.deepEqual(lookup(name), { type: "foreign" }, name);
   }
@@ -124,13 +124,13 @@ test("DNS: names outside our domain go to the recursors, and so do DS questions 
   assert.deepEqual(parse("db.service.consul", TYPE.DS, false).lookup, service("db"));
 });
 
-test("DNS: if one domain is a suffix of the other, the longer one wins", () => {
+test("DNS: the longer domain wins when domain and alt_domain overlap", () => {
   const nested = zones("consul", "test.consul");
   assert.equal(parseQuestion("db.service.test.consul", TYPE.A, nested, "dc1", false).domain, "test.consul");
   assert.equal(parseQuestion("db.service.consul", TYPE.A, nested, "dc1", false).domain, "consul");
 });
 
-test('DNS: if the domain is ".", every name is looked up locally, and arpa names stay reverse lookups', () => {
+test('DNS: with "." as the domain, every name except arpa names is a local catalog lookup', () => {
   const root = zones(".");
   assert.deepEqual(parseQuestion("db.service", TYPE.A, root, "dc1", false), { lookup: service("db"), domain: "" });
   assert.equal(parseQuestion("1.0.0.10.in-addr.arpa", TYPE.PTR, root, "dc1", false).lookup.type, "reverse");

@@ -45,7 +45,7 @@ const FIRST = "192.0.2.1:53";
 const SECOND = "192.0.2.2:53";
 const recursors = ["192.0.2.1", "192.0.2.2"];
 
-test("DNS: a name outside our domain is sent to the first recursor, over the client's transport and with a new ID", async () => {
+test("DNS: a foreign name is forwarded to the first recursor with a new ID, over the client's transport", async () => {
   const { source, asked } = recursing({ [FIRST]: answers });
   const service = serviceFor(source, { recursors, recursorTimeoutMs: 1500 });
   const ids = new Set<number>();
@@ -84,7 +84,7 @@ test("DNS: the next recursor is tried after a timeout, an error code or a mismat
   }
 });
 
-test("DNS: NXDOMAIN is accepted from a recursor, and so is an answer in another letter case", async () => {
+test("DNS: a recursor's NXDOMAIN or differently cased answer is accepted", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({ rcode: RCODE.NXDOMAIN, questions: [{ ...query.questions[0]!, name: "WWW.example.com" }] }),
   });
@@ -111,7 +111,7 @@ test("DNS: the random strategy can start with any recursor", async () => {
   assert.ok(first > 5 && first < 35, `${first} of 40`);
 });
 
-test("DNS: answers for our own names set RA, and those questions are never forwarded", () => {
+test("DNS: questions in our own domain are never forwarded, and their answers set RA", () => {
   const { source, asked } = recursing({});
   const service = serviceFor(source, { recursors });
   assert.equal(ask(service, "A", "web.service.consul").flag_ra, true);
@@ -134,7 +134,7 @@ test("DNS: a reverse lookup of an unknown address goes to the recursors", async 
   assert.equal(asked.length, 1);
 });
 
-test("DNS: a recursor resolves a service's host name, with at most five records if there is no EDNS", async () => {
+test("DNS: a service's external host name is resolved by a recursor, to at most five records without EDNS", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [
@@ -165,7 +165,7 @@ test("DNS: a recursor resolves a service's host name, with at most five records 
   assert.ok(asked.every(({ transport }) => transport === "udp"));
 });
 
-test("DNS: a truncated answer about a host name is retried over TCP", async () => {
+test("DNS: a recursor's truncated answer for a host name is retried over TCP", async () => {
   const { source, asked } = recursing({
     [FIRST]: (_query, transport) =>
       transport === "udp" ? { truncated: true } : { answers: [address("www.example.org")] },

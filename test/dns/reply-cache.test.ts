@@ -35,7 +35,7 @@ test("DNS: a repeated question is answered from the cache until something change
   }
 });
 
-test("DNS: a cached negative answer is invalidated by the change that makes it wrong", () => {
+test("DNS: a cached negative answer is invalidated when the missing name is registered", () => {
   const source = sourceOf(1);
   const service = serviceFor(source);
   for (let i = 0; i < 3; i += 1) assert.equal(ask(service, "A", "db.service.consul").rcode, "NXDOMAIN");
@@ -44,7 +44,7 @@ test("DNS: a cached negative answer is invalidated by the change that makes it w
   assert.equal(ask(service, "A", "db.service.consul").rcode, "NOERROR");
 });
 
-test("DNS: a cached answer that took several lookups is invalidated when any of them changes", () => {
+test("DNS: a cached answer built from several lookups is invalidated when any of their results changes", () => {
   const source = sourceOf(1).register({ Node: "alias", Address: "n0.node.consul" });
   const service = serviceFor(source);
   const answers = () => lines(ask(service, "A", "alias.node.consul").answers);
@@ -72,7 +72,7 @@ test("DNS: asynchronous answers are cached too", async () => {
   assert.deepEqual(lines(ask(service, "A", "web.service.consul").answers), ["A web.service.consul 0 10.0.0.0"]);
 });
 
-test("DNS: a cached answer has the ID, the flags and the letter case of each question", () => {
+test("DNS: a cached answer echoes each question's ID, flags and letter case", () => {
   const service = serviceFor(sourceOf(1));
   for (const id of [1, 0xffff, 300]) {
     for (const recursionDesired of [true, false]) {
@@ -107,7 +107,7 @@ test("DNS: modifying one reply does not affect other replies", () => {
   assert.deepEqual(service.handle(packet, "udp"), first);
 });
 
-test("DNS: shuffling is fair: each instance comes first equally often, and every order occurs", () => {
+test("DNS: shuffling produces every order, and puts each instance first equally often", () => {
   const instances = 10;
   const rounds = 16_000;
   const service = serviceFor(sourceOf(instances));
@@ -205,7 +205,7 @@ test("DNS: evicted answers free their space, so caching still works after 100 MB
   }
 });
 
-test("DNS: the cache counts all records of an answer toward its size, even those left out of the reply", () => {
+test("DNS: an answer's cache size includes records that were omitted from the reply", () => {
   const cache = new ReplyCache(new Random(1));
   const scan = new QueryScan();
   const record: ResourceRecord = { type: "A", name: "web", ttl: 0, address: Uint8Array.of(10, 0, 0, 1) };
@@ -220,7 +220,7 @@ test("DNS: the cache counts all records of an answer toward its size, even those
   assert.ok(cache.size < 200, `${cache.size} answers of 1000 records`);
 });
 
-test("DNS: random names leave the cache bounded and the counters exact", () => {
+test("DNS: a flood of random names keeps the cache bounded and its counters exact", () => {
   const service = serviceFor(sourceOf(1));
   for (let i = 0; i < 6000; i += 1) ask(service, "A", `x${i}.service.consul`);
   assert.equal(service.counters.queries, 6000);

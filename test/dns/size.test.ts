@@ -67,7 +67,7 @@ test("DNS: the TC flag is set only with enable_truncate, and only if records wer
   assert.equal(counts({}, "A", {}).tc, false);
 });
 
-test("DNS: a reply has exactly as many answers as fit the client's size minus the UDP header", () => {
+test("DNS: a UDP reply holds as many answers as fit the client's size limit", () => {
   for (const type of ["A", "SRV"]) {
     for (let edns = 520; edns < 3000; edns += 61) {
       const { answers, bytes, additionals } = counts({}, type, { edns });
@@ -107,7 +107,7 @@ test("DNS: without compression, names are written in full and fewer records fit"
   assert.equal(short.answers, Math.floor((992 - 36) / 16));
 });
 
-test("DNS: a TCP reply has at most 4,096 answers, 1,024 for SRV, and 64 KiB", () => {
+test("DNS: a TCP reply is limited to 64 KiB and 4,096 answers (1,024 for SRV)", () => {
   const many = sourceOf(5000);
   const a = counts({ enableTruncate: true }, "A", { transport: "tcp" }, many);
   assert.equal(a.answers, Math.floor((65_523 - 36) / 16));
@@ -119,7 +119,7 @@ test("DNS: a TCP reply has at most 4,096 answers, 1,024 for SRV, and 64 KiB", ()
   assert.ok(udp.bytes <= 65_467 && udp.bytes > 65_400);
 });
 
-test("DNS: a single answer is sent without its metadata if that does not fit", () => {
+test("DNS: a node's metadata records are omitted if they do not fit the reply", () => {
   const meta = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`key-${i}`, "x".repeat(100)]));
   const source = sourceOf(1, { NodeMeta: meta });
   const reply = ask(serviceFor(source), "A", "node-1000.node.consul");

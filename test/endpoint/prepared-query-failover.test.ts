@@ -14,11 +14,11 @@ const orders: readonly [string, Partial<Rule>, readonly string[]][] = [
   ["NearestN larger than the number of datacenters", { NearestN: 9 }, ["dc2", "dc3", "dc4"]],
   ["named datacenters, in the order of the list", { Datacenters: ["dc4", "dc2"] }, ["dc4", "dc2"]],
   [
-    "the nearest, then the named ones that were not asked",
+    "the nearest first, then the remaining named datacenters",
     { NearestN: 1, Datacenters: ["dc2", "dc4"] },
     ["dc2", "dc4"],
   ],
-  ["unknown datacenters and the local one are left out", { Datacenters: ["dc9", "dc1", "dc3"] }, ["dc3"]],
+  ["unknown and local datacenters are skipped", { Datacenters: ["dc9", "dc1", "dc3"] }, ["dc3"]],
   [
     "targets are used, except peers",
     {
@@ -34,7 +34,7 @@ const orders: readonly [string, Partial<Rule>, readonly string[]][] = [
 ];
 
 for (const [name, parts, expected] of orders) {
-  test(`a query tries its failover datacenters in the right order in this case: ${name}`, () => {
+  test(`a prepared query tries its failover datacenters in the right order (${name})`, () => {
     assert.deepEqual(failoverOrder(rule(parts), "dc1", KNOWN), expected);
     assert.equal(hasFailover(rule(parts)), Object.keys(parts).length > 0);
   });

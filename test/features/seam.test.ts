@@ -11,7 +11,7 @@ test("CONTRIBUTING.md shows the same example feature that the tests run", () => 
   assert.ok(read("../../CONTRIBUTING.md").includes(read("example-feature.ts").replaceAll("../../src/", "../../")));
 });
 
-test("the example feature is notified of an election, and its route needs the permission that it declares", async (t) => {
+test("the example feature is notified of a leader election, and its route enforces the declared permission", async (t) => {
   const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
   const agent = await startTestAgent({ features: [...features, elections], settings: { acl } });
   t.after(() => agent.stop());

@@ -167,7 +167,7 @@ test("a filter compares integers exactly, up to 64 bits", () => {
 
 const prefix = "Failed to create boolean expression evaluator: ";
 
-test("filter errors use go-bexpr's wording, and have the code that Consul answers with 500", () => {
+test("filter errors use go-bexpr's wording and map to HTTP 500, as in Consul", () => {
   const table: readonly [string, string][] = [
     ["Nope == 1", 'Selector "Nope" is not valid'],
     ["Node.Nope.x == 1", 'Selector "Node.Nope" is not valid'],
@@ -269,7 +269,7 @@ test("a filter matches every regular expression in linear time", () => {
   assert.throws(() => compileFilter("Output matches `((a{10}){10}){11}`", checkFields), /invalid repeat count/);
 });
 
-test("each endpoint has the filter selectors that its documentation lists", () => {
+test("each endpoint supports its documented filter selectors", () => {
   const table = [
     [
       nodeFields,

@@ -22,7 +22,7 @@ const PROGRAM = `
   await loadPatterns();
   console.log(events.list("").map(({ Name }) => Name).join());`;
 
-test("while the regex engine is loading, matching a pattern throws, and user events are queued in order", async () => {
+test("pattern matching throws and user events are queued until the regex engine has loaded", async () => {
   const cwd = new URL("../../", import.meta.url);
   const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", PROGRAM], { cwd });
   assert.equal(stdout, "mine,all\n");

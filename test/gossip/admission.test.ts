@@ -33,7 +33,7 @@ const pool = (...members: MemberRecord[]): Admission => ({
   table: { all: members.map((record) => ({ state: "alive", record })) } as unknown as MemberTable,
 });
 
-test("a gossip merge rule checks permanent members always, and other members only while they join", () => {
+test("a gossip merge rule always checks permanent members, but checks other members only when they join", () => {
   const [host, guest] = [member("host", "host", "a"), member("guest", "guest", "a")];
   const [other, stale] = [member("other", "host", "b"), member("stale", "guest", "b")];
   for (const [record, table, joiner, veto] of [

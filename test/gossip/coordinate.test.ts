@@ -123,7 +123,7 @@ test("network coordinates approximate random round trips within an error bound",
   );
 });
 
-test("network coordinates do not drift away as a whole", () => {
+test("network coordinates do not drift away from the origin over time", () => {
   const dist = 0.5;
   // Four corners of a square, whose centre is not the origin.
   const at = [

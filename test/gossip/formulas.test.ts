@@ -49,7 +49,7 @@ test("gossip's push-pull multiplier grows by one for each doubling above 32 memb
   }
 });
 
-test("gossip: a suspect's remaining time falls logarithmically from the maximum to the minimum", () => {
+test("gossip: a suspicion timeout falls logarithmically from the maximum to the minimum with confirmations", () => {
   const rows = [
     [0, 0, 30_000],
     [1, 2000, 14_000],
@@ -86,7 +86,7 @@ test("gossip: only confirmations from new members shorten a suspicion timer", ()
   assert.equal(one.deadlineMs, 1500, "and does");
 });
 
-test("a late confirmation shortens a suspicion as if from its start, and a local stall extends it", () => {
+test("gossip: a confirmation shortens a suspicion timeout measured from its start, and a local stall extends it", () => {
   const suspicion = new Suspicion("me", 3, 500, 2000, 0);
   suspicion.confirm("foo", 1000);
   assert.equal(suspicion.deadlineMs, 1250);
@@ -117,7 +117,7 @@ test("gossip: a member's health score stays in [0, max - 1], and scales its time
   assert.equal(off.score, 0);
 });
 
-test("gossip's logarithms are exact at whole powers, unlike Math.log10 on some engines", () => {
+test("gossip's logarithms are exact at integer powers, unlike Math.log10 on some engines", () => {
   for (const [n, e] of [
     [0, 0],
     [1, 0],
@@ -159,7 +159,7 @@ test("gossip's logarithms are exact at whole powers, unlike Math.log10 on some e
   }
 });
 
-test("gossip's logarithms are far enough from rounding boundaries to be equal on every engine", () => {
+test("gossip's logarithms round to the same values on every JavaScript engine", () => {
   for (let n = 2; n <= 100_000; n += 1) {
     const billionths = Math.log10(n) * 1e9;
     // Values are rounded to 10^-9, then truncated to 10^-3. Engines could differ only just below a multiple.
@@ -174,7 +174,7 @@ test("gossip's logarithms are far enough from rounding boundaries to be equal on
   }
 });
 
-test("a Lamport clock gives times that are later than any it has seen", () => {
+test("a Lamport clock always advances past every time that it has observed", () => {
   const clock = new LamportClock();
   assert.deepEqual([clock.next(), clock.next(), clock.time], [0, 1, 2]);
   clock.witness(41);
@@ -184,7 +184,7 @@ test("a Lamport clock gives times that are later than any it has seen", () => {
   assert.deepEqual([clock.next(), clock.time], [42, 43]);
 });
 
-test("incarnation numbers wrap around, so a higher one always exists", () => {
+test("incarnation numbers wrap around, so a higher incarnation always exists", () => {
   const last = 2 ** 48 - 1;
   for (const [a, b] of [
     [1, 2],

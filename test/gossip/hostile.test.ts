@@ -91,7 +91,7 @@ test("gossip: malformed requests are refused", () => {
   }
 });
 
-test("gossip: invalid updates are dropped, and valid ones in the same message are applied", () => {
+test("gossip drops invalid updates but applies valid updates from the same message", () => {
   const event = { type: "user-event", time: 5, name: "e", payload: new Uint8Array(), coalesce: false };
   const rows: [string, unknown][] = [
     ["nothing", null],
@@ -126,14 +126,14 @@ test("gossip: invalid updates are dropped, and valid ones in the same message ar
   }
 });
 
-test("gossip: names and tags that match Object's properties are ordinary names", () => {
+test('gossip treats names and tags such as "constructor" as ordinary strings', () => {
   const gossip = machine("constructor", "__proto__");
   assert.equal(gossip.counts.alive, 3);
   assert.equal(gossip.member("toString"), null);
   assert.equal(gossip.member("__proto__")?.status, "alive");
 });
 
-test("gossip: malformed answers count as no answer, and unsolicited ones are dropped", () => {
+test("gossip ignores malformed and unsolicited answers", () => {
   const answers: unknown[] = [
     null,
     { type: "ack" },
@@ -165,7 +165,7 @@ test("gossip: malformed answers count as no answer, and unsolicited ones are dro
   }
 });
 
-test("gossip: a valid answer of the wrong type counts as no answer", () => {
+test("gossip treats a well-formed answer of the wrong type as a missing answer", () => {
   const gossip = machine("b");
   gossip.step(0, { type: "join", ref: 1, addresses: ["z:1"], ignoreOld: false });
   const [joined] = gossip.step(0, { type: "reply", id: 1, message: { type: "nack", from: "b", updates: [] } });
@@ -196,7 +196,7 @@ test("gossip: invalid inputs are dropped", () => {
   assert.equal(gossip.healthScore, 0);
 });
 
-test("gossip: a flood of indirect probes is answered, and bounded", () => {
+test("gossip relays a limited number of indirect probes, and nacks the excess", () => {
   const gossip = machine("b", "c");
   let calls = 0;
   let nacks = 0;
@@ -215,7 +215,7 @@ test("gossip: a flood of indirect probes is answered, and bounded", () => {
   assert.equal(gossip.dropped.overload, nacks);
 });
 
-test("gossip: a flood of intents for unknown members is bounded, and expires", () => {
+test("gossip limits and expires the buffered intents for unknown members", () => {
   const gossip = machine("b");
   for (let i = 0; i < 5000; i += 1) {
     request(gossip, { type: "rumours", from: "b", updates: [{ type: "join-intent", name: `n${i}`, time: 5 }] });
@@ -345,7 +345,7 @@ test("gossip answers every random message of the right types without throwing", 
   }
 });
 
-test("gossip options have the right defaults, and contradictory ones are refused at once", () => {
+test("gossip options have the right defaults, and contradictory options are refused", () => {
   for (const timings of [LAN_TIMINGS, WAN_TIMINGS]) checkOptions(optionsOf("me", { timings }));
   const timings = (change: Partial<GossipTimings>): Partial<GossipOptions> => ({
     timings: { ...LAN_TIMINGS, ...change },

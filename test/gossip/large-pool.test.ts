@@ -100,7 +100,7 @@ function pair(others = OTHERS, tags: Record<string, string> = NEW): [Member, Mem
 const leafAlive = (name: string, incarnation = 1): Update => ({ type: "alive", incarnation, member: leaf(name) });
 const listed = ({ gossip }: Member): string[] => gossip.members.map((m) => `${m.name}@${m.incarnation} ${m.status}`);
 
-test("gossip: members of a large pool that agree exchange one digest, a fortieth of their states", () => {
+test("gossip: in-sync members of a large pool exchange a digest 40 times smaller than their full state", () => {
   const [a, b] = pair();
   const digest = a.exchange(b);
   const [c, old] = pair(OTHERS, {});
@@ -109,14 +109,14 @@ test("gossip: members of a large pool that agree exchange one digest, a fortieth
   assert.ok(digest.bytes < whole.bytes / 40, `${digest.bytes} of ${whole.bytes} bytes`);
 });
 
-test("gossip: a pool of 200 exchanges whole states", () => {
+test("gossip: members of a 200-member pool exchange full states instead of digests", () => {
   const [a, b] = pair(OTHERS.slice(0, 198));
   assert.deepEqual(a.exchange(b).types, ["push-pull"]);
 });
 
 for (const [what, updates, check] of [
   ["a new member", [leafAlive("new")], (one) => one.member("new")?.status === "alive"],
-  ["an incarnation", [leafAlive("m7", 2)], (one) => one.member("m7")?.incarnation === 2],
+  ["a newer incarnation", [leafAlive("m7", 2)], (one) => one.member("m7")?.incarnation === 2],
   ["a suspicion", [{ type: "suspect", name: "m7", incarnation: 1, from: "m0" }], (one) => one.states.suspect === 1],
   ["a death, as a suspicion", [dead("m7")], (one) => one.states.suspect === 1],
   [
@@ -126,7 +126,7 @@ for (const [what, updates, check] of [
   ],
   ["a dead member's leave", [dead("m9", "m9")], (one) => one.member("m9")?.status === "left"],
 ] as [string, Update[], (one: Gossip) => boolean][])
-  test(`gossip: a digest repairs ${what}, in either direction`, () => {
+  test(`gossip: a digest exchange syncs ${what} in either direction`, () => {
     for (const knower of [0, 1]) {
       const both = pair();
       for (const one of both) one.hear(dead("m9"));
@@ -138,7 +138,7 @@ for (const [what, updates, check] of [
     }
   });
 
-test("gossip: a digest repairs user events in both directions", () => {
+test("gossip: a digest exchange syncs user events in both directions", () => {
   const [a, b] = pair();
   a.hear(event("from-a"));
   b.hear(event("from-b"));
@@ -150,14 +150,14 @@ test("gossip: a digest repairs user events in both directions", () => {
   }
 });
 
-test("gossip: members that left before a joiner came do not make digests differ", () => {
+test("gossip: departed members that only one side knows do not cause a digest mismatch", () => {
   const [a, b] = pair();
   const { bytes } = a.exchange(b);
   for (let at = 0; at < 100; at += 1) b.hear(leafAlive(`gone${at}`), dead(`gone${at}`, `gone${at}`));
   assert.ok(a.exchange(b).bytes < bytes + 20);
 });
 
-test("gossip: after a digest, a member refutes the tags of its earlier run", () => {
+test("gossip: a digest exchange makes a restarted member refute its outdated tags", () => {
   for (const stale of [0, 1]) {
     const both = [new Member("a"), new Member("b")] as const;
     const tagsOf = (at: number): Record<string, string> => (at === stale ? { ...NEW, run: "earlier" } : NEW);
@@ -168,7 +168,7 @@ test("gossip: after a digest, a member refutes the tags of its earlier run", () 
   }
 });
 
-test("gossip: a member that does not know the caller of a digest gets the whole state", () => {
+test("gossip: a digest from an unknown member falls back to a full push-pull", () => {
   const [a] = pair();
   const restarted = new Member("b");
   assert.deepEqual(a.exchange(restarted).types, ["digest", "push-pull"]);
@@ -187,7 +187,7 @@ test("gossip: a digest with too few or too many hashes is refused", () => {
     });
 });
 
-test("gossip: a joiner does not rebroadcast a large pool, and repeats push-pull at doubling intervals", () => {
+test("gossip: a new member of a large pool repeats push-pull with backoff instead of rebroadcasting the pool", () => {
   const [a] = pair();
   assert.equal(a.queued, 0);
   const times = Array.from({ length: 8 }, () => (a.nextCall(), a.now));
@@ -198,7 +198,7 @@ test("gossip: a joiner does not rebroadcast a large pool, and repeats push-pull 
   assert.equal(a.queued, 2, "a little news is still broadcast");
 });
 
-test("gossip: after a partition, the other side's dead are not broadcast as suspects, but a refutation is", () => {
+test("gossip: merging after a partition broadcasts the member's own refutation, but not suspicions of other members", () => {
   const [a] = pair();
   a.merge([...OTHERS.map(leaf), recordOf("a")], "dead");
   assert.equal(a.gossip.states.suspect, OTHERS.length);
@@ -206,7 +206,7 @@ test("gossip: after a partition, the other side's dead are not broadcast as susp
   assert.deepEqual(answer.type === "ack" && answer.updates.map(printUpdate), ["alive:a@2"]);
 });
 
-test("gossip: a storm of arrivals does not fill the queue, and a suspicion still gets in", () => {
+test("gossip: a burst of joins leaves room in the broadcast queue for a suspicion", () => {
   const [a] = pair();
   for (let at = 0; at < 1000; at += 1) a.hear(alive(`n${at}`), { type: "join-intent", name: `n${at}`, time: 2 });
   assert.deepEqual([a.gossip.size, a.queued], [1402, 128]);
@@ -214,7 +214,7 @@ test("gossip: a storm of arrivals does not fill the queue, and a suspicion still
   assert.equal(a.queued, 129);
 });
 
-test("gossip: an anchor's leaves hear what it leaves to push-pull", () => {
+test("gossip: an anchor forwards members learned by push-pull to its leaf members", () => {
   const a = new Member("a");
   a.merge([{ ...leaf("own"), anchor: "a" }]);
   a.merge(OTHERS.map(leaf));
@@ -222,7 +222,7 @@ test("gossip: an anchor's leaves hear what it leaves to push-pull", () => {
   assert.equal(answer.type === "ack" && answer.updates.length, 1 + OTHERS.length);
 });
 
-test("gossip: a large state goes to a failed member only once it answers", () => {
+test("gossip: a large state is sent to a failed member only after that member responds", () => {
   const timings = { ...TIMINGS, reconnectIntervalMs: 1000 };
   const [a, b] = [new Member("a", { timings }), new Member("b")];
   a.merge([recordOf("b"), ...OTHERS.map(leaf)]);

@@ -16,7 +16,7 @@ function tableOf(...states: MemberState[]): MemberTable {
   return table;
 }
 
-test("the member table's subsets and indexes equal a scan, after any changes", () => {
+test("the member table's subsets and indexes match a full scan after random changes", () => {
   const table = new MemberTable();
   const random = new Random(1);
   const states = ["alive", "suspect", "dead", "left"] as const;
@@ -76,14 +76,14 @@ test("the member table's counts follow every change of a member's state", () => 
   assert.deepEqual([table.size, table.reachable, table.suspects.size], [3, 2, 0]);
 });
 
-test("gossip: a suspect member counts as alive, a dead member as failed, and both may be leaving", () => {
+test("gossip reports a suspect member as alive or leaving, and a dead member as failed", () => {
   const table = tableOf("alive", "suspect", "dead", "left");
   assert.deepEqual(table.all.map(statusOf), ["alive", "alive", "failed", "left"]);
   for (const member of table.all) member.leaving = true;
   assert.deepEqual(table.all.map(statusOf), ["leaving", "leaving", "failed", "left"]);
 });
 
-test("a random choice of gossip members is distinct and uniform, up to the number that match", () => {
+test("gossip picks distinct, uniformly random members among those that match a filter", () => {
   const table = tableOf(
     ...Array.from({ length: 20 }, (_, i) => (i % 2 === 0 ? ("alive" as const) : ("dead" as const))),
   );
@@ -123,12 +123,12 @@ test("each gossip round probes every live, callable peer once, in a new order", 
   assert.ok(two.filter((name) => name === "new").length >= 1);
 });
 
-test("gossip picks no target if there is nobody to probe", () => {
+test("gossip picks no probe target if it has no peers", () => {
   const table = tableOf("alive", "dead");
   assert.equal(new ProbeRing(table, new Random(1), table.get("m0")!).next(), null);
 });
 
-test("gossip's event buffer refuses duplicates and very old events, and evicts the oldest", () => {
+test("gossip's event buffer rejects duplicate and very old events, and evicts the oldest event when full", () => {
   const event = (time: number, name: string): GossipEvent => ({
     type: "user-event",
     time,

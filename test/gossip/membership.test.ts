@@ -78,7 +78,7 @@ test("a lone gossip member leaves at once", () => {
   assert.equal(host.effects.at(-1)?.type, "left");
 });
 
-test("leaving the gossip pool completes after a timeout if nobody answers", () => {
+test("leaving the gossip pool completes after a timeout if no member responds", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   network.cut("m0", "m1");
@@ -202,7 +202,7 @@ test("gossip: a failed member that restarts without joining is found again", () 
   until(network, 120_000, () => isConverged(network, 3), "found");
 });
 
-test("gossip: a member that restarts on another address reclaims its name after being dead for a while", () => {
+test("gossip: a member can reclaim its name from a new address after being dead long enough", () => {
   const network = settled(3);
   const m0 = network.host("m0");
   network.kill(network.host("m2"));
@@ -219,7 +219,7 @@ test("gossip: a member that restarts on another address reclaims its name after 
   assert.ok(network.now - failedMs >= 30_000);
 });
 
-test("gossip: all members find a member that restarts on a new address, even if some still have the old one", () => {
+test("gossip: all members find a member that restarts on a new address, despite stale address records", () => {
   const network = settled(3);
   network.kill(network.host("m1"));
   // A member that never knew it accepts it immediately.
@@ -251,7 +251,7 @@ test("gossip: a name conflict is reported, and the newer member must leave", () 
   assert.equal(network.host("m1").effects.filter(({ type }) => type === "name-lost").length, 0);
 });
 
-test("gossip: a member can refute any claim about it, however high the incarnation", () => {
+test("gossip: a member can refute a claim about itself at any incarnation number", () => {
   for (const incarnation of [2 ** 47, 2 ** 48 - 1, 2 ** 48]) {
     const network = settled(4);
     const updates = [{ type: "dead", name: "m3", incarnation, from: "m1" }] as const;
@@ -287,7 +287,7 @@ test("a gossip message with a huge Lamport time does not block later events or a
   assert.equal(status(network.host("m0"), "m3"), "left");
 });
 
-test("gossip: a member's new tags reach everyone, with a new incarnation", () => {
+test("gossip: a member's new tags reach all members with a new incarnation", () => {
   const network = settled(4);
   const m1 = network.host("m1");
   network.step(m1, { type: "tags", ref: 1, tags: { role: "db" } });
@@ -335,7 +335,7 @@ test("gossip: a member that breaks a rule for joining the pool is refused with t
   }
 });
 
-test("gossip: a large pool is joined without comparing each of its members with every other one", () => {
+test("gossip: joining a large pool does not compare every pair of members", () => {
   const count = 500;
   let reads = 0;
   const members = Array.from({ length: count }, (_, at) => {
@@ -433,7 +433,7 @@ test("gossip members with incompatible versions do not join each other", () => {
   assert.equal(a.gossip.counts.alive, 1);
 });
 
-test("a user event reaches every member once, except a later joiner that ignores old events", () => {
+test("a user event reaches every member once, except a late joiner that ignores old events", () => {
   const network = settled(6);
   const m1 = network.host("m1");
   network.step(m1, { type: "user-event", ref: 1, name: "deploy", payload: utf8("v2"), coalesce: false });
@@ -461,7 +461,7 @@ test("a user event reaches every member once, except a later joiner that ignores
   assert.equal(count(m1), 3, "the Lamport clock of one that came later is not behind");
 });
 
-test("a leaf member, which accepts no calls, still learns of all members and is known to them", () => {
+test("a leaf member exchanges membership with the whole pool without accepting incoming calls", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -491,7 +491,7 @@ test("a leaf member, which accepts no calls, still learns of all members and is 
   );
 });
 
-test("a leaf member whose anchor dies finds another one, and is never declared dead", () => {
+test("a leaf member switches to another anchor when its anchor dies, and is never declared dead", () => {
   const network = settled(5);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -526,7 +526,7 @@ test("a leaf member finds a member that changed its address while the leaf was p
   until(network, 120_000, () => address() === "moved:8301", `the leaf has it at ${address()}`);
 });
 
-test("a leaf member reports the loss of all its anchors, so that its host can look for others", () => {
+test("a leaf member notifies its host when it has lost all anchors", () => {
   const network = settled(2);
   const [m0, m1] = network.hosts as [Host, Host];
   const leaf = network.add("leaf", { address: "" });
@@ -548,7 +548,7 @@ test("a leaf member that dies together with its anchor is declared dead too", ()
   until(network, 60_000, () => network.hosts.every((host) => !host.isUp || host.gossip.counts.failed === 2), "both");
 });
 
-test("gossip: of two leaves with the same name, the newer one must leave", () => {
+test("gossip: the newer of two leaf members with the same name must leave", () => {
   const network = settled(4);
   const leaves = ["m1", "m2"].map((anchor, at) => {
     const leaf = network.add("leaf", { address: "", tags: { id: String(at) } });
@@ -566,7 +566,7 @@ test("gossip: of two leaves with the same name, the newer one must leave", () =>
   assert.deepEqual(network.host("m0").gossip.member("leaf")?.tags, { id: "0" });
 });
 
-test("a leaf member refutes outdated news about itself, and keeps its name", () => {
+test("a leaf member refutes outdated gossip about itself, and keeps its name", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");
@@ -619,7 +619,7 @@ test("a leaf member can leave the pool", () => {
   for (const name of ["m0", "m1", "m2"]) assert.equal(status(network.host(name), "leaf"), "left", name);
 });
 
-test("a leaf member stays alive if it shows signs of life other than calls", () => {
+test("a leaf member stays alive without calls while its anchor sees other activity from it", () => {
   const network = settled(3);
   const leaf = network.add("leaf", { address: "" });
   join(network, leaf, "m1:8301");

@@ -40,7 +40,7 @@ function detect(network: Network): { firstMs: number; lastMs: number; others: nu
   return { firstMs: at[0]!, lastMs: at.at(-1)!, others };
 }
 
-test("gossip: 128 members that join through one member converge within a second, then go quiet", () => {
+test("gossip: 128 members that join through one member converge within a second, then stop broadcasting", () => {
   const network = startPool(MEMBERS, { seed: 1 });
   network.runUntil(10 * MEMBERS);
   assert.ok(
@@ -59,7 +59,7 @@ test("gossip: 128 members that join through one member converge within a second,
   for (const { name, gossip } of network.hosts) assert.equal(gossip.healthScore, 0, name);
 });
 
-test("gossip: one killed member of 128 is detected in a median of 12.5 s, and known to all 0.5 s later", () => {
+test("gossip detects a killed member among 128 in a median of 12.5 s, and spreads the news in 0.5 s", () => {
   const runs = [1, 2, 3, 4, 5].map((seed) => detect(settledPool({ seed, coordinates: false })));
   assert.ok(median(runs.map(({ firstMs }) => firstMs)) <= 12_500, JSON.stringify(runs));
   for (const { firstMs, lastMs, others } of runs) {
@@ -81,7 +81,7 @@ test("gossip: no member is declared dead at 10% message loss", () => {
   assert.ok(suspects > 100, `messages were lost: ${suspects} indirect probes`);
 });
 
-test("gossip: no other member is declared dead when eight of 128 stall for 5 s", () => {
+test("gossip: no healthy member is declared dead when 8 of 128 members stall for 5 s", () => {
   const network = settledPool({ seed: 4, coordinates: false });
   const stalled = new Set(network.hosts.slice(10, 18).map(({ name }) => name));
   for (let round = 0; round < 3; round += 1) {
@@ -99,7 +99,7 @@ test("gossip: no other member is declared dead when eight of 128 stall for 5 s",
   assert.ok(unhealthy > 0, "they noticed");
 });
 
-test("gossip: with 16 or 32 of 128 stalling, Lifeguard has at most 2% of SWIM's false positives", () => {
+test("gossip: Lifeguard has at most 2% of SWIM's false positives when 16 or 32 of 128 members stall", () => {
   const [swim, lifeguard] = ["SWIM", "Lifeguard"].map((name) => {
     const outcomes = [16, 32].map((blocked) =>
       play(
@@ -122,7 +122,7 @@ test("gossip: with 16 or 32 of 128 stalling, Lifeguard has at most 2% of SWIM's 
   );
 });
 
-test("gossip: the halves of a partitioned pool see each other fail, and merge when it heals", () => {
+test("gossip: the halves of a partitioned pool mark each other failed, and merge when the partition heals", () => {
   const network = startPool(20, { seed: 5, timings: { reconnectIntervalMs: 5000 } });
   network.run(10_000);
   const [left, right] = [network.hosts.slice(0, 10), network.hosts.slice(10)];

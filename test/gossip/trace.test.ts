@@ -3,6 +3,6 @@ import { test } from "node:test";
 import { traceHash } from "./trace.ts";
 
 // Update the hash when the protocol changes (`node test/gossip/trace.ts`). It must never depend on the engine.
-test("gossip: a seed's run is the same on every engine", () => {
+test("gossip: a seeded run is identical on every JavaScript engine", () => {
   assert.equal(traceHash(1), "98ff4e88888031ff 8581");
 });

@@ -19,7 +19,7 @@ const event = (name: string, time: number, bytes = 0): Update => ({
 });
 const printed = (items: readonly QueuedUpdate[]): string => items.map(({ update }) => printUpdate(update)).join(" ");
 
-test("gossip: a newer update about a member replaces the queued one, whatever its source", () => {
+test("gossip: a newer update about a member replaces the queued update, regardless of source", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   queue.put(suspect("a", "b"));
@@ -33,7 +33,7 @@ test("gossip: a newer update about a member replaces the queued one, whatever it
   assert.deepEqual(queue.depths, { members: 1, intents: 1, events: 3 });
 });
 
-test("gossip: the least-sent updates go first, in order of arrival", () => {
+test("gossip: the least-sent updates are sent first, in order of arrival", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   queue.put(alive("b"));
@@ -54,7 +54,7 @@ test("gossip: a message is filled up to its budget, and holds at least one updat
   assert.equal(taken.length, 10, "one that does not fit leaves room to the others");
 });
 
-test("gossip: an update leaves the queue after enough acknowledgements, and is not resent while enough are pending", () => {
+test("gossip: an update is sent only as often as needed to collect enough acknowledgements", () => {
   const queue = new UpdateQueue(100);
   queue.put(alive("a"));
   const [first, second] = [queue.take(1000, 2), queue.take(1000, 2)];
@@ -125,7 +125,7 @@ test("gossip: an anchor resends every update until its leaf member acknowledges 
   assert.deepEqual(outbox.take(third.sequence, 1000).updates, []);
 });
 
-test("gossip: the queue for a leaf member limits the size of its messages and its backlog", () => {
+test("gossip: a leaf member's update queue limits both message size and backlog", () => {
   const outbox = new Outbox(3);
   const queue = new UpdateQueue(10);
   for (const name of ["a", "b", "c", "d"]) outbox.put(queue.put(alive(name)));
@@ -134,7 +134,7 @@ test("gossip: the queue for a leaf member limits the size of its messages and it
   assert.equal(outbox.take(first.sequence, 1000).updates.length, 2);
 });
 
-test("gossip: filling the last bytes of a message does not walk a long queue", () => {
+test("gossip: filling the last bytes of a message does not scan the whole update queue", () => {
   const queue = new UpdateQueue(1000);
   for (let time = 1; time < 1000; time += 1) queue.put(event("large", time, 400));
   queue.put(event("small", 1));

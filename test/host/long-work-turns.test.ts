@@ -38,7 +38,7 @@ test("long work yields to the event loop early if its rows are slow", () => {
   assert.deepEqual(done, { a: 32 });
 });
 
-test("a caller with many requests gets no more event loop turns than one with a single request", () => {
+test("a caller with many requests gets the same share of the event loop as a caller with one", () => {
   const { turns, done, work, turn } = setUp();
   for (let each = 0; each < 8; each++) void turns.run(work("greedy", 10_000), { asker: "greedy" });
   void turns.run(work("modest", 10_000), { asker: "modest" });
@@ -60,7 +60,7 @@ test("long work stops when its client disconnects, but shared work continues for
   assert.deepEqual([await result, done], ["a", { a: 250 }]);
 });
 
-test("an error in shared work reaches every caller that shares it, and no other job", async () => {
+test("an error in shared work is delivered only to the callers that share the work", async () => {
   const { turns, work, turn } = setUp();
   const shared = new SharedWork(
     (function* failing() {
@@ -77,7 +77,7 @@ test("an error in shared work reaches every caller that shares it, and no other 
   );
 });
 
-test("sorting in steps is stable", () => {
+test("the incremental sort is stable", () => {
   const rows = Array.from({ length: 1000 }, (_, at) => ({ at, rank: (at * 7919) % 13 }));
   const byRank = (a, b) => a.rank - b.rank;
   assert.deepEqual(finish(sorted(rows, byRank)), rows.toSorted(byRank));

@@ -61,7 +61,7 @@ test("a state machine's host schedules, moves and cancels its deadline", () => {
   assert.equal(clock.wakeTime, null);
 });
 
-test("a state machine that throws is stopped, reported once and never stepped again", () => {
+test("a state machine that throws is stopped permanently, and the error is reported once", () => {
   const seen: string[] = [];
   const { clock, host, failures, timers } = setUp((effect) => seen.push(effect));
   host.dispatch("at 50");

@@ -23,7 +23,7 @@ test("the in-memory Raft log completes every change before the call returns", ()
   assert.equal(store.reset(5, 2), undefined);
 });
 
-test("the in-memory Raft log and the data loaded from it do not affect each other", async () => {
+test("the in-memory Raft log shares no mutable state with the data loaded from it", async () => {
   const store = new MemoryLogStore();
   store.append({ entries: [entry(1), entry(2)], hardState: { term: 1, vote: "a" } });
   const loaded = await store.load();

@@ -20,7 +20,7 @@ function paced() {
   return { timers, ran, send };
 }
 
-test("a burst of costly calls is answered in order, a few in each turn", async () => {
+test("a burst of expensive calls is answered in order, a few per event loop turn", async () => {
   const { timers, ran, send } = paced();
   const replies = send(7, 2);
   const turns = [ran.splice(0)];
@@ -32,13 +32,13 @@ test("a burst of costly calls is answered in order, a few in each turn", async (
   assert.deepEqual(await Promise.all(replies), [0, 1, 2, 3, 4, 5, 6]);
 });
 
-test("cheap calls do not wait, and need no timer", () => {
+test("cheap calls run immediately, without a timer", () => {
   const { timers, ran, send } = paced();
   void send(100, 0.01);
   assert.deepEqual([ran.length, timers.next], [100, null]);
 });
 
-test("at most 4,096 calls wait", () => {
+test("the queue of paced calls holds at most 4,096 calls", () => {
   const { ran, send } = paced();
   void send(5000, 4);
   assert.equal(ran.length, 5000 - 4096);

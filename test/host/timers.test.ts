@@ -11,7 +11,7 @@ function setUp(): { clock: VirtualClock; timers: Timers } {
   return { clock, timers };
 }
 
-test("timers fire in order of time, and equal ones in the order they were set", () => {
+test("timers fire in deadline order, with ties in creation order", () => {
   const { clock, timers } = setUp();
   const fired: string[] = [];
   timers.after(20, () => fired.push("20"));
@@ -37,7 +37,7 @@ test("a cancelled timer does not fire, and no longer wakes the platform", () => 
   clock.advance(20);
 });
 
-test("a timer cancelled by another that is due in the same wake-up does not fire", () => {
+test("a timer does not fire if an earlier timer in the same wake-up cancels it", () => {
   const { clock, timers } = setUp();
   timers.after(10, () => timers.cancel(second));
   const second = timers.after(10, () => assert.fail("fired"));
@@ -45,7 +45,7 @@ test("a timer cancelled by another that is due in the same wake-up does not fire
   assert.equal(timers.pending, 0);
 });
 
-test("a timer that is set for the current time from inside a timer fires at the next wake-up", () => {
+test("a zero-delay timer set inside a timer callback fires at the next wake-up", () => {
   const { clock, timers } = setUp();
   let count = 0;
   const again = (): void => {
@@ -62,7 +62,7 @@ test("a timer that is set for the current time from inside a timer fires at the 
   assert.equal(count, 3);
 });
 
-test("a timer that throws does not keep the others from being armed", () => {
+test("a timer that throws does not prevent the remaining timers from being scheduled", () => {
   const { clock, timers } = setUp();
   timers.after(1, () => {
     throw new Error("bug");
@@ -73,7 +73,7 @@ test("a timer that throws does not keep the others from being armed", () => {
   assert.equal(clock.wakeTime, 2);
 });
 
-test("random timers and cancellations fire as a sorted list would", () => {
+test("random timers and cancellations fire in the same order as a sorted-list model", () => {
   const random = new Random(7);
   for (let round = 0; round < 50; round++) {
     const { clock, timers } = setUp();
@@ -93,7 +93,7 @@ test("random timers and cancellations fire as a sorted list would", () => {
   }
 });
 
-test("the platform's alarm is set for the earliest timer that must survive a sleep, and for no other", () => {
+test("the platform's alarm is set only for the earliest timer that must survive hibernation", () => {
   const alarms: (number | null)[] = [];
   const clock = new VirtualClock();
   const timers = new Timers({
@@ -115,7 +115,7 @@ test("the platform's alarm is set for the earliest timer that must survive a sle
   setUp().timers.after(1, () => {}, true);
 });
 
-test("a sleep ends when its time is over or its signal aborts, and leaves no timer", async () => {
+test("`sleep` ends on its deadline or an abort, and leaves no timer behind", async () => {
   const { clock, timers } = setUp();
   const stop = new AbortController();
   const ended: string[] = [];
@@ -129,7 +129,7 @@ test("a sleep ends when its time is over or its signal aborts, and leaves no tim
   assert.equal(timers.pending, 0);
 });
 
-test("a promise with a timeout passes on a timely result, rejects a late one, and leaves no timer", async () => {
+test("a promise with a timeout settles normally in time or rejects when late, and clears its timer", async () => {
   const { clock, timers } = setUp();
   const late = (): Error => new Error("late");
   assert.equal(await timers.within(10, Promise.resolve(1), late), 1);

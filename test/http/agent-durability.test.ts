@@ -45,7 +45,7 @@ const refusals: [string, string, object | undefined][] = [
   ["maintenance mode of a service", "/v1/agent/service/maintenance/web?enable=true", undefined],
 ];
 for (const [what, path, body] of refusals) {
-  test(`${what} that cannot be persisted gets 500 with the reason, and is rolled back`, async () => {
+  test(`${what} that cannot be persisted is rolled back, and the request gets 500 with the reason`, async () => {
     const before = await state();
     const names = (await blobs.list("")).filter((name) => /^(services|checks)/.test(name));
     blobs.failure = new OperationalError("disk-full", "no space left on device");
@@ -67,7 +67,7 @@ for (const [what, path, body] of refusals) {
   });
 }
 
-test("a refused registration does not reach the catalog, or is removed from it", async () => {
+test("a refused registration leaves nothing in the catalog", async () => {
   blobs.failure = new Error("broken");
   assert.equal((await agent.fetch("PUT", "/v1/agent/service/register", { Name: "ghost" })).status, 500);
   await agent.advance(60_000);

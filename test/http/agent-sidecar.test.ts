@@ -27,7 +27,7 @@ async function withAgent(
 const get = async (path: string, from = agent): Promise<any> => (await from.fetch("GET", path)).json();
 const register = (body: object, at = agent) => at.fetch("PUT", "/v1/agent/service/register", body);
 
-test("a sidecar inherits its service's name, tags, meta and address, and gets a port and two checks", async () => {
+test("a sidecar inherits its service's fields, and gets a port and two default checks", async () => {
   const web = { Name: "web", ID: "web-1", Port: 80, Tags: ["v1"], Meta: { a: "b" }, Address: "10.0.0.1" };
   assert.equal((await register({ ...web, Connect: { SidecarService: {} } })).status, 200);
   const sidecar = (await get("/v1/agent/services"))["web-1-sidecar-proxy"];
@@ -131,7 +131,7 @@ test("a sidecar is deregistered with its service, unless it was registered separ
   assert.ok(!Object.keys(await get("/v1/agent/checks")).some((id) => id.includes("gone")));
 });
 
-test("sidecars get distinct ports, and nothing is registered if the range is used up", () =>
+test("sidecars get distinct ports, and registration fails entirely when the port range is exhausted", () =>
   withAgent({ settings: { ports: { sidecar_min_port: 21_000, sidecar_max_port: 21_002 } } }, async (own) => {
     await register({ Name: "taken", Port: 21_001 }, own);
     for (const Name of ["a", "b"])
@@ -159,7 +159,7 @@ test("without a port range, a sidecar must specify its port", () =>
     assert.equal((await register({ Name: "a", Connect: { SidecarService: { Port: 5 } } }, own)).status, 200);
   }));
 
-test("sidecars from config files follow the file, and keep their ports across a reload", () => {
+test("a reload updates sidecars from config files and keeps their ports", () => {
   const service = (name: string): object => ({ name, connect: { sidecar_service: {} } });
   return withAgent({ settings: { services: [service("a"), service("b")] } }, async (own) => {
     const ports = async (): Promise<Record<string, number>> => {
@@ -178,7 +178,7 @@ test("sidecars from config files follow the file, and keep their ports across a 
   });
 });
 
-test("a sidecar is still a sidecar after a restart", async () => {
+test("a sidecar keeps its port and its link to its service after a restart", async () => {
   const stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
   const flags = ["-server", "-bootstrap-expect=1", "-data-dir=/unused"];
   let port = 0;

@@ -16,7 +16,7 @@ async function start(options: TestAgentOptions = {}): Promise<TestAgent> {
   return agent;
 }
 
-test("an unknown route gets a plain 404, and / says so if the web page is turned off", async () => {
+test("an unknown route gets a plain 404, and / reports that the web UI is disabled", async () => {
   const { fetch } = await start({ settings: { ui_config: { enabled: false } } });
   const cases: readonly [string, number, string][] = [
     ["/v1/nothing/here", 404, "Invalid URL path: not a recognized HTTP API endpoint\n"],
@@ -33,7 +33,7 @@ test("an unknown route gets a plain 404, and / says so if the web page is turned
   }
 });
 
-test("dots in a URL path are resolved, double slashes redirected, and unprintable characters refused", async () => {
+test("the HTTP server normalizes dots and double slashes in a path, and refuses unprintable characters", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   assert.equal((await fetch("GET", "/v1/catalog/../kv/a?raw")).text, "1");
@@ -46,7 +46,7 @@ test("dots in a URL path are resolved, double slashes redirected, and unprintabl
   assert.equal((await fetch("GET", "/v1/kv/a?raw")).text, "1");
 });
 
-test("a key that is written through a path with dot segments is stored under its resolved name only", async () => {
+test("a key written through a path with dot segments is stored only under the normalized name", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   await fetch("GET", "/v1/kv/x/../a?raw");
@@ -81,7 +81,7 @@ test("allow_write_http_from: only the listed networks may write", async () => {
   assert.equal((await here.fetch("PUT", "/v1/kv/a", "1")).status, 200);
 });
 
-test("blocked endpoints: blocking a read also blocks its watch", async () => {
+test("blocking a read route in block_endpoints also blocks its watch route", async () => {
   const { request, running } = await start({
     settings: { http_config: { block_endpoints: ["/v1/kv/secret", "/v1/catalog"] } },
   });
@@ -89,7 +89,7 @@ test("blocked endpoints: blocking a read also blocks its watch", async () => {
     assert.equal((await running.handle(request("GET", path))).status, 403, path);
 });
 
-test("namespaces and partitions are refused by name, even if the answer is cached", async () => {
+test("a request with a namespace or partition header gets 400, even if the answer is cached", async () => {
   const { fetch } = await start();
   await fetch("PUT", "/v1/kv/a", "1");
   for (const name of ["X-Consul-Namespace", "X-Consul-Partition"]) {
@@ -275,7 +275,7 @@ test("request limits: permissive mode only logs what it would refuse", async () 
   );
 });
 
-test("large bodies are gzipped if the client accepts it, once per shared reply", async () => {
+test("a large shared reply is gzipped only once, and only for clients that accept gzip", async () => {
   const { fetch, agent: inner } = await start();
   for (let i = 0; i < 20; i++) await fetch("PUT", `/v1/kv/list/${i}`, "x".repeat(100));
   const plain = await fetch("GET", "/v1/kv/list/?recurse");
@@ -309,7 +309,7 @@ test("a bug in a handler is logged without the request's token", async () => {
   assert.doesNotMatch(JSON.stringify(event?.fields), /very-secret/);
 });
 
-test("the statistics of agent/self count services, checks and TTL checks", async () => {
+test("the stats in /v1/agent/self count services, checks and TTL checks", async () => {
   const { fetch } = await start();
   const service = { Name: "web", Checks: [{ TTL: "1h" }, { TCP: "127.0.0.1:1", Interval: "1h" }] };
   assert.equal((await fetch("PUT", "/v1/agent/service/register", service)).status, 200);

@@ -31,13 +31,13 @@ const forms: readonly [string, string][] = [
 ];
 
 for (const [sent, wanted] of forms) {
-  test(`HTTP: the path of ${sent} is ${wanted}`, () => {
+  test(`the HTTP request target ${sent} has the canonical path ${wanted}`, () => {
     assert.equal(canonicalTarget(sent, false), wanted);
     assert.equal(canonicalTarget(wanted, false), wanted, "once is enough");
   });
 
   if (!/[\u0080-\u00ff]/.test(sent) && sent.startsWith("/")) {
-    test(`HTTP: the path of ${sent} is the same after the WHATWG URL parser has handled it`, () => {
+    test(`the canonical path of ${sent} is unchanged by WHATWG URL parsing`, () => {
       const { target } = new WebRequest(new Request(`http://127.0.0.1:8500${sent}`));
       assert.equal(canonicalTarget(target, false), wanted);
     });
@@ -62,7 +62,7 @@ const refused: readonly string[] = [
 ];
 
 for (const sent of refused) {
-  test(`HTTP: the path of ${JSON.stringify(sent)} is refused`, () => {
+  test(`the HTTP request target ${JSON.stringify(sent)} is refused`, () => {
     assert.throws(
       () => canonicalTarget(sent, false),
       (error) => error instanceof OperationalError && error.code === "invalid-request",
@@ -75,12 +75,12 @@ test("a setting allows unprintable characters in a path, except control characte
   assert.throws(() => canonicalTarget("/v1/kv/%0A", true), OperationalError);
 });
 
-test("HTTP: double slashes cause a redirect in the path, but not in the query", () => {
+test("double slashes cause a redirect in a URL's path, but not in its query string", () => {
   assert.equal(collapsedTarget("/v1//kv///a?x=//"), "/v1/kv/a?x=//");
   assert.equal(collapsedTarget("/v1/kv/a?x=//"), null);
 });
 
-test("a logged request target has no secrets", () => {
+test("secrets are redacted from a logged request URL", () => {
   assert.equal(redacted("/v1/kv/a?token=abc&raw&Token=def"), "/v1/kv/a?token=<hidden>&raw&Token=<hidden>");
   assert.equal(redacted("/v1/kv/token=a?raw"), "/v1/kv/token=a?raw");
 });

@@ -28,7 +28,7 @@ test("a check definition that Go clients could not decode is refused", async () 
   assert.deepEqual((await agent.fetch("GET", "/v1/health/node/n")).json(), []);
 });
 
-test("in a Go client's registration, zero weights become 1, and the check's type comes from its definition", async () => {
+test("a Go client's registration gets weights of 1 for zero, and a check type from its definition", async () => {
   const Service = { ID: "s", Service: "s", Weights: { Passing: 0, Warning: 0 } };
   const Check = {
     Node: "",
@@ -42,7 +42,7 @@ test("in a Go client's registration, zero weights become 1, and the check's type
   assert.equal(instance.Checks[0].Type, "tcp");
 });
 
-test("a query for a peer's instances returns none", async () => {
+test("a catalog query for a cluster peer's instances returns an empty list", async () => {
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "n", Address: "10.0.0.1", Service: { Service: "s" } });
   for (const area of ["catalog", "health"]) {
     assert.deepEqual((await agent.fetch("GET", `/v1/${area}/service/s?peer=east`)).json(), []);
@@ -66,7 +66,7 @@ test("a registration with an unknown field or a namespace is refused", async () 
   assert.equal((await agent.fetch("GET", "/v1/catalog/node/strict")).text.trim(), "null");
 });
 
-test("a registration accepts the output of a read, and the Go client's requests", async () => {
+test("catalog registration accepts both a catalog read's output and the Go client's requests", async () => {
   const Service = { Kind: "", ID: "a", Service: "a", Meta: null, Weights: { Passing: 1, Warning: 1 }, PeerName: "" };
   const Check = { Node: "sent", Name: "c", Status: "passing", Definition: {}, CreateIndex: 7, ModifyIndex: 7 };
   const node = { ID: "", Node: "sent", Address: "10.0.0.1", Datacenter: "", SkipNodeUpdate: false, Locality: null };
@@ -160,7 +160,7 @@ test("the catalog refuses an invalid service, and a transaction refuses invalid 
   assert.equal(agent.agent.server.appliedIndex, before);
 });
 
-test("a check in the catalog keeps any status, and only a passing one counts as passing", async () => {
+test('the catalog stores any check status, but counts only "passing" as passing', async () => {
   const node = { Node: "n", Address: "10.0.0.1", Service: { Service: "worded" } };
   const check = (Name, Status) => ({ Node: "n", Name, Status });
   const Checks = [check("a", "maintenance"), check("b", "")];
@@ -176,7 +176,7 @@ test("a check in the catalog keeps any status, and only a passing one counts as 
   assert.deepEqual((await agent.fetch("GET", "/v1/health/service/worded?passing")).json(), []);
 });
 
-test("a stored service that is now invalid can be deleted in a transaction, using the record as read", async () => {
+test("a transaction can delete a stored service that fails current validation", async () => {
   const Service = { ID: "s", Service: "s", Kind: "connect-proxy", Meta: { "a b": "c" } };
   for (const Verb of ["delete", "get"]) {
     const reply = await agent.fetch("PUT", "/v1/txn", [{ Service: { Verb, Node: "n", Service } }]);
@@ -184,7 +184,7 @@ test("a stored service that is now invalid can be deleted in a transaction, usin
   }
 });
 
-test("a proxy is accepted in both spellings, and shown with Consul's field names", async () => {
+test("a proxy definition may mix snake_case and CamelCase, and is shown with Consul's field names", async () => {
   const Service = {
     Service: "web-proxy",
     Kind: "connect-proxy",
@@ -209,7 +209,7 @@ test("a proxy is accepted in both spellings, and shown with Consul's field names
   });
 });
 
-test("a registration for a cluster peer is refused, because it would be stored as a local one", async () => {
+test("a registration for a cluster peer is refused instead of being stored as local", async () => {
   const node = { Node: "n", Address: "10.0.0.1" };
   const PeerName = "east";
   for (const [path, body] of [

@@ -8,7 +8,7 @@ import { core, routesOf, withRest } from "../../src/http/core-api.ts";
 const first = [core, ...features];
 const rest = (await withRest(first)).filter((api) => !first.includes(api));
 
-test("routes that load on demand do not overlap with the routes that load at the start", () => {
+test("lazily loaded routes do not overlap with the routes loaded at startup", () => {
   const pathsOf = (apis: typeof rest): string[] =>
     routesOf(apis).flatMap(({ path }) => (path === "/v1/watch" ? [] : path));
   const finder = (paths: string[]) => routerOf(new Map(paths.map((path) => [path, path])));
@@ -22,7 +22,7 @@ test("routes that load on demand do not overlap with the routes that load at the
     if (before(path) !== undefined) assert.equal(before(path), whole(path), path);
 });
 
-test("a lazily loaded RPC endpoint never replaces one that was loaded at the start", () => {
+test("a lazily loaded RPC endpoint never replaces an endpoint loaded at startup", () => {
   const namesOf = (apis: typeof rest): string[] =>
     apis.flatMap(({ endpoints = [] }) => endpoints.map(({ name }) => name));
   assert.deepEqual(

@@ -25,14 +25,14 @@ async function park(paths: string[]): Promise<number[]> {
 }
 
 for (const form of ["recurse", "keys"])
-  test(`?${form} of an empty prefix returns at once if any key was written after its index`, async () => {
+  test(`a blocking ?${form} query on an empty prefix returns immediately if any key is newer than its index`, async () => {
     const path = `/v1/kv/empty/?${form}`;
     const before = await indexOf(path);
     await put("elsewhere");
     assert.equal(await indexOf(`${path}&index=${before}`), await indexOf("/v1/kv/elsewhere"));
   });
 
-test("a blocking query on an empty prefix wakes only for writes under it or in its parent folder", async () => {
+test("a blocking query on an empty prefix wakes only for writes under the prefix or its parent folder", async () => {
   const top = await park(["/v1/kv/empty/?recurse"]);
   const inFolder = await park(["/v1/kv/config/app,prod/?recurse"]);
   await put("elsewhere");
@@ -46,14 +46,14 @@ test("a blocking query on an empty prefix wakes only for writes under it or in i
   assert.deepEqual(top, [200]);
 });
 
-test("a write wakes only its own query when a hundred queries wait on empty prefixes in one folder", async () => {
+test("a write wakes only the matching query among a hundred blocking queries on empty sibling prefixes", async () => {
   const ended = await park(Array.from({ length: 100 }, (_, at) => `/v1/kv/config/${at}/?recurse`));
   await put("config/7/a");
   await agent.advance(10);
   assert.deepEqual(ended, [200]);
 });
 
-test("a folder's deletion can be undone while other keys change, unless the folder has changed", async () => {
+test("undoing a folder's deletion fails its cas check only if that folder has changed", async () => {
   const [path, to] = ["/v1/kv/config/?recurse", await indexOf("/v1/kv/config/app/a")];
   const undo = async (cas: number) =>
     (await agent.fetch("PUT", `/v1/history/undo/kv/config/?recurse&to=${to}&cas=${cas}`)).text.trim();
@@ -63,7 +63,7 @@ test("a folder's deletion can be undone while other keys change, unless the fold
   assert.deepEqual([await undo(to), await undo(cas)], ["false", "true"]);
 });
 
-test("a blocking query for peerings waits", async () => {
+test("a blocking query for peerings blocks until its wait time ends", async () => {
   const ended = await park(["/v1/peerings?wait=5s"]);
   assert.deepEqual(ended, []);
   await agent.advance(6000);

@@ -73,14 +73,14 @@ async function overCap(requests: readonly Asked[], headers: Record<string, strin
   return [...over];
 }
 
-test("without permissions, no route exceeds the memory cap", async () => {
+test("no route exceeds the memory cap for a token without permissions", async () => {
   const writes = routes
     .filter((row) => isServed(row) && row.method !== "GET")
     .flatMap((row) => samplesOf(row, fixtures).map((sample) => ({ ...sample, method: row.method })));
   assert.deepEqual(await overCap([...reads(), ...writes], {}), []);
 });
 
-test("with permissions, no read exceeds the memory cap", async () => {
+test("no read exceeds the memory cap for a token with permissions", async () => {
   assert.deepEqual(await overCap(reads(), HEADERS), []);
 });
 

@@ -63,7 +63,7 @@ async function busiestTurn(agent, sample, headers) {
   return most;
 }
 
-test("every read works through a large store in short turns of the event loop, with or without rights", async (t) => {
+test("no read of a large store blocks the event loop for long, with or without permissions", async (t) => {
   const agent = await startTestAgent({ settings: SETTINGS, platform: { turnRows: TURN_ROWS } });
   t.after(() => agent.stop());
   const fixtures = await populate(agent);

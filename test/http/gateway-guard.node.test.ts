@@ -70,7 +70,7 @@ test("the gateway obeys allow_write_http_from", async (t) => {
   assert.equal(await allowed("PUT kv/a"), 200);
 });
 
-test("the gateway obeys its own limits on sizes, not the sender's", async (t) => {
+test("the gateway enforces its own size limits, not the sender's", async (t) => {
   const ask = await throughGateway(t, { limits: { kv_max_value_size: 100, txn_max_req_len: 200 } });
   assert.deepEqual([await ask("PUT kv/a", "x".repeat(100)), await ask("PUT kv/a", "x".repeat(101))], [200, 413]);
   assert.deepEqual(
@@ -93,7 +93,7 @@ test("a gateway call cannot bypass block_endpoints by naming an allowed key in a
     assert.throws(() => guard.check(newRequest(callableEndpoints.get(name)!, args, askedBy("")), true), /blocked/);
 });
 
-test("every RPC endpoint names an existing HTTP route, or is only for agents", () => {
+test("every RPC endpoint maps to an existing HTTP route or is marked agent-only", () => {
   const paths = new Set(routes.map(({ path }) => path));
   const exists = (path: string): boolean => paths.has(path);
   const names = [...callableEndpoints.keys()];

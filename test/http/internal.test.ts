@@ -187,7 +187,7 @@ test("a gateway's linked services are listed with addresses, counts and intentio
   assert.deepEqual(await ui("gateway-services-nodes/none"), []);
 });
 
-test("/v1/catalog/gateway-services and /v1/health/ingress follow the config entries", async () => {
+test("/v1/catalog/gateway-services and /v1/health/ingress reflect the config entries", async () => {
   await fill();
   const get = async (path: string): Promise<unknown> => (await agent.fetch("GET", path)).json();
   assert.deepEqual(await get("/v1/health/ingress/web"), []);

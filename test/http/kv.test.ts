@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../support/agent.ts";
 
-test("a tree larger than one batch is deleted completely, and other keys stay", async () => {
+test("a recursive delete larger than one batch removes the whole tree and no other keys", async () => {
   const agent = await startTestAgent();
   const keys = Array.from({ length: 17_000 }, (_, i) => `tree/${i}`);
   for (let at = 0; at < keys.length; at += 64) {

@@ -52,7 +52,7 @@ test("a list at the limit is stored whole", async () => {
   assert.deepEqual(stored.ServiceTags, Tags);
 });
 
-test("the objects and nulls of all lists count towards one limit, before ACLs are checked", async () => {
+test("objects and nulls in all of a body's lists count toward one limit, enforced before ACLs", async () => {
   for (const item of [{}, null]) {
     const links = (length) => zeros(length).map(() => item);
     const role = (more) => said("PUT", "/v1/acl/role", { Policies: links(ITEMS_MAX - 9), NodeIdentities: links(more) });
@@ -92,14 +92,14 @@ test("the parameters inside a watch's name count toward the limit on URL paramet
   assert.match(await said("GET", `/v1/watch?of=${name}`, undefined, ROOT), /^400 .*more than 1024 parameters/);
 });
 
-test("a refusal of a config entry shows its first 100 faults", async () => {
+test("a config entry's validation error lists only the first 100 problems", async () => {
   const entry = { Kind: "ingress-gateway", Name: "g", Listeners: zeros(500).map(() => ({})) };
   const lines = (await said("PUT", "/v1/config", entry, ROOT)).trim().split("\n");
   assert.equal(lines.length, 102);
   assert.equal(lines.at(-1), `\t* and ${Number(lines[0].split(" ")[1]) - 100} more`);
 });
 
-test("the log cuts a message or a field after 16,384 characters", () => {
+test("the logger truncates a message or a field after 16,384 characters", () => {
   const [whole, long] = ["x".repeat(16_384), "x".repeat(16_385)];
   agent.agent.logs.log("warn", "test", long, { whole, long, error: new Error(long), count: 1 });
   const { message, fields } = agent.platform.logs.at(-1);

@@ -7,7 +7,7 @@ import { startTestAgent } from "../support/agent.ts";
 
 const many = (length, each) => Array.from({ length }, (_, at) => each(at));
 
-test("nested loops that run in steps resume where they paused, and no step exceeds its item limit", () => {
+test("incremental nested loops resume where they paused, and no step exceeds the item limit", () => {
   const rows = many(20, (row) => many(row, (at) => `${row}.${at}`));
   const seen = [];
   const work = inSteps(() => mapInSteps(rows, (row) => mapInSteps(row, (item) => (seen.push(item), item))), 7);
@@ -21,7 +21,7 @@ test("nested loops that run in steps resume where they paused, and no step excee
   assert.deepEqual(seen, rows.flat());
 });
 
-test("JSON that is parsed one value per step gives the same result", () => {
+test("incremental JSON parsing gives the same result as parsing in one step", () => {
   const text = '{"a":[1,[],{},{"__proto__":[null,"\\u00e9",18446744073709551615]}],"b":{"c":true}} rest';
   assert.deepEqual(finish(parseJsonBodyInSteps(text, 1)), parseJsonBody(text));
 });
@@ -49,7 +49,7 @@ const REQUESTS = [
   ["config", { ...router, Routes: routes((at, n) => (n === at % 20 ? { Unknown: 1 } : {})) }, 400],
 ];
 
-test("a long body is handled over many turns, with the same outcome as in one turn", async (t) => {
+test("a long request body gives the same result when processed over many event loop turns", async (t) => {
   const agents = [
     await startTestAgent({ platform: { turnRows: 1e9 } }),
     await startTestAgent({ platform: { turnRows: 64 } }),

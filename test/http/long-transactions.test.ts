@@ -19,14 +19,14 @@ async function filled(turnRows) {
   return { agent, limited: (await newToken(agent, RULES)).secret };
 }
 
-describe("a transaction with large trees", () => {
+describe("transactions on large key trees", () => {
   let agents = [];
   before(async () => {
     agents = [await filled(1_000_000), await filled(16), await filled(1024)];
   });
   after(() => Promise.all(agents.map(({ agent }) => agent.stop())));
 
-  test("a transaction that reads large trees gives each token the same reply, in turns or at once", async () => {
+  test("a transaction that reads large trees gives the same reply whether or not it yields to the event loop", async () => {
     for (const operations of [
       [kv("get-tree", "k/")],
       [kv("get", "k/2"), kv("get-tree", "k/1"), kv("get-or-empty", "k/1x"), kv("get-tree", "k/"), kv("get", "k/1")],
@@ -44,7 +44,7 @@ describe("a transaction with large trees", () => {
         }
   });
 
-  test("a transaction returns each key tree as it was at that operation, with only the readable keys", async () => {
+  test("a transaction returns each key tree as of that operation, filtered by ACLs", async () => {
     const { agent, limited } = agents[1];
     const keysOf = async (...given) => JSON.parse((await run(agent, ...given)).text).Results.map(({ KV }) => KV.Key);
     const all = JSON.parse((await agent.fetch("GET", "/v1/kv/k/?keys", undefined, as(ROOT))).text);
@@ -59,7 +59,7 @@ describe("a transaction with large trees", () => {
   });
 });
 
-test("a writing transaction that would return over 32 MiB of visible keys is refused, and writes nothing", async (t) => {
+test("a write transaction that would return over 32 MiB of keys is refused and writes nothing", async (t) => {
   const { agent, limited } = await filled(1024);
   t.after(() => agent.stop());
   for (let at = 0; at < 17; at++) await manage(agent, "PUT", `kv/big/${at}`, "x".repeat(512 * 1024));

@@ -100,7 +100,7 @@ test("a blocking query's timing includes its wait", async () => {
   assert.equal(await prometheus("consul_rpc_queries_blocking"), 0);
 });
 
-test("the operations of the store are counted by their names", async () => {
+test("metrics count store operations by name", async () => {
   const session = (await agent.fetch("PUT", "/v1/session/create", { TTL: "10s" })).json().ID;
   await agent.fetch("PUT", `/v1/session/renew/${session}`);
   assert.equal(await prometheus("consul_session_ttl_active"), 1);
@@ -146,7 +146,7 @@ test("Prometheus text is served without a retention time, selected by ?format or
   }
 });
 
-test("every line of the Prometheus text is a comment or a sample, and no family comes twice", async () => {
+test("the Prometheus text has only comments and samples, and no duplicate metric family", async () => {
   const { text } = await agent.fetch("GET", "/v1/agent/metrics?format=prometheus");
   const families = new Set<string>();
   assert.ok(text.endsWith("\n"));
@@ -215,7 +215,7 @@ test("telemetry settings from a file take effect", async () => {
   }
 });
 
-test("service queries are counted once each, whether HTTP or DNS answers them from its cache or not", async () => {
+test("metrics count each HTTP or DNS service query once, cached or not", async () => {
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "n3", Address: "10.0.0.3", Service: { Service: "web" } });
   const totals = () => Promise.all(["client_rpc", "rpc_query"].map((name) => prometheus(`consul_${name}`)));
   const first = await totals();
@@ -242,7 +242,7 @@ test("service queries are counted once each, whether HTTP or DNS answers them fr
     assert.equal(await prometheus(`consul_${line}`), count, line);
 });
 
-test("made-up service names share one metric series, and leave room for real ones", async () => {
+test("queries for nonexistent services share one metric series, leaving room for real services", async () => {
   for (let i = 0; i < 205; i++) await agent.fetch("GET", `/v1/health/connect/made-up-${i}`);
   const Service = { Service: "real", Port: 80, Connect: { Native: true } };
   await agent.fetch("PUT", "/v1/catalog/register", { Node: "n3", Address: "10.0.0.3", Service });

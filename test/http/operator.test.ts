@@ -62,7 +62,7 @@ test("a leadership transfer needs another server", async () => {
   assert.equal(agent.agent.server.leading, true);
 });
 
-test("a server is added as a non-voter, and does not count until it is promoted", async () => {
+test("a new server joins Raft as a non-voter and does not count toward the quorum", async () => {
   const { group } = agent.agent.server;
   await group.change({ kind: "add", id: "s2", address: "127.0.0.2:8300" });
   const { Servers } = (await agent.fetch("GET", "/v1/operator/raft/configuration")).json();
@@ -78,7 +78,7 @@ test("a server is added as a non-voter, and does not count until it is promoted"
   assert.equal(group.servers.length, 1);
 });
 
-test("the autopilot configuration starts from the config files, and a write replaces all of it", async () => {
+test("the autopilot configuration is initialized from config files, and a write replaces it entirely", async () => {
   const first = (await agent.fetch("GET", AUTOPILOT)).json();
   const { CreateIndex, ModifyIndex, ...settings } = first;
   assert.equal(CreateIndex, ModifyIndex);
@@ -116,7 +116,7 @@ test("the autopilot settings in config files apply only to a new cluster", async
   assert.equal((await agent.fetch("GET", AUTOPILOT)).json().MaxTrailingLogs, 7);
 });
 
-test("autopilot's Enterprise settings are stored, and the cluster's level rises only when one is set", async () => {
+test("autopilot's Enterprise settings are stored, and setting one raises the cluster's feature level", async () => {
   const level = () => agent.agent.server.state.level;
   const before = level();
   const body = { MaxTrailingLogs: 9, RedundancyZoneTag: "z", UpgradeVersionTag: "v", DisableUpgradeMigration: true };
@@ -155,7 +155,7 @@ for (const [query, body, text] of faults) {
   });
 }
 
-test("autopilot health: a server is unhealthy until it is first checked, then shows its real health", async () => {
+test("autopilot reports a server as unhealthy until its first health check", async () => {
   const young = await agent.fetch("GET", HEALTH);
   assert.equal(young.status, 429);
   assert.equal(young.json().Healthy, false);

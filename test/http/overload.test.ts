@@ -22,7 +22,7 @@ const open = (agent: TestAgent, separator: number, token = ""): Promise<Response
 const times = <T>(length: number, make: (at: number) => Promise<T>): Promise<T[]> =>
   Promise.all(Array.from({ length }, (_, at) => make(at)));
 
-test("requests beyond the concurrency limit are queued, and callers take turns", () => {
+test("requests beyond the concurrency limit are queued and served fairly between callers", () => {
   const places = new WorkPlaces({ running: [1, 1], held: [4, 3], refusal: "full" });
   const started: string[] = [];
   const take = (work: string) => places.take(work, { asker: work[0]!, start: () => started.push(work) });
@@ -37,7 +37,7 @@ test("requests beyond the concurrency limit are queued, and callers take turns",
   assert.deepEqual(started, ["a1", "a1", "b1", "a3"]);
 });
 
-test("too many open list responses get 429, per caller and in total, until one ends or stalls", () =>
+test("list requests get 429 while too many list responses are open, per caller or in total", () =>
   withKeys(async (agent) => {
     const own = await times(128, (at) => open(agent, at));
     const refused = await open(agent, 128);
@@ -56,7 +56,7 @@ test("too many open list responses get 429, per caller and in total, until one e
     await assert.rejects(own[2]!.text());
   }));
 
-test("too many large reads get 429, except the agent's own, and disconnects free their slots", () =>
+test("large HTTP reads get 429 when too many are queued, and disconnects free their slots", () =>
   withKeys(async (agent) => {
     const send = (at: number) => agent.send("GET", `/v1/kv/?keys&separator=-${at}`);
     const waiting = Array.from({ length: 512 }, (_, at) => send(at));
@@ -78,7 +78,7 @@ test("blocking queries that share one answer never get 429", () =>
     await Promise.all(replies.map(({ body }) => body!.cancel()));
   }));
 
-test("every slow request is counted, and its log line is rate limited and names only the route", () =>
+test("every slow request is counted, but logged at a limited rate and only by route name", () =>
   withKeys(async (agent) => {
     const { platform } = agent;
     const { state } = agent.agent.server;

@@ -6,7 +6,7 @@ import { takeProfile } from "../../runtimes/node/profiles/profiler.ts";
 import { as, newToken, READ_AGENT, ROOT, withServer } from "../agent/acl/fixture.ts";
 import { startTestAgent, testConfig } from "../support/agent.ts";
 
-test("without ACLs, profiles need enable_debug, which reloads", async (t) => {
+test("without ACLs, pprof routes need enable_debug, which is reloadable", async (t) => {
   const { fetch, running, stop } = await startTestAgent({ settings: { enable_debug: false } });
   t.after(stop);
   assert.match((await fetch("GET", "/debug/pprof/heap")).text, /set enable_debug/);
@@ -16,7 +16,7 @@ test("without ACLs, profiles need enable_debug, which reloads", async (t) => {
   assert.equal((await fetch("GET", "/debug/pprof/heap")).status, 501);
 });
 
-test("with ACLs, profiles need operator:read, whatever enable_debug says", async () => {
+test("with ACLs, pprof routes need operator:read regardless of enable_debug", async () => {
   for (const enable_debug of [true, false])
     await withServer(
       async (agent) => {
@@ -32,7 +32,7 @@ function hoard(): string[][] {
   return Array.from({ length: 400 }, () => "a-private-value ".repeat(2000).split(" "));
 }
 
-test("a heap profile names functions but no values, and one CPU profile runs at a time", async (t) => {
+test("a heap profile contains no data values, and only one CPU profile runs at a time", async (t) => {
   const { fetch, send, platform, settle, stop } = await startTestAgent();
   t.after(stop);
   Object.assign(platform, { profile: takeProfile });
@@ -52,7 +52,7 @@ test("a heap profile names functions but no values, and one CPU profile runs at 
   }
 });
 
-test("the metrics proxy adds its headers, drops the token and stays on its paths", async () => {
+test("the metrics proxy forwards only allowed paths, with the configured headers and without the ACL token", async () => {
   const sent: Request[] = [];
   const fetch = async (request: Request) => {
     if (request.url.endsWith("/down")) throw new Error("refused");

@@ -32,14 +32,14 @@ async function order(headers: Record<string, string> = {}): Promise<string[]> {
   return reply.json().Nodes.map(({ Node }: { Node: { Node: string } }) => Node.Node);
 }
 
-test("a prepared query with Near set to a node is sorted by the coordinates", async () => {
+test("a prepared query with Near set to a node sorts instances by distance from that node", async () => {
   await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Near: "home" } });
   assert.deepEqual(await order(), ["home", "a", "b"]);
   await place("a", 0.5);
   assert.deepEqual(await order(), ["home", "b", "a"]);
 });
 
-test("a prepared query with Near set to _ip sorts from the requester's node, if it has one", async () => {
+test("a prepared query with Near set to _ip sorts by distance from the node with the requester's IP", async () => {
   await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Near: "_ip" } });
   assert.deepEqual(await order({ "X-Forwarded-For": "10.0.0.1, 10.9.9.9" }), ["home", "a", "b"]);
   assert.deepEqual(await order({ "X-Forwarded-For": "10.0.0.3" }), ["b", "a", "home"]);
@@ -53,14 +53,14 @@ test("a prepared query with Near set to _ip sorts from the requester's node, if 
   assert.deepEqual(firsts, new Set(["home", "a", "b"]));
 });
 
-test("a template with a regular expression that is too expensive is refused", async () => {
+test("a prepared query template with an overly expensive regular expression is refused", async () => {
   const Template = { Type: "name_prefix_match", Regexp: `(${"a?".repeat(490)}){1000}` };
   const reply = await agent.fetch("POST", "/v1/query", { Name: "", Service: { Service: "web" }, Template });
   assert.equal(reply.status, 500);
   assert.match(reply.text, /^Bad Regexp: .* its repetitions make it larger than 10000 characters$/);
 });
 
-test("a prepared query for a peer's instances is refused, and a stored one never returns local instances", async () => {
+test("a new prepared query for a peer is refused, and a stored peer query never returns local instances", async () => {
   const reply = await agent.fetch("POST", "/v1/query", { Name: "web", Service: { Service: "web", Peer: "east" } });
   assert.equal(reply.status, 400, reply.text);
   assert.match(reply.text, /Peer cannot be "east": cluster peering is not supported$/);
@@ -75,7 +75,7 @@ test("a prepared query for a peer's instances is refused, and a stored one never
   assert.equal((await agent.fetch("DELETE", `/v1/query/${query.ID}`)).status, 200);
 });
 
-test("a failover target at a peer is stored as it was written", async () => {
+test("a prepared query's failover target at a peer is stored unchanged", async () => {
   const Targets = [{ Peer: "east", Datacenter: "dc2" }];
   const query = { Name: "far", Service: { Service: "web", Failover: { Targets } } };
   const { ID } = (await agent.fetch("POST", "/v1/query", query)).json();

@@ -13,7 +13,7 @@ test("each response of a shared reply has its own headers", async () => {
   assert.deepEqual([second.status, await second.text()], [404, "none"]);
 });
 
-test("a cached reply frees its large body after a delay, and keeps it after it has to be encoded again", () => {
+test("a cached reply frees its large body after a delay, but keeps the body once re-encoded", () => {
   const text = "é".repeat(70_000);
   const timers: (() => void)[] = [];
   let encoded = 0;

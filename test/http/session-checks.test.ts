@@ -41,7 +41,7 @@ const made: readonly Made[] = [
 ];
 
 for (const { name, body, checks, nodeChecks } of made) {
-  test(`a session made with ${name} shows its checks, and ends when any of them fails`, async () => {
+  test(`a session created with ${name} lists its checks, and is invalidated when any check fails`, async () => {
     const created = await agent.fetch("PUT", "/v1/session/create", { ...body, LockDelay: "0s" });
     assert.equal(created.status, 200, created.text);
     const id = created.json().ID as string;

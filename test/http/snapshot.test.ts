@@ -38,7 +38,7 @@ test("a snapshot is an archive in Consul's format, which the CLI can read", asyn
   assert.equal(String(meta.Index), reply.header("x-consul-index"));
 });
 
-test("a snapshot holds any accepted data, however deep or large", async () => {
+test("a snapshot can store any data that the API accepted, however deep or large", async () => {
   const deep = `${'{"a":'.repeat(62)}1${"}".repeat(62)}`;
   const entry = `{"Kind":"proxy-defaults","Name":"global","Config":${deep}}`;
   assert.equal((await agent.fetch("PUT", "/v1/config", entry)).text, "true");
@@ -53,7 +53,7 @@ test("a snapshot holds any accepted data, however deep or large", async () => {
   assert.equal(await read(), before);
 });
 
-test("a restore brings back all data, wakes blocking queries, and keeps indexes increasing", async () => {
+test("a snapshot restore recovers all data and wakes blocking queries with a higher index", async () => {
   await agent.fetch("PUT", "/v1/kv/a", "1");
   const snapshot = await save();
   await agent.fetch("PUT", "/v1/kv/a", "2");
@@ -167,7 +167,7 @@ test("saving a snapshot needs no disk space, and an earlier version's leftover f
   assert.deepEqual(await staged(), []);
 });
 
-test("writes that happen while a snapshot is being saved are not in it", async () => {
+test("a snapshot excludes writes made while it is being saved", async () => {
   for (let i = 0; i < 50; i++) await agent.fetch("PUT", `/v1/kv/k/${i}`, "1");
   const saving = agent.fetch("GET", "/v1/snapshot");
   await agent.fetch("PUT", "/v1/kv/late", "1");

@@ -15,7 +15,7 @@ const kv = (Verb: string, Key: string, more: object = {}): object => ({ KV: { Ve
 const node = { Node: { Verb: "set", Node: { Node: "n", Address: "10.0.0.1", Datacenter: "elsewhere" } } };
 const appliedIndex = (): number => agent.agent.server.appliedIndex;
 
-test("a read-only transaction has a read's headers, and adds no log entry", async () => {
+test("a read-only transaction returns the query headers and adds no Raft log entry", async () => {
   await txn(kv("set", "a", { Value: "MQ==" }));
   const before = appliedIndex();
   const reply = await txn(kv("get", "a"), kv("check-not-exists", "b"));
@@ -39,14 +39,14 @@ test("a read-only transaction has a read's headers, and adds no log entry", asyn
   assert.equal(appliedIndex(), before);
 });
 
-test("a read-only transaction never blocks, whatever index it is given", async () => {
+test("a read-only transaction never blocks, even with ?index", async () => {
   let answered = false;
   void agent.fetch("PUT", "/v1/txn?index=3", [kv("get-or-empty", "a")]).then(() => (answered = true));
   await agent.settle();
   assert.ok(answered);
 });
 
-test("a transaction that writes has none of a read's headers", async () => {
+test("a write transaction returns no query headers", async () => {
   const reply = await txn(kv("set", "a", { Value: "MQ==" }), kv("get", "a"));
   assert.equal(reply.header("x-consul-knownleader"), null);
   assert.deepEqual(Object.keys(reply.json()), ["Results", "Errors"]);
@@ -60,7 +60,7 @@ test("an unknown transaction verb is refused before anything is read", async () 
   assert.deepEqual([Errors, Index, KnownLeader], [[{ OpIndex: 0, What: "unknown KV operation: odd" }], 0, false]);
 });
 
-test("a transaction's validation errors are reported together, and nothing reaches the log", async () => {
+test("a transaction's validation errors are reported together, and nothing is written to the Raft log", async () => {
   const before = appliedIndex();
   const reply = await txn(
     kv("set", "a", { Value: "MQ==" }),
@@ -86,7 +86,7 @@ test("a transaction's validation errors are reported together, and nothing reach
   assert.equal(appliedIndex(), before);
 });
 
-test("transaction results have Consul's shape: nodes name their datacenter, and unset fields are null", async () => {
+test("transaction results have Consul's shape, with node datacenters and null for unset fields", async () => {
   const reply = await txn(
     node,
     { Service: { Verb: "set", Node: "n", Service: { Service: "web", Port: 80 } } },
@@ -125,7 +125,7 @@ test("a transaction operation with two types is refused, not half applied", asyn
   assert.equal((await agent.fetch("GET", "/v1/kv/a")).status, 404);
 });
 
-test("a transaction accepts the default namespace, and says that others need Consul Enterprise", async () => {
+test("a transaction accepts the default namespace, and refuses other namespaces as Enterprise-only", async () => {
   assert.equal((await txn(kv("set", "a", { Namespace: "default", Partition: "" }))).status, 200);
   const reply = await txn(kv("set", "b", { Namespace: "team" }));
   assert.equal(reply.status, 400);

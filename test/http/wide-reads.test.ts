@@ -76,7 +76,7 @@ for (const [turnRows, how] of [
     });
     after(() => Promise.all([atOnce.agent.stop(), inTurns.agent.stop()]));
 
-    test(`a long answer that is ${how} equals the same answer built in one step, for every token`, async () => {
+    test(`a long answer that is ${how} equals the answer built in one step, for every token`, async () => {
       for (const path of PATHS)
         for (const tokenOf of [() => ROOT, ({ limited }) => limited, () => "", () => ROOT]) {
           const expected = await seen(atOnce.agent, path, tokenOf(atOnce));
@@ -112,7 +112,7 @@ test("a long answer is consistent with its index, despite concurrent writes", as
   }
 });
 
-test("a blocking query on a long list gets the change", async (t) => {
+test("a blocking query on a long list returns the updated list", async (t) => {
   const { agent, limited } = await filled(16);
   t.after(() => agent.stop());
   const [, index] = await seen(agent, "kv/?recurse", limited);

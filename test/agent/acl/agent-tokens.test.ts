@@ -10,7 +10,7 @@ const inCatalog = async (api: Api): Promise<string> =>
   Object.keys((await manage(api, "GET", "catalog/services")).json()).join();
 
 for (const isPersisted of [true, false])
-  test(`an agent token that was set through the API ${isPersisted ? "survives" : "ends with"} a reload and a restart`, async () => {
+  test(`an agent token set through the API ${isPersisted ? "survives" : "ends with"} a reload and a restart`, async () => {
     const options = {
       blobs: new MemoryBlobs(),
       config: { acl: aclOn({ enableTokenPersistence: isPersisted }, { default: "wrong" }) },
@@ -25,7 +25,7 @@ for (const isPersisted of [true, false])
     await withServer(async (agent) => assert.equal(await statusOf(agent, "agent/self", ""), wanted), options);
   });
 
-test("a damaged token file fails the start, and the error does not quote it", async () => {
+test("a damaged token file fails startup without leaking its contents in the error", async () => {
   const blobs = new MemoryBlobs();
   await blobs.write("acl-tokens.json", utf8(`{"agent": ${ROOT}`));
   const started = withServer(async () => {}, { blobs, config: { acl: aclOn({ enableTokenPersistence: true }) } });
@@ -53,7 +53,7 @@ for (const own of ["", "deleted"])
       { config: { acl: aclOn({}, { agent: own }) }, settings: { service: { name: "file" } } },
     ));
 
-test("an alias check reads with its own token, not with the agent's", () =>
+test("an alias check reads with its own token, not the agent token", () =>
   withServer(async (agent) => {
     const Check = { Name: "c", ServiceID: "db", Status: "warning", Output: "private" };
     await manage(agent, "PUT", "catalog/register", {
@@ -72,7 +72,7 @@ test("an alias check reads with its own token, not with the agent's", () =>
     assert.match((await manage(agent, "GET", "agent/checks")).text, /private/);
   }));
 
-test("an alias check of a local service shows the status, but hides output that its token may not read", () =>
+test("an alias check shows a local service's status but hides output that the check's token cannot read", () =>
   withServer(async (agent) => {
     const token = await newToken(agent, writes("web"));
     await agent.fetch(
@@ -97,7 +97,7 @@ test("an alias check of a local service shows the status, but hides output that 
     assert.match(ofNode, /may not read it/);
   }));
 
-test("a registration needs write access to everything that it replaces or proxies", () =>
+test("a registration needs write access to every service or check that it replaces or proxies", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "agent/service/register", { Name: "db", Check: { CheckID: "db-up", TTL: "1m" } });
     const { secret } = await newToken(agent, writes("web"));

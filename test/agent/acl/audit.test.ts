@@ -14,7 +14,7 @@ const audited = (write: (line: string) => void, more: object = {}): TestAgentOpt
   platform: { rotatedFile: () => ({ write, close: () => {} }) },
 });
 
-test("audit log: every request is logged with its accessor ID, even a cached or refused one", () => {
+test("the audit log records every request with its accessor ID, including cached and refused requests", () => {
   const lines: string[] = [];
   return withServer(
     async (agent) => {
@@ -46,7 +46,7 @@ test("audit log: every request is logged with its accessor ID, even a cached or 
   );
 });
 
-test("audit log: a full disk is reported once, and requests go on", () =>
+test("the audit log reports a full disk once, and requests still succeed", () =>
   withServer(
     async (agent) => {
       await manage(agent, "PUT", "kv/a", "1");
@@ -55,7 +55,7 @@ test("audit log: a full disk is reported once, and requests go on", () =>
     audited(() => assert.fail("no space left")),
   ));
 
-test("audit log: sinks are read from HCL, and mistakes are refused", () => {
+test("audit sinks are parsed from HCL, and invalid sinks are refused", () => {
   const sinks = (hcl: string) => testConfig({ flags: ["-dev", `-hcl=audit { enabled = true ${hcl} }`] }).auditSinks;
   assert.deepEqual(
     sinks(
@@ -71,7 +71,7 @@ test("audit log: sinks are read from HCL, and mistakes are refused", () => {
   assert.throws(() => sinks('sink "a" { pth = "a" }'), /audit.sink: .*pth/);
 });
 
-test("audit log: fast rotation loses no line", () => {
+test("the audit log loses no line during fast rotation", () => {
   const dir = mkdtempSync(join(tmpdir(), "audit-"));
   try {
     const file = new LogFile({
@@ -95,7 +95,7 @@ test("audit log: fast rotation loses no line", () => {
   }
 });
 
-test("no secret appears in a log of any level, an error, a metric or agent/self", () => {
+test("secrets never appear in logs, errors, metrics or /v1/agent/self", () => {
   const seen: string[] = [];
   const unknown = "99999999-8888-7777-6666-555555555555";
   const check = { http: `http://127.0.0.1:1/?token=${unknown}`, interval: "1000h" };
@@ -148,7 +148,7 @@ test("no secret appears in a log of any level, an error, a metric or agent/self"
   );
 });
 
-test("audit log: an anonymous request's long texts and parameter lists are truncated", () => {
+test("the audit log truncates an anonymous request's long strings and parameter lists", () => {
   const lines: string[] = [];
   return withServer(
     async (agent) => {

@@ -130,7 +130,7 @@ test("a client agent's cached HTTP and DNS answers reflect a changed or deleted 
   await cluster.stop();
 });
 
-test("CVE-2020-13170: a secondary datacenter resolves tokens at the primary, except the primary's local tokens", async () => {
+test("CVE-2020-13170: a secondary datacenter resolves the primary's global tokens but not its local tokens", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, {
     configOf: ({ name }) => ({ primaryDatacenter: "dc1", acl: aclOn({ tokenTtlMs: TTL_MS }, { agentRecovery: name }) }),
   });
@@ -211,7 +211,7 @@ test("ACLs can be turned on, off and on again in a running datacenter", async ()
   await cluster.stop();
 });
 
-test("a client agent does not cache a token or a query that is too long", async (t) => {
+test("a client agent does not cache oversized tokens or queries", async (t) => {
   const { cluster, server, client, self } = await serverAndClient();
   const long = "x".repeat(20_000);
   const { mock } = t.mock.method(server.running!.agent.route, "act");

@@ -16,7 +16,7 @@ import {
   withServer,
 } from "./fixture.ts";
 
-test("a change to the policy, the role or the token invalidates a cached reply", () =>
+test("changing a policy, role or token invalidates cached replies", () =>
   withServer(async (agent) => {
     const stored = await manage(agent, "PUT", "kv/a", "1");
     assert.equal(stored.header("x-consul-default-acl-policy"), "deny");
@@ -77,7 +77,7 @@ for (const [path, resource] of [
   ["watch/kv/?recurse", "key"],
   ["watch/catalog/services?", "service"],
 ] as const)
-  test(`${path} sends the whole state again if the token's rights change while it is open or before it resumes`, () =>
+  test(`${path} resends the full state after the token's permissions change, on open and resumed streams`, () =>
     withServer(async (agent) => {
       for (const name of ["a", "b"]) {
         await manage(agent, "PUT", `kv/${name}`, "1");
@@ -125,7 +125,7 @@ test("a replaced agent_recovery token stops working at once", () =>
     assert.equal(await statusOf(agent, "agent/self", ""), 403);
   }));
 
-test("the cache of token secrets is bounded, and keeps entries that are pinned or in use", () => {
+test("the token secret cache is bounded but keeps pinned and in-use entries", () => {
   const cache = new SecretCache(8, 1);
   let ended = 0;
   const add = (secret: string, isPinned = false): void => cache.set(secret, { isPinned, end: () => void ended++ });

@@ -47,7 +47,7 @@ async function statuses(cluster: Cluster, node: Node): Promise<string> {
 
 // -------------------------------------------------------------------------------------------------------------- the group
 
-test("remove-peer: an unknown server is refused, and a removed live server rejoins as a non-voter", async () => {
+test("remove-peer refuses an unknown server, and a removed live server rejoins as a non-voter", async () => {
   await withDatacenter(51, async (cluster, leader, client) => {
     const peer = "/v1/operator/raft/peer";
     assert.equal(
@@ -69,7 +69,7 @@ test("remove-peer: an unknown server is refused, and a removed live server rejoi
   });
 });
 
-test("remove-peer: after the leader is removed, a new leader is elected and adds it again", async () => {
+test("remove-peer on the leader triggers an election, and the new leader re-adds the removed server", async () => {
   await withDatacenter(52, async (cluster, leader, client) => {
     assert.equal(await said(cluster, client, "DELETE", `/v1/operator/raft/peer?id=${leader.id}`), "200 ");
     const next = await cluster.untilLeader(cluster.servers.filter((node) => node !== leader));
@@ -79,7 +79,7 @@ test("remove-peer: after the leader is removed, a new leader is elected and adds
   });
 });
 
-test("remove-peer: the last server cannot be removed, and keeps working alone", async () => {
+test("remove-peer refuses to remove the last server", async () => {
   await withDatacenter(53, async (cluster, leader, client) => {
     // Servers announce themselves again once they learn their cluster id. One removed before that would be re-added.
     await cluster.advance(1000);
@@ -95,7 +95,7 @@ test("remove-peer: the last server cannot be removed, and keeps working alone", 
   });
 });
 
-test("transfer-leader: the target is optional, and must be a known voter other than the leader", async () => {
+test("transfer-leader accepts no target, or a known voter other than the leader", async () => {
   await withDatacenter(54, async (cluster, leader, client) => {
     const path = "/v1/operator/raft/transfer-leader";
     const [other] = cluster.servers.filter((node) => node !== leader) as [Node];
@@ -116,7 +116,7 @@ test("transfer-leader: the target is optional, and must be a known voter other t
   });
 });
 
-test("leave: a server is removed from Raft, the quorum and the catalog, and can rejoin", async () => {
+test("a server that leaves is removed from Raft and the catalog, and can rejoin", async () => {
   for (const who of ["leader", "follower"]) {
     await withDatacenter(55, async (cluster, leader, client) => {
       const gone = who === "leader" ? leader : (cluster.servers.find((node) => node !== leader) as Node);
@@ -144,7 +144,7 @@ test("leave: a server is removed from Raft, the quorum and the catalog, and can 
   }
 });
 
-test("force-leave: a dead server leaves Raft at once, and -prune also removes it from the member list", async () => {
+test("force-leave removes a dead server from Raft at once, and -prune also from the member list", async () => {
   await withDatacenter(56, async (cluster, leader, client) => {
     const [first] = cluster.servers.filter((node) => node !== leader) as [Node];
     // MinQuorum stops autopilot from removing the server by itself.

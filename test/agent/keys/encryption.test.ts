@@ -34,7 +34,7 @@ test("an agent with a gossip key refuses to start on a platform that cannot encr
   });
 });
 
-test("the first gossip key is stored, and a different key at a later start is ignored with a warning", async () => {
+test("the agent stores its first gossip key, and warns about a different -encrypt key on restart", async () => {
   const blobs = new MemoryBlobs();
   await withAgent({ flags: [...DURABLE, `-encrypt=${KEY}`], blobs }, async (agent) => {
     assert.deepEqual(JSON.parse(text((await blobs.read(FILE)) as Uint8Array)), [KEY]);
@@ -67,11 +67,11 @@ for (const [name, bytes] of [
   ["invalid JSON", "["],
   ["JSON that is not a list", "{}"],
   ["an empty list", "[]"],
-  ["a number in it", "[1]"],
+  ["a number instead of a key", "[1]"],
   ["invalid base64", '["?"]'],
   ["a short key", '["AAAA"]'],
 ] as const)
-  test(`a keyring with ${name} fails the start and says what to do`, async () => {
+  test(`a keyring file with ${name} fails startup with advice on how to fix it`, async () => {
     const blobs = new MemoryBlobs();
     await blobs.write(FILE, utf8(bytes));
     await assert.rejects(startTestAgent({ flags: DURABLE, blobs, platform: { cipher } }), {
@@ -109,7 +109,7 @@ test("the keyring is listed in Consul's format, and a rotation updates the file"
   });
 });
 
-test("the gossip key appears in no log line, and in no API reply except the keyring's", async () => {
+test("the gossip key never appears in logs or in API replies other than the keyring's", async () => {
   await withAgent({ flags: ["-dev", `-encrypt=${KEY}`] }, async (agent) => {
     for (const path of ["/v1/agent/self", "/v1/agent/metrics", "/v1/agent/host"])
       assert.ok(!(await agent.fetch("GET", path)).text.includes(KEY), path);
@@ -117,7 +117,7 @@ test("the gossip key appears in no log line, and in no API reply except the keyr
   });
 });
 
-test("an agent without a key answers an encrypted call by saying that it has no key", async () => {
+test("an agent without a gossip key answers an encrypted call with a missing-key error", async () => {
   await withAgent({ flags: ["-dev"] }, async (agent) => {
     const sealed = Uint8Array.of(0xf5, 0x50, 0x43, 0x53, 1, 1, 2, 3);
     const reply = await agent.running.peer("/rpc/1/call", sealed, "192.0.2.1");
@@ -126,7 +126,7 @@ test("an agent without a key answers an encrypted call by saying that it has no 
   });
 });
 
-test("encrypt_verify_incoming decides if plain calls are accepted, and _outgoing if calls are encrypted", async () => {
+test("encrypt_verify_incoming rejects plaintext calls, and encrypt_verify_outgoing encrypts outgoing calls", async () => {
   for (const [incoming, outgoing] of [
     [true, true],
     [false, false],

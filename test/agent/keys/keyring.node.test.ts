@@ -127,7 +127,7 @@ test("a gossip key is rotated in three datacenters while requests continue", asy
   });
 });
 
-test("using an unknown key, removing the primary key and installing a bad key are refused", async () => {
+test("the keyring refuses to use an unknown key, remove the primary key or install an invalid key", async () => {
   await withEncrypted(["dc1", "dc2"], { seed: 72 }, async (cluster, first) => {
     const use = await ask(cluster, first, "PUT", PATH, { Key: NEW });
     assert.equal(use.status, 500);
@@ -154,7 +154,7 @@ test("using an unknown key, removing the primary key and installing a bad key ar
   });
 });
 
-test("a keyring change updates the reachable datacenters, and reports the one that it cannot reach", async () => {
+test("a keyring change updates reachable datacenters and reports the unreachable datacenter", async () => {
   await withEncrypted(["dc1", "dc2", "dc3"], { seed: 73 }, async (cluster, first) => {
     cluster.cutLink("dc1", "dc2");
     cluster.cutLink("dc3", "dc2");
@@ -194,7 +194,7 @@ test("a keyring change updates the reachable datacenters, and reports the one th
   });
 });
 
-test("a keyring operation reports an unreachable member, unless relay-factor reaches it through others", async () => {
+test("a keyring operation reports an unreachable member unless relay-factor provides another path", async () => {
   const cluster = await Cluster.start(4, { seed: 74, config: ENCRYPTED, cipherOf: () => cipher });
   try {
     await cluster.untilLeader();

@@ -76,7 +76,7 @@ class World {
   }
 }
 
-test("at its start, an agent syncs its node, services and checks to the catalog once", async () => {
+test("an agent syncs its node, services and checks to the catalog once at startup", async () => {
   const world = new World({ agent: "a", default: "u", configFile: "" });
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   world.local.addCheck(check({ Name: "mem", TTL: "1s" }), "own", "remote");
@@ -100,7 +100,7 @@ test("at its start, an agent syncs its node, services and checks to the catalog 
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?"]);
 });
 
-test("the catalog gets registrations and check statuses at once, and changed check outputs after a delay", async () => {
+test("registrations and check statuses sync to the catalog immediately, but output changes are delayed", async () => {
   const world = await new World().started();
   world.catalog.taken();
   world.local.addService(service({ Name: "web", Checks: [{ TTL: "1s" }, { TTL: "2s" }] }));
@@ -121,7 +121,7 @@ test("the catalog gets registrations and check statuses at once, and changed che
   world.agrees();
 });
 
-test("a local removal reaches the catalog at once, and the next full sync removes unknown catalog entries", async () => {
+test("a deregistration syncs immediately, and the next full sync removes unknown catalog entries", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   await world.started();
@@ -146,7 +146,7 @@ test("a local removal reaches the catalog at once, and the next full sync remove
   assert.deepEqual([world.local.removedServices.size, world.local.removedChecks.size], [0, 0]);
 });
 
-test("an agent reverts changes that others make to its catalog entries", async () => {
+test("anti-entropy reverts external changes to the agent's catalog entries", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Port: 80, Check: { TTL: "1s" } }));
   await world.started();
@@ -186,7 +186,7 @@ test("node information that changes during a catalog sync is sent again", async 
   assert.deepEqual(world.catalog.node?.Meta, { rack: "r3" });
 });
 
-test("a node update that ACLs deny is logged, and does not keep services from syncing", async () => {
+test("a node update denied by ACLs is logged and does not block service sync", async () => {
   const world = new World();
   world.catalog.fault = (call) => (call === "+ node" ? denied() : undefined);
   await world.started();
@@ -212,7 +212,7 @@ test("with EnableTagOverride the agent adopts and keeps the catalog's tags", asy
   assert.deepEqual(world.catalog.services.get("web")?.Tags, ["z"]);
 });
 
-test("a failed catalog update is retried after 15 to 30 seconds, and the others are sent meanwhile", async () => {
+test("a failed catalog update is retried after 15 to 30 seconds without blocking other updates", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.local.addService(service({ Name: "b" }));
@@ -241,7 +241,7 @@ test("an agent syncs nothing to the catalog without a leader, and a new server t
   world.agrees();
 });
 
-test("if the node cannot be registered, neither are its services and checks", async () => {
+test("anti-entropy skips services and checks when the node registration fails", async () => {
   const world = new World();
   world.local.addService(service({ Name: "a" }));
   world.catalog.fault = (call) => (call === "+ node" ? noLeader() : undefined);
@@ -249,7 +249,7 @@ test("if the node cannot be registered, neither are its services and checks", as
   assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ node"]);
 });
 
-test("a service or check that the servers refuse does not block the catalog sync of the others", async () => {
+test("a service or check that the servers reject does not block the rest of the catalog sync", async () => {
   const world = await new World().started();
   world.catalog.fault = (call) => {
     if (call === "+ bad") throw new OperationalError("refused", "Invalid service address");
@@ -294,7 +294,7 @@ test("a service change that ACLs deny is not retried until the next full catalog
   assert.equal(world.local.removedServices.size, 0);
 });
 
-test("a service or check that changes while it is being sent to the catalog is sent again", async () => {
+test("a service or check that changes during its catalog sync is synced again", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   const held = gate();
@@ -322,7 +322,7 @@ test("a service or check that changes during a catalog read is not marked as in 
   world.agrees();
 });
 
-test("a service that is registered again during its removal stays in the catalog", async () => {
+test("a service that is re-registered during its deregistration remains in the catalog", async () => {
   const world = new World();
   world.local.addService(service({ Name: "web" }));
   await world.started();
@@ -336,7 +336,7 @@ test("a service that is registered again during its removal stays in the catalog
   world.agrees();
 });
 
-test("a service that is removed and registered again before the sync loses its old checks in the catalog", async () => {
+test("re-registering a removed service before the next sync deletes its old checks from the catalog", async () => {
   const world = new World();
   world.local.addService(
     service({
@@ -466,7 +466,7 @@ test("the catalog converges on the agent's state after random faults end", async
 });
 
 for (const code of ["outcome-unknown", "unreachable", "timeout"] as const)
-  test(`a change that fails with ${code} is sent again within 3 seconds, but only once so soon`, async () => {
+  test(`a catalog update that fails with ${code} gets a single early retry within 3 seconds`, async () => {
     const world = await new World().started();
     const fail = (): never => {
       throw new OperationalError(code, "no reply");

@@ -76,11 +76,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
   ["the order of metadata differs", (c) => (nodeOf(c).TaggedAddresses = { wan: "127.0.0.1", lan: "127.0.0.1" }), []],
   ["a service is missing", (c) => c.node.services.pop(), ["web"]],
   ["the catalog has an extra service", (c) => c.node.services.push({ ...webOf(c), ID: "x" }), ["-x"]],
-  [
-    "the consul service is left alone",
-    (c) => c.node.services.push({ ...webOf(c), ID: "consul", Service: "consul" }),
-    [],
-  ],
+  ["the consul service is ignored", (c) => c.node.services.push({ ...webOf(c), ID: "consul", Service: "consul" }), []],
   ["a service has another port", (c) => (webOf(c).Port = 81), ["web"]],
   ["a service has other tags", (c) => (webOf(c).Tags = ["b"]), ["web"]],
   ["a service has other metadata", (c) => (webOf(c).Meta = { k: "w" }), ["web"]],
@@ -89,7 +85,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
   ["a service is a gateway", (c) => (webOf(c).Kind = "mesh-gateway"), ["web"]],
   ["a service differs in EnableTagOverride", (c) => (webOf(c).EnableTagOverride = true), ["web"]],
   ["a service has a locality", (c) => (webOf(c).Locality = { Region: "r" }), ["web"]],
-  ["a service is native", (c) => (webOf(c).Connect = { Native: true }), ["web"]],
+  ["a service is Connect-native", (c) => (webOf(c).Connect = { Native: true }), ["web"]],
   [
     "an empty field equals an absent one",
     (c) => Object.assign(webOf(c), { Ports: [], TaggedAddresses: {}, Connect: { Native: false }, Proxy: {} }),
@@ -149,7 +145,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
     },
     ["-x"],
   ],
-  ["the serfHealth check is left alone", (c) => c.checks.push({ ...checkOf(c, "mem"), CheckID: "serfHealth" }), []],
+  ["the serfHealth check is ignored", (c) => c.checks.push({ ...checkOf(c, "mem"), CheckID: "serfHealth" }), []],
   ["a check has another status", (c) => (checkOf(c, "w").Status = "passing"), ["/w"]],
   ["a check has another output", (c) => (checkOf(c, "w").Output = "x"), ["/w"]],
   ["a check has other notes", (c) => (checkOf(c, "w").Notes = "x"), ["/w"]],
@@ -180,7 +176,7 @@ const rows: [situation: string, change: (catalog: Catalog, local: LocalState) =>
 ];
 
 for (const [situation, change, wanted] of rows) {
-  test(`the catalog sync finds the right differences in this case: ${situation}`, () => {
+  test(`the catalog diff is correct (${situation})`, () => {
     const local = newState();
     const catalog = catalogOf(local);
     change(catalog, local);
@@ -188,11 +184,11 @@ for (const [situation, change, wanted] of rows) {
   });
 }
 
-test("comparing local state with the catalog finds that the node is missing there", () => {
+test("the catalog diff detects that the node is missing from the catalog", () => {
   assert.deepEqual(found(newState(), null), ["node", "web", "/w", "/mem"]);
 });
 
-test("comparing local state with the catalog modifies neither", () => {
+test("the catalog diff modifies neither the local state nor the catalog", () => {
   const local = newState();
   const catalog = catalogOf(local);
   webOf(catalog).Port = 81;
@@ -247,7 +243,7 @@ const pending: [
     ["- web by agent", "- /mem by agent"],
   ],
   [
-    "a check has a token of its own",
+    "a check has its own token",
     (l) => l.addCheck(check({ ID: "w", Name: "w", ServiceID: "web", TTL: "1s" }), "own", "remote"),
     true,
     {},
@@ -272,7 +268,7 @@ const pending: [
   ],
 ];
 for (const [situation, change, nodeInSync, own, wanted] of pending) {
-  test(`the catalog sync sends the right requests in this case: ${situation}`, () => {
+  test(`the catalog sync sends the right requests (${situation})`, () => {
     const local = newState();
     change(local);
     assert.deepEqual(pendingRequests(local, identity, nodeInSync, { ...tokens, ...own }).map(shown), wanted);

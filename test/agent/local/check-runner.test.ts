@@ -77,7 +77,7 @@ test("a hanging HTTP check times out, and its next run starts an interval later"
   assert.ok(world.fetched.slice(0, -1).every(({ signal }) => signal.aborted));
 });
 
-test("checks that were registered before the runner started run too", async () => {
+test("the check runner also runs checks that were registered before it started", async () => {
   const world = new World({}, (local) => local.addCheck(check(http), "", "local"));
   await world.time.advance(10_000);
   assert.equal(world.fetched.length, 1);
@@ -232,7 +232,7 @@ test("an alias check watches another node's checks with blocking queries", async
   assert.equal(aliases.asked.length, 4);
 });
 
-test("an alias check reports its second failed query, and doubles its backoff up to a minute", async () => {
+test("an alias check reports an error after two failed queries, and backs off up to a minute", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web", Status: "passing" }), "", "remote");
@@ -254,7 +254,7 @@ test("an alias check reports its second failed query, and doubles its backoff up
   assert.equal(world.shows("a")[0], "passing");
 });
 
-test("an alias check does not block after a failed query, so it recovers without a change", async () => {
+test("an alias check retries a failed query without blocking, so it recovers immediately", async () => {
   const aliases = new Questions();
   const world = new World({ aliases });
   world.local.addCheck(check({ Name: "a", AliasNode: "n2", AliasService: "web" }), "", "remote");
@@ -267,7 +267,7 @@ test("an alias check does not block after a failed query, so it recovers without
   assert.deepEqual(aliases.asked, ["n2@0", "n2@5", "n2@0"]);
 });
 
-test("an alias check says in its output when there is no catalog to query", () => {
+test("an alias check's output reports that no catalog is available", () => {
   const world = new World();
   world.local.addCheck(check({ Name: "a", AliasNode: "n2" }), "", "remote");
   assert.deepEqual(world.shows("a"), [

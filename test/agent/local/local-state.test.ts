@@ -28,7 +28,7 @@ const refusal =
     return true;
   };
 
-test("the list of services is reused until one is added, replaced or removed", () => {
+test("the local service list is cached until a service is added, replaced or removed", () => {
   const local = new LocalState({ nodeName: "n" });
   const ports = () => Object.values(agentServices(local, "dc1")).map(({ Port }) => Port);
   local.addService(service({ Name: "web", Port: 1 }));
@@ -119,7 +119,7 @@ test("a local service shows its optional fields, and keeps explicit tagged addre
   assert.equal("Proxy" in shown, false);
 });
 
-test("a service's content hash changes with its content, and only then", () => {
+test("a service's content hash changes only when its content changes", () => {
   const local = newState();
   const hash = (): string => hashedAgentService(local.requireService("web").service, "dc1").ContentHash;
   local.addService(service({ Name: "web", Port: 1 }));
@@ -199,7 +199,7 @@ test("a node's check shows its durations, even if they are zero", () => {
   assert.deepEqual([shown["g"]?.Interval, shown["g"]?.Timeout, shown["g"]?.Type], ["10s", "0s", "grpc"]);
 });
 
-test("registering a service again keeps its checks and their statuses, unless it asks to replace them", () => {
+test("re-registering a service keeps its checks and their statuses, unless the request replaces the checks", () => {
   const local = newState();
   local.addService(
     service({
@@ -234,7 +234,7 @@ test("a check that moves to another service belongs only to that service", () =>
   assert.equal(local.checks.has("c"), true);
 });
 
-test("removing a local service also removes its checks, which need no catalog request of their own", () => {
+test("removing a local service removes its checks without separate catalog requests", () => {
   const local = newState();
   local.addService(service({ Name: "web", Check: { TTL: "1s" } }));
   local.addCheck(check({ Name: "node", TTL: "1s" }), "", "remote");
@@ -304,7 +304,7 @@ const unknown: [string, (local: LocalState) => void, string, string][] = [
   ],
 ];
 for (const [what, act, code, message] of unknown) {
-  test(`a refused local change (${what}) leaves the agent's state as it was`, () => {
+  test(`a rejected local change (${what}) leaves the agent's state unchanged`, () => {
     const local = newState();
     const changes = changesOf(local);
     assert.throws(() => act(local), refusal(code, message));
@@ -312,7 +312,7 @@ for (const [what, act, code, message] of unknown) {
   });
 }
 
-test("script checks can be allowed from files only, or from everywhere", () => {
+test("script checks can be enabled for config files only, or for the API too", () => {
   const script = check({ Name: "s", Args: ["true"], Interval: "1s" });
   newState({ scriptChecks: { local: true, remote: false } }).addCheck(script, "", "local");
   newState({ scriptChecks: { local: false, remote: true } }).addCheck(script, "", "local");
@@ -328,7 +328,7 @@ test("a check interval below the minimum is raised, with a warning", () => {
   assert.deepEqual(told, ["fast: check has interval below minimum: minimum_interval=1s"]);
 });
 
-test("a check's new status notifies listeners, and the same status again does not", () => {
+test("check listeners are notified only when the status changes", () => {
   const local = newState();
   local.addCheck(check({ Name: "c", TTL: "1s" }), "", "remote");
   const record = local.requireCheck("c");
@@ -354,7 +354,7 @@ test("a check's deferred output is visible locally at once, and is queued for th
   assert.deepEqual([record.check.Output, record.inSync, record.deferred], ["new", false, false]);
 });
 
-test("a check output that is discarded does not count as a change", () => {
+test("discarded check output does not count as a change", () => {
   const local = newState({ discardCheckOutput: true });
   local.addCheck(check({ Name: "c", TTL: "1s", Status: "passing" }), "", "remote");
   const changes = changesOf(local);
@@ -492,7 +492,7 @@ test("local health lookups by ID and by name include the node's checks, in Consu
   );
 });
 
-test("a reload drops definitions removed from the files, and keeps those registered through the API", () => {
+test("a reload drops definitions removed from config files, and keeps API registrations", () => {
   const local = newState();
   const web = service({ Name: "web", Checks: [{ CheckID: "a", TTL: "1s" }, { TTL: "1s" }] }, "local");
   const mem = { ...check({ Name: "mem", TTL: "1s" }), token: "secret" };
@@ -528,7 +528,7 @@ test("a config file with an invalid check changes no local service or check", ()
   assert.deepEqual(changes, []);
 });
 
-test("a check's saved status is restored once, and only to a check of the same kind", () => {
+test("a saved check status is restored only once, and only to a check of the same type", () => {
   const local = newState();
   const before = { kind: "ttl", status: "passing", output: "fine" } as const;
   local.setRestored(

@@ -134,7 +134,7 @@ test("saved services and checks of every kind are restored unchanged", async () 
   assert.equal(Object.getPrototypeOf(Object.getPrototypeOf(second.local.requireService("web/1").service.Meta)), null);
 });
 
-test("the files of saved services and checks are named as in Consul's data directory", async () => {
+test("saved services and checks use the same file names as Consul's data directory", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   agent.local.addService(service({ Name: "web", Check: { TTL: "15s" } }));
@@ -147,7 +147,7 @@ test("the files of saved services and checks are named as in Consul's data direc
   ]);
 });
 
-test("services and checks from config files are not persisted, and replace persisted ones", async () => {
+test("config file definitions are not persisted, and they override persisted definitions", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Port: 1, Check: { TTL: "15s" } }));
@@ -180,7 +180,7 @@ test("a deregistration deletes the saved definition and state", async () => {
   assert.deepEqual(await names(disk), []);
 });
 
-test("a TTL check's saved status holds until it expires, for checks from config files too", async () => {
+test("a TTL check's saved status is valid until the TTL expires, including checks from config files", async () => {
   for (const [laterMs, status, output] of [
     [14_000, "passing", "fine"],
     [15_000, "critical", ""],
@@ -203,7 +203,7 @@ test("a TTL check's saved status holds until it expires, for checks from config 
   }
 });
 
-test("after a restart, a check registered through the API shows its saved status until it runs", async () => {
+test("an API-registered check shows its saved status after a restart, until its first run", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addCheck(check({ Name: "h", HTTP: "http://a/", Interval: "10s" }), "", "remote");
@@ -218,7 +218,7 @@ test("after a restart, a check registered through the API shows its saved status
   assert.equal(third.local.requireCheck("h").check.Status, "critical");
 });
 
-test("a check that has been passing from the start is passing after a restart", async () => {
+test("a check that has always been passing is still passing after a restart", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addService(service({ Name: "web", Check: { HTTP: "http://a/", Interval: "10s", Status: "passing" } }));
@@ -228,7 +228,7 @@ test("a check that has been passing from the start is passing after a restart", 
   assert.equal(second.local.requireCheck("service:web").check.Status, "passing");
 });
 
-test("a saved status applies only to the same kind of check, and is deleted with the check", async () => {
+test("a saved status applies only to the same check type, and is deleted with the check", async () => {
   const disk = new Disk();
   const first = await Agent.start(disk);
   first.local.addCheck(check({ Name: "c", HTTP: "http://a/", Interval: "10s" }), "", "remote");
@@ -279,7 +279,7 @@ const damages: [string, (bytes: Uint8Array) => Uint8Array][] = [
   ["in a foreign format", () => utf8("{}\n")],
 ];
 for (const [what, damage] of damages) {
-  test(`a saved registration that is ${what} is logged and skipped, and the rest is restored`, async () => {
+  test(`the agent logs and skips a saved registration that is ${what}, and restores the rest`, async () => {
     const disk = new Disk();
     const first = await Agent.start(disk);
     for (const name of ["good", "bad"]) first.local.addService(service({ Name: name, Port: 80, Check: { TTL: "1h" } }));
@@ -322,7 +322,7 @@ test("a registration that is saved under the wrong name is skipped", async () =>
   assert.equal(second.log.lines.filter((line) => line.startsWith("error")).length, 1);
 });
 
-test("a wait for registrations to be saved ends when they are on disk, and fails if the save fails", async () => {
+test("waiting for persistence resolves once registrations are on disk, and rejects if the save fails", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   let open = (): void => {};
@@ -371,7 +371,7 @@ test("a failed save of a registration is reported to its caller, even if another
   assert.deepEqual(await names(disk), [`services/${sha256("b")}`]);
 });
 
-test("a failed save of a registration is retried with the next change, which still succeeds", async () => {
+test("a failed registration save is retried with the next change, without failing that change", async () => {
   const disk = new Disk();
   const agent = await Agent.start(disk);
   disk.fault = (name) => (name.endsWith(sha256("a")) ? Promise.reject(new Error("I/O error")) : undefined);
@@ -435,7 +435,7 @@ async function withAgent(options: TestAgentOptions, body: (own: TestAgent) => Pr
   }
 }
 
-test("a check that the platform cannot run is refused, but one saved by an earlier version is kept", async () => {
+test("a new check that the platform cannot run is refused, but a previously saved check is kept", async () => {
   const stores = { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
   const flags = ["-server", "-bootstrap-expect=1", "-data-dir=/unused"];
   const fetch = (): Promise<Response> => Promise.resolve(new Response());

@@ -94,7 +94,7 @@ test("rolling back a registration removes a new check, or returns a moved check 
   );
 });
 
-test("rolling back a maintenance request ends maintenance mode, unless it was already on", () => {
+test("rolling back a maintenance request restores the previous maintenance mode", () => {
   const state = local();
   const enable = () =>
     undoable(state, { serviceIds: [], checkIds: ["_node_maintenance"] }, () => state.enableNodeMaintenance("", ""));
@@ -105,7 +105,7 @@ test("rolling back a maintenance request ends maintenance mode, unless it was al
   assert.ok(state.checks.has("_node_maintenance"));
 });
 
-test("rolling back a registration does not undo changes that were made after it", () => {
+test("rolling back a registration keeps later changes", () => {
   const state = local();
   const undo = undoable(state, { serviceIds: ["web"], checkIds: ["a"] }, () =>
     state.addService(service({ Name: "web", Port: 2 })),

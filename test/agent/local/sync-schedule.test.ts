@@ -40,10 +40,11 @@ const scales: [number, number][] = [
   [8192, 7],
 ];
 for (const [nodes, factor] of scales) {
-  test(`${nodes} nodes multiply the sync interval by ${factor}`, () => assert.equal(scaleFactor(nodes), factor));
+  test(`a cluster of ${nodes} nodes multiplies the sync interval by ${factor}`, () =>
+    assert.equal(scaleFactor(nodes), factor));
 }
 
-test("the catalog sync does nothing until it is started, and then runs a full sync", () => {
+test("the catalog sync is idle until started, then runs a full sync", () => {
   const run = new Run();
   run.input({ type: "changed" });
   run.input({ type: "server-up" });
@@ -73,7 +74,7 @@ test("full catalog syncs run every minute plus a jitter that grows with the clus
   }
 });
 
-test("a change starts a partial catalog sync at once, and changes during it start one more", () => {
+test("a change starts a partial catalog sync immediately, and changes made meanwhile trigger one more sync", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "done", ok: true });
@@ -89,7 +90,7 @@ test("a change starts a partial catalog sync at once, and changes during it star
   assert.deepEqual(run.taken(), ["0 full", "1000 partial", "2000 partial"]);
 });
 
-test("after a failed catalog sync, a full sync runs 15 to 30 seconds later, and new changes wait for it", () => {
+test("a failed catalog sync delays new changes until a full sync 15 to 30 seconds later", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const run = new Run(seed);
     run.input({ type: "start" });
@@ -136,7 +137,7 @@ test("a full catalog sync runs within 3 seconds after a server appears, even if 
   }
 });
 
-test("if a server appears during a catalog sync that fails, the next sync runs within 3 seconds", () => {
+test("a failed catalog sync is retried within 3 seconds if a server appeared meanwhile", () => {
   const run = new Run();
   run.input({ type: "start" });
   run.input({ type: "server-up" });
@@ -168,7 +169,7 @@ for (const [nodes, most] of [
   [1000, 30_000],
   [5000, 65_000],
 ] as const)
-  test(`after an outage, ${nodes} agents all retry within ${most / 1000} seconds, and under 150 in any second`, () => {
+  test(`after an outage, ${nodes} agents retry within ${most / 1000} seconds, at fewer than 150 per second`, () => {
     const bySecond = new Map<number, number>();
     for (let seed = 0; seed < nodes; seed += 1) {
       const run = new Run(seed);

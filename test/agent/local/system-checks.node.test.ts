@@ -31,7 +31,7 @@ async function resultsOf(agent: TestAgent) {
   return checks.map(({ Type, Output }) => `${Type}: ${Output}`).sort();
 }
 
-test("UDP, Docker and OS service checks run from files, or say that the runtime lacks them", async () => {
+test("UDP, Docker and OS service checks from config files run, or report that the runtime lacks support", async () => {
   const settings = { checks: CHECKS, enable_local_script_checks: true };
   assert.deepEqual(await resultsOf(await startTestAgent({ settings, platform })), RESULTS);
   assert.equal(
@@ -40,7 +40,7 @@ test("UDP, Docker and OS service checks run from files, or say that the runtime 
   );
 });
 
-test("system checks survive a restart, but a Docker check only while scripts are allowed", async () => {
+test("system checks survive a restart, but Docker checks do so only if scripts are still enabled", async () => {
   const options = { platform, blobs: new MemoryBlobs(), flags: ["-server", "-bootstrap", "-data-dir=unused"] };
   const settings = { enable_script_checks: true };
   const first = await startTestAgent({ ...options, settings });

@@ -169,7 +169,7 @@ test("a leaf agent whose socket closes is marked as failed unless it reconnects 
   assert.deepEqual(statuses(pool), []);
 });
 
-test("a leaf agent that pings stays alive while the anchor sleeps, and a silent one fails", async () => {
+test("a leaf agent must keep pinging to stay alive while its anchor hibernates", async () => {
   const world = new World();
   let pool = await world.instance();
   const [a, b] = [world.open("a"), world.open("b")];
@@ -210,7 +210,7 @@ test("anchor: members have 30 seconds to reconnect after the runtime drops all s
   assert.deepEqual(world.said, ["update m1", "failed m2"]);
 });
 
-test("a refused leaf agent is told why, and a leaf that reconnects replaces its old socket", async () => {
+test("the anchor gives a refused leaf agent the reason, and replaces a reconnecting leaf's old socket", async () => {
   const world = new World();
   const pool = await world.instance();
   const a = world.open("a");
@@ -239,7 +239,7 @@ test("a refused leaf agent is told why, and a leaf that reconnects replaces its 
   assert.deepEqual(statuses(pool), ["m1 alive"]);
 });
 
-test("a leaf agent can leave, and force-leave with prune removes a failed one", async () => {
+test("a leaf agent can leave, and force-leave -prune removes a failed leaf agent", async () => {
   const world = new World();
   const pool = await world.instance();
   const [a, b, c] = [world.open("a"), world.open("b"), world.open("c")];

@@ -80,7 +80,7 @@ test("a client agent rejoins at once when its servers are rebuilt as a new clust
   });
 });
 
-test("a client agent answers server-only requests by naming the servers, not with an internal error", async () => {
+test("a client agent's error for a server-only request lists the servers", async () => {
   await withClient(async (cluster, own, _other, client) => {
     for (const method of ["GET", "PUT"]) {
       const { status, text } = await cluster.run(client.fetch(method, "/v1/operator/raft/recovery?lead=x&index=1"));

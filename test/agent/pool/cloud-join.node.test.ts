@@ -40,7 +40,7 @@ for (const [flag, port] of [
   ["-retry-join", 8301],
   ["-retry-join-wan", 8302],
 ])
-  test(`${flag} finds a server that the cloud lists later, and asks once per interval`, async (t) => {
+  test(`${flag} polls the cloud once per interval and finds a server that is listed later`, async (t) => {
     const machines = ["10.0.0.1"];
     const { agent, seen } = await start(t, [`${flag}=${ENTRY}`], async () => machines);
     await agent.advance(70_000);
@@ -50,7 +50,7 @@ for (const [flag, port] of [
     assert.deepEqual([...seen.called], [`10.0.0.2:${port}`]);
   });
 
-test("cloud auto-join fails on an empty list, uses its last list in an outage, and shows no secret", async (t) => {
+test("cloud auto-join fails on an empty list, and reuses its last list during a cloud API outage", async (t) => {
   const lists = [[], ["10.0.0.2:9000"]];
   const { agent, seen } = await start(t, [`-retry-join=${ENTRY}`], async () => lists.shift() ?? assert.fail("outage"));
   await agent.advance(70_000);
@@ -78,7 +78,7 @@ test("the join route cannot start a cloud auto-join lookup", async (t) => {
   assert.equal(seen.lookups, 0);
 });
 
-test("certificate enrolment calls the machines that cloud auto-join found, on the server port", async () => {
+test("certificate enrolment calls the server port of machines found by cloud auto-join", async () => {
   const config = testConfig({ flags: ["-data-dir=/none", `-retry-join=${ENTRY}`] });
   const platform = { now: () => 0, discover: async () => ["10.0.0.2:9000", "fd00::2"] };
   assert.deepEqual(await configuredServers(config, platform, { info() {}, warn() {} })(), [
@@ -87,7 +87,7 @@ test("certificate enrolment calls the machines that cloud auto-join found, on th
   ]);
 });
 
-test("auto_config takes only addresses from the servers", async () => {
+test("auto_config accepts only plain addresses in the retry_join that servers send", async () => {
   const welcome = { issued: {}, settings: { retry_join: ["10.0.0.2", "provider=k8s", '{{ printf "a" }}'] } };
   const source = await autoConfigSource(testConfig({}), {
     blobs: new MemoryBlobs(),

@@ -18,7 +18,7 @@ async function withAgent(settings: Record<string, unknown>, body: (agent: TestAg
   }
 }
 
-test("the catalog has the node's coordinate soon after the start", () =>
+test("a node's coordinate reaches the catalog soon after startup", () =>
   withAgent({}, async (agent) => {
     await agent.advance(2000);
     const [own] = await nodes(agent);
@@ -26,7 +26,7 @@ test("the catalog has the node's coordinate soon after the start", () =>
     assert.equal((await agent.fetch("GET", "/v1/coordinate/node/n1")).status, 200);
   }));
 
-test("a coordinate that the catalog has is not written again", () =>
+test("an agent does not rewrite a coordinate that is already in the catalog", () =>
   withAgent({}, async (agent) => {
     await agent.advance(2000);
     const { lastIndex } = agent.agent.server.raft;
@@ -34,7 +34,7 @@ test("a coordinate that the catalog has is not written again", () =>
     assert.equal(agent.agent.server.raft.lastIndex, lastIndex);
   }));
 
-test("a coordinate that the catalog has lost is written again within 30 seconds", () =>
+test("an agent rewrites its coordinate within 30 seconds if the catalog loses it", () =>
   withAgent({}, async (agent) => {
     await agent.advance(2000);
     await agent.fetch("PUT", "/v1/catalog/deregister", { Node: "n1" });
@@ -85,13 +85,13 @@ for (const [clusterSize, most] of [
     assert.ok(sent > most / 3 && sent <= most, `${sent} times`);
   });
 
-test("a coordinate that keeps moving is sent without reads, except the first time", async () => {
+test("an agent whose coordinate keeps changing sends updates without rereading the catalog", async () => {
   const names = (await requestsOf({ moves: true })).map(({ name }) => name);
   assert.ok(names.length > 30);
   assert.deepEqual(new Set(names.slice(2)), new Set(["coordinate.update"]));
 });
 
-test("an agent whose node is not in the catalog looks for it less and less often", async () => {
+test("coordinate sync backs off while the agent's node is missing from the catalog", async () => {
   const looks = (await requestsOf({ hasNode: false, forMs: 60_000 })).filter(({ name }) => name === "coordinate.node");
   assert.deepEqual(
     looks.map(({ atMs }) => atMs / 1000),
@@ -99,7 +99,7 @@ test("an agent whose node is not in the catalog looks for it less and less often
   );
 });
 
-test("agents of a large cluster that start at once spread their first coordinates", async () => {
+test("agents that start together in a large cluster stagger their first coordinate updates", async () => {
   const seconds = new Set<number>();
   for (let seed = 0; seed < 40; seed++) {
     const [first, ...others] = await requestsOf({ clusterSize: 1000, forMs: 17_000, hasNode: false, seed });

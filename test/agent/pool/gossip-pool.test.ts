@@ -27,7 +27,7 @@ test("gossip: members can join through any member, and all learn of each other",
   assert.deepEqual(first!.memberEvents[0], ["join", "n1"]);
 });
 
-test("gossip: a killed member fails within the computed time, and is alive again after a restart", async () => {
+test("gossip: a killed member is marked failed within the expected time, and alive after a restart", async () => {
   const network = await PoolNetwork.joined(5);
   const victim = network.members[4]!;
   await network.advance(2000);
@@ -175,7 +175,7 @@ test("gossip: retry_join retries until a member answers", async () => {
   assert.ok(!early.lines.slice(lines).some((line) => line.includes("joining")), "and no more");
 });
 
-test("gossip: retry_join gives up after the maximum number of attempts, and reports it once", async () => {
+test("gossip: retry_join gives up after the maximum number of attempts, and reports the failure once", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["10.0.0.9"], intervalMs: 1000, attemptsMax: 2 };
   const lonely = network.member("lonely", { retryJoin });
@@ -186,7 +186,7 @@ test("gossip: retry_join gives up after the maximum number of attempts, and repo
   assert.equal(lonely.exhausted, 1);
 });
 
-test("gossip: retry_join skips the agent's own address, and joins the other addresses of a name", async () => {
+test("gossip: retry_join skips the agent's own address among those that a host name resolves to", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["servers.example"], intervalMs: 5000, attemptsMax: 0 };
   network.names.set("servers.example", ["10.0.0.1", "10.0.0.2"]);
@@ -276,7 +276,7 @@ test("gossip: malformed requests are refused, and have no effect", async () => {
   );
 });
 
-test("gossip: an agent with a stalled event loop marks itself less healthy, then recovers", async () => {
+test("gossip: an agent lowers its health score while its event loop stalls, then recovers", async () => {
   const network = await PoolNetwork.joined(3);
   const { pool } = network.members[0]!;
   pool.loopDelay(50);
@@ -294,7 +294,7 @@ test("gossip: members learn coordinates from the round trips of probes", async (
   assert.ok(pool.coordinateOf("n2") !== null);
 });
 
-test("gossip: a stopped member refuses requests, and its own requests fail", async () => {
+test("gossip: a stopped member neither accepts nor sends requests", async () => {
   const network = await PoolNetwork.joined(2);
   const { pool } = network.members[1]!;
   const joining = pool.join(["10.9.9.9"], true);

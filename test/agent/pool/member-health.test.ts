@@ -50,7 +50,7 @@ const alive = (incarnation: number): Update => ({
   },
 });
 
-test("a member that refutes its death at once ends up passing in the catalog, however slow the disk is", async () => {
+test("a member that immediately refutes its death is passing in the catalog, even with a slow disk", async () => {
   const log = new HeldLog();
   const agent = await startTestAgent({ log });
   try {
@@ -70,7 +70,7 @@ test("a member that refutes its death at once ends up passing in the catalog, ho
   }
 });
 
-test("a live member that is deregistered soon returns to the catalog, even if the leader started alone", async () => {
+test("a deregistered live member soon returns to the catalog, even if the leader started alone", async () => {
   const answer = sealAnswer(encodeAnswer({ type: "ack", from: "c1", updates: [], coordinate: null, sequence: 0 }));
   const agent = await startTestAgent({ platform: { peers: { call: () => Promise.resolve(answer) } } });
   try {
@@ -86,7 +86,7 @@ test("a live member that is deregistered soon returns to the catalog, even if th
   }
 });
 
-test("a single server that is deregistered soon returns to the catalog, and can hold sessions", async () => {
+test("a deregistered single server soon returns to the catalog and can hold sessions", async () => {
   const agent = await startTestAgent();
   try {
     await agent.fetch("PUT", "/v1/catalog/deregister", { Node: "n1" });

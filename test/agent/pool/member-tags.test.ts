@@ -37,7 +37,7 @@ const view = (tags: Tags, change: Partial<MemberView> = {}): MemberView => ({
   ...change,
 });
 
-test("a server's gossip tags describe it to other agents", () => {
+test("a server advertises its role and settings in gossip tags", () => {
   const base = config();
   const tags = memberTags({ ...base, bootstrapExpect: 3, ports: { ...base.ports, grpc: 8502, grpcTls: 8503 } });
   const { build, ...rest } = tags;

@@ -71,7 +71,7 @@ test("another cluster with the same datacenter name can join neither the LAN poo
     );
 });
 
-test("a WAN join is refused if it brings in a second cluster with the same datacenter name", async () => {
+test("a WAN join is refused if it would add a second cluster with the same datacenter name", async () => {
   await withStrangers(
     (name) => (name === "c" ? { datacenter: "a" } : {}),
     async (cluster, one, other) => {
@@ -86,7 +86,7 @@ test("a WAN join is refused if it brings in a second cluster with the same datac
   );
 });
 
-test("joins are accepted from a replacement server, a restarted server and the same cluster", async () => {
+test("the pool accepts joins from a replacement server, a restarted server and the same cluster", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 42 });
   try {
     for (const node of [...cluster.serversOf("dc2"), cluster.serversOf("dc1")[1] as Node]) {

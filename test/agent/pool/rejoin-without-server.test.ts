@@ -29,7 +29,7 @@ test("a server whose retry_join name resolved only to itself finds servers that 
   await agent.stop();
 });
 
-test("5,000 client agents without a server spread their joins, and a small pool does not wait longer", () => {
+test("the rejoin delay spreads 5,000 client agents over 50 seconds, but stays short in a small pool", () => {
   const random = new Random(1);
   assert.equal(clientPauseMs(300, random), 3000);
   const seconds = Array.from({ length: 5000 }, () => Math.floor(clientPauseMs(5000, random) / 1000));

@@ -86,7 +86,7 @@ test("client agents that found only each other still join the datacenter", async
   });
 });
 
-test("servers that first met in two halves bootstrap one Raft group", async () => {
+test("servers that start in two separate groups bootstrap a single Raft cluster", async () => {
   const cluster = new Cluster(options(64));
   await withCluster(cluster, async () => {
     cluster.expect = 4;
@@ -97,7 +97,7 @@ test("servers that first met in two halves bootstrap one Raft group", async () =
   });
 });
 
-test("a client agent without retry_join finds its only server after it leaves and returns", async () => {
+test("a client agent without retry_join reconnects when its only server leaves and returns", async () => {
   const cluster = await Cluster.start(1, options(65));
   await withCluster(cluster, async () => {
     const [server] = cluster.nodes as [Node];

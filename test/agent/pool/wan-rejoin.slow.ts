@@ -61,7 +61,7 @@ async function estrange(cluster: Cluster, change: (node: Node) => void): Promise
   for (const node of third) assert.notEqual(wanStatus(node, "s3.dc2"), 1);
 }
 
-test("a server finds another datacenter by saved addresses, even if the server that it joins does not know it", async () => {
+test("a server finds another datacenter through saved addresses when its join target cannot reach that datacenter", async () => {
   for (const seed of [51, 52])
     await withDatacenters(["dc1", "dc2", "dc3"], ["10.0.0.1:8302"], seed, LONG_MS, async (cluster) => {
       await estrange(cluster, () => {});
@@ -96,7 +96,7 @@ test("servers without saved members find each datacenter by their configured add
   });
 });
 
-test("datacenters reconnect after a partition so long that they forgot each other", async () => {
+test("datacenters reconnect after a partition that outlasts their member lists", async () => {
   await withDatacenters(["dc1", "dc2"], ["10.0.0.1:8302"], 55, SHORT_MS, async (cluster) => {
     cluster.cutLink("dc1", "dc2");
     const [first, second] = [cluster.serversOf("dc1"), cluster.serversOf("dc2")];

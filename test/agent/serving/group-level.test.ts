@@ -27,7 +27,7 @@ const says = (max: number, life: string): unknown => ({ min: 1, max, life, group
 const round = (answers: Record<string, unknown>): ReadonlyMap<string, ReturnType<typeof spokenLevels>> =>
   new Map(Object.entries(answers).map(([id, said]) => [id, spokenLevels(said)]));
 
-test("the cluster's level rises after every server has twice reported that it supports the new level", async () => {
+test("the cluster's feature level rises after every server has reported support twice", async () => {
   const { level, server } = leaderOf("a", "b", "c");
   await level.heard(round({ b: says(2, "b1"), c: says(2, "c1") }));
   assert.equal(server.state.level, 1, "asked once");
@@ -38,7 +38,7 @@ test("the cluster's level rises after every server has twice reported that it su
   assert.equal(server.state.level, 2);
 });
 
-test("a silent read replica does not hold the level back, but one that answers with an older version does", async () => {
+test("an outdated read replica blocks a feature level upgrade, but an unresponsive replica does not", async () => {
   const silent = leaderOf("a", "b", "replica");
   const old = leaderOf("a", "b", "replica");
   for (let i = 0; i < 2; i += 1) {
@@ -48,7 +48,7 @@ test("a silent read replica does not hold the level back, but one that answers w
   assert.deepEqual([silent.server.state.level, old.server.state.level], [2, 1]);
 });
 
-test("the cluster's level does not rise on a follower, or while a server is down or on an older version", async () => {
+test("only the leader raises the feature level, and only when all servers are up and upgraded", async () => {
   const silent = leaderOf("a", "b", "c");
   const old = leaderOf("a", "b", "c");
   const follower = leaderOf("a", "b", "c");
@@ -62,27 +62,27 @@ test("the cluster's level does not rise on a follower, or while a server is down
   for (const { server } of [silent, old, follower]) assert.equal(server.state.level, 1);
 });
 
-test("a single server raises the cluster's level at once, even with a witness", async () => {
+test("a single server raises the feature level immediately, even with a witness", async () => {
   const { level, server } = leaderOf("a");
   server.raft.configuration.servers.push({ id: "w", witness: true });
   await level.heard(round({}));
   assert.equal(server.state.level, 2);
 });
 
-test("the cluster's level does not rise unless the configuration needs it", async () => {
+test("the feature level rises only when the configuration needs it", async () => {
   const { server } = leaderOf("a");
   await new GroupLevel(server as unknown as Server, 1, "life", () => {}).heard(round({}));
   assert.equal(server.state.level, 1);
 });
 
-test("a server that recovered a lost quorum waits for other survivors before raising the cluster's level", async () => {
+test("a server waits for other survivors before raising the feature level after a quorum recovery", async () => {
   const { level, server } = leaderOf("a");
   server.group.recovery.isReadmitting = true;
   await level.heard(round({}));
   assert.equal(server.state.level, 1);
 });
 
-test("once a higher cluster level is proposed, a joining server must support it", async () => {
+test("a joining server must support a feature level that has already been proposed", async () => {
   const { level, server } = leaderOf("a");
   server.write = () => Promise.reject(new Error("leadership lost"));
   assert.equal(level.needed, 1);
@@ -90,12 +90,12 @@ test("once a higher cluster level is proposed, a joining server must support it"
   assert.equal(level.needed, 2);
 });
 
-test("a server whose report of supported levels is missing or malformed counts as version 0.1.0", () => {
+test("a server with a missing or malformed feature level report counts as version 0.1.0", () => {
   for (const said of [undefined, null, 1, {}, { min: 1, max: "2", life: "", group: 1 }])
     assert.deepEqual(spokenLevels(said), { min: 1, max: 1, life: "", group: 1 });
 });
 
-test("a new cluster level is logged once, even if two attempts to raise it overlap", async () => {
+test("a new feature level is logged once, even if two upgrade attempts overlap", async () => {
   const { server } = leaderOf("a");
   server.write = ({ level }) => Promise.resolve().then(() => (server.state.level = level));
   const lines: string[] = [];

@@ -75,7 +75,7 @@ class Datacenters {
   }
 }
 
-test("query failover: the nearest datacenter with instances answers, and no other is asked", async () => {
+test("query failover stops at the nearest datacenter that has instances", async () => {
   const world = new Datacenters({
     dc2: { afterMs: 40, instances: 0 },
     dc3: { afterMs: 40, instances: 2 },
@@ -101,14 +101,14 @@ test("query failover: a failing datacenter is skipped at once, and the log says 
   assert.match(world.log.lines.join("\n"), /^warn a prepared query .* datacenter=dc2 error=link dc1-dc2 is cut$/);
 });
 
-test("query failover: a hanging datacenter delays the next one by half a second", async () => {
+test("query failover waits half a second for a hanging datacenter before trying the next", async () => {
   const world = new Datacenters({ dc2: { afterMs: 60_000, instances: 5 }, dc3: { afterMs: 20, instances: 1 } });
   const { datacenter, failovers, atMs } = await world.walk({ NearestN: 2 });
   assert.deepEqual({ datacenter, failovers }, { datacenter: "dc3", failovers: 2 });
   assert.ok(atMs >= 500 && atMs < 600, `${atMs} ms`);
 });
 
-test("query failover: a datacenter that timed out before is not waited for, but is used if it answers first", async () => {
+test("query failover does not wait for a datacenter that timed out earlier, but accepts its quick answer", async () => {
   const world = new Datacenters({ dc2: { afterMs: 60_000, instances: 5 }, dc3: { afterMs: 20, instances: 1 } });
   world.silent.add("dc2");
   const { datacenter, atMs } = await world.walk({ NearestN: 2 });
@@ -119,7 +119,7 @@ test("query failover: a datacenter that timed out before is not waited for, but 
   assert.equal((await back.walk({ NearestN: 2 })).datacenter, "dc2");
 });
 
-test("query failover: a slow datacenter's answer is used if no other has instances", async () => {
+test("query failover uses a slow datacenter's answer if no other datacenter has instances", async () => {
   const world = new Datacenters({ dc2: { afterMs: 900, instances: 5 }, dc3: { afterMs: 20, instances: 0 } });
   assert.equal((await world.walk({ NearestN: 2 })).datacenter, "dc2");
 });
@@ -151,7 +151,7 @@ test("a prepared query with local instances or without failover is answered at o
   assert.ok(!(executeQuery(routeWith({ query: query({}) }, nobody), request, "") instanceof Promise));
 });
 
-test("a prepared query without local instances returns remote ones, and the answer is not marked fresh", async () => {
+test("a prepared query without local instances returns remote instances, not marked as fresh", async () => {
   const elsewhere: FailoverResult = { datacenter: "dc2", failovers: 1, nodes: instances("dc2", 2) };
   const { shared, index } = await executeQuery(
     routeWith({}, () => elsewhere),

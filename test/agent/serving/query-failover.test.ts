@@ -64,7 +64,7 @@ async function setStatus(cluster: Cluster, at: Node, datacenter: string, port: n
   assert.equal(reply.status, 200, reply.text);
 }
 
-test("query failover: the next datacenter's instance is returned once the local one is critical", async () => {
+test("query failover returns the next datacenter's instance once the local instance is critical", async () => {
   await withWeb(async (cluster, server, client) => {
     for (const node of [server, client]) {
       const local = await run(cluster, node, "/v1/query/nearest/execute");
@@ -91,7 +91,7 @@ test("query failover: the next datacenter's instance is returned once the local 
   });
 });
 
-test("query failover: a partitioned datacenter is skipped, with a half-second delay only at first", async () => {
+test("query failover skips a partitioned datacenter, and only the first query waits half a second", async () => {
   await withWeb(async (cluster, server, client) => {
     await setStatus(cluster, server, "dc1", 8001, "critical");
     cluster.cutLink("dc1", "dc3");

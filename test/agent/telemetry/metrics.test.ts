@@ -43,7 +43,7 @@ function metricsAt(telemetry: Partial<TelemetryConfig> = {}) {
   };
 }
 
-test("metrics show the current interval until the first one has ended", () => {
+test("metrics show the current interval until the first interval has ended", () => {
   const { metrics, summary } = metricsAt();
   metrics.counter("a.count", "A").add(2);
   assert.deepEqual(summary(), {
@@ -67,7 +67,7 @@ test("metrics show the current interval until the first one has ended", () => {
   });
 });
 
-test("metrics show the last interval that has ended, aligned to ten seconds of the clock", () => {
+test("metrics show the last completed interval, aligned to ten-second boundaries", () => {
   const { metrics, summary, advance } = metricsAt();
   const sample = metrics.sample("kvs.apply", "A", [["op", "set"]]);
   for (const value of [1, 3]) sample.add(value);
@@ -189,7 +189,7 @@ consul_txn_apply_count 0
   );
 });
 
-test("a labelled Prometheus series is dropped after it is idle for the retention time, and returns when used", () => {
+test("an idle labelled Prometheus series expires after the retention time, and reappears on use", () => {
   const { metrics, advance } = metricsAt({ prometheusRetentionMs: 60_000 });
   const sample = metrics.sample("api.http", "A", [["path", "v1.kv._"]]);
   sample.add(1);
@@ -203,7 +203,7 @@ test("a labelled Prometheus series is dropped after it is idle for the retention
   assert.match(prometheusText(metrics), /consul_api_http_count\{path="v1.kv._"\} 2/);
 });
 
-test("a metrics subscriber gets each interval as it ends, until it unsubscribes", () => {
+test("a metrics subscriber receives each completed interval until it unsubscribes", () => {
   const { metrics, advance } = metricsAt();
   const seen: Interval[] = [];
   const off = metrics.follow((interval) => seen.push(interval));
@@ -220,7 +220,7 @@ test("a metrics subscriber gets each interval as it ends, until it unsubscribes"
   );
 });
 
-test("a late timer makes one long metrics interval, and the next starts at the current time", () => {
+test("a late timer lengthens one metrics interval, and the next interval starts at the current time", () => {
   const { metrics, advance, summary } = metricsAt();
   const counter = metrics.counter("a", "A");
   advance(7000);
@@ -234,7 +234,7 @@ test("a late timer makes one long metrics interval, and the next starts at the c
   assert.equal(summary().Timestamp, "2026-01-02 16:04:10 +0000 UTC");
 });
 
-test("a full metric family evicts idle series, and later increments of an evicted series are still counted", () => {
+test("a full metric family evicts idle series, and counts their later increments under _other", () => {
   const { metrics, advance } = metricsAt();
   const family = metrics.family("queries", "Counts queries", ["service"]);
   const incrementer = (name: string) => family.incrementer([name], 2);

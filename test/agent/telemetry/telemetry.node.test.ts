@@ -18,7 +18,7 @@ async function start(t: TestContext, telemetry: object, platform: TestAgentOptio
 
 const HOSTILE = `/v1/health/service/web?tag=${encodeURIComponent("a:1|c\nb,#c")}`;
 
-test("statsd names include the host and label values, each count is sent once, and a stop sends the rest", async (t) => {
+test("the statsd sink sends each count exactly once, with host and label values in the name", async (t) => {
   const { server, metrics, sent } = await start(t, { statsd_address: ":8125", prefix_filter: ["-consul.raft"] });
   metrics.gauges((gauge) => [-5, Number.NaN].forEach((value) => gauge("signed", value, "")));
   for (let i = 0; i < 2; i++) await server.fetch("GET", HOSTILE);
@@ -31,7 +31,7 @@ test("statsd names include the host and label values, each count is sent once, a
   assert.deepEqual(sent("query.web"), ["consul.health.service.query.web:2|c", "consul.health.service.query.web:1|c"]);
 });
 
-test("DogStatsD gets tags, and a busy timer is reduced to 100 lines with the same statistics", async (t) => {
+test("the DogStatsD sink sends tags, and samples a busy timer down to 100 lines", async (t) => {
   const { server, metrics, sent } = await start(t, { dogstatsd_addr: "[::1]:8125", dogstatsd_tags: ["env:prod"] });
   const sample = metrics.sample("busy", "");
   for (let value = 1; value <= 12_345; value++) sample.add(value);
@@ -54,7 +54,7 @@ test("DogStatsD gets tags, and a busy timer is reduced to 100 lines with the sam
   assert.ok(Math.abs(total((value) => value) / sample.totalSum - 1) < 0.01);
 });
 
-test("a hanging telemetry sink times out, is logged once, and delays a stop by at most half a second", async (t) => {
+test("a hanging telemetry sink is logged once, and delays shutdown by at most half a second", async (t) => {
   const signals: AbortSignal[] = [];
   const { server, metrics } = await start(
     t,
@@ -78,7 +78,7 @@ test("a hanging telemetry sink times out, is logged once, and delays a stop by a
   assert.equal(metrics.counter("telemetry.sink.failed", "", [["sink", "statsite"]]).totalSum, 3);
 });
 
-test("OTLP gets cumulative totals, and a refusal is logged without the credentials", async (t) => {
+test("the OTLP sink sends cumulative totals, and logs a rejection without the credentials", async (t) => {
   const requests: Request[] = [];
   const replies = [
     new Response("bad key s3cret", { status: 401 }),
@@ -120,7 +120,7 @@ test("OTLP gets cumulative totals, and a refusal is logged without the credentia
   );
 });
 
-test("OTLP pauses as long as Retry-After says, but no longer than ten minutes", async (t) => {
+test("the OTLP sink honours Retry-After for up to ten minutes", async (t) => {
   const waits = ["25", "Tue, 01 Jan 2030 00:01:15 GMT", "soon", "86400"];
   const times: number[] = [];
   const fetch = async (request: Request) => {
@@ -133,7 +133,7 @@ test("OTLP pauses as long as Retry-After says, but no longer than ten minutes", 
   assert.deepEqual(times, [10, 40, 80, 90, 690, 700]);
 });
 
-test("OTLP names units only if otlp_units is set", async (t) => {
+test("the OTLP sink sends units only if otlp_units is set", async (t) => {
   for (const otlp_units of [false, true]) {
     let body = "";
     const fetch = async (request: Request) => ((body = await request.text()), Response.json({}));
@@ -196,7 +196,7 @@ function total(node: Node, name: string): number {
   return series.reduce((sum, { instrument }) => sum + instrument.totalCount, 0);
 }
 
-test("metrics count a forwarded query once at each agent, and count a member that fails and returns as a flap", async (t) => {
+test("metrics count a forwarded query once per agent, and a member's failure and return as a flap", async (t) => {
   const cluster = await Cluster.start(1, { config: { disableCoordinates: true } });
   t.after(() => cluster.stop());
   const server = await cluster.untilLeader();

@@ -46,7 +46,7 @@ test("federation: one join per datacenter connects all servers, and client agent
   });
 });
 
-test("federation: any agent can read and write in any datacenter, and the data stays there", async () => {
+test("federation: any agent can read and write another datacenter's data, which is stored only there", async () => {
   await withFederation(3, { seed: 2 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     await cluster.until(() => client.running?.agent.route !== undefined, "it runs");
@@ -172,7 +172,7 @@ test("federation: a blocking query sees a remote change, and survives the loss o
   });
 });
 
-test("federation: requests over a lost link fail fast, other links keep working, and it recovers", async () => {
+test("federation: requests over a broken link fail fast until it recovers, without affecting other links", async () => {
   await withFederation(3, { seed: 7 }, async (cluster, first) => {
     const client = await cluster.join("client", "dc1");
     await text(cluster, client, "/v1/catalog/nodes?dc=dc2");
@@ -219,7 +219,7 @@ test("federation: requests over a lost link fail fast, other links keep working,
   });
 });
 
-test("federation: a link recovers from a long outage, even after the pools have given up on each other", async () => {
+test("federation: a link recovers from a long outage, even after both sides have reaped each other", async () => {
   await withFederation(1, { seed: 8 }, async (cluster, first) => {
     cluster.cutLink("dc1", "dc2");
     cluster.cutLink("dc3", "dc2");
@@ -235,7 +235,7 @@ test("federation: a link recovers from a long outage, even after the pools have 
   });
 });
 
-test("federation: a write whose answer is lost on the link is reported and not repeated", async () => {
+test("federation: a write whose reply is lost returns an error and is not retried", async () => {
   await withFederation(2, { seed: 9 }, async (cluster, first) => {
     const wheel = cluster.random;
     let unknown = 0;
@@ -280,7 +280,7 @@ test("federation: a duplicated call is applied once in the other datacenter", as
   });
 });
 
-test("federation: datacenters are listed nearest first, in agreement with their coordinates", async () => {
+test("federation: datacenters are sorted by their coordinates, nearest first", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2", "dc3"], 1, { seed: 11 });
   try {
     cluster.linkMs.set("dc1 dc2", [60, 62]);
@@ -312,7 +312,7 @@ test("federation: datacenters are listed nearest first, in agreement with their 
   }
 });
 
-test("federation: force-leave accepts a name with its datacenter, and every datacenter sees a leave", async () => {
+test("federation: force-leave accepts a node.datacenter name, and all datacenters see the leave", async () => {
   await withFederation(1, { seed: 12 }, async (cluster, first) => {
     const [second] = cluster.serversOf("dc2");
     await (second as Node).crash();

@@ -104,7 +104,7 @@ test("gateway calls with a missing or wrong token are refused on both sides, and
     });
 });
 
-test("a datacenter with an unexpected name behind a gateway is not used, and the error gives both names", async () => {
+test("a gateway that reports the wrong datacenter name is refused, and the error gives both names", async () => {
   await withEdge({ name: "egde" }, async (cluster, first, edge) => {
     await cluster.advance(3000);
     const read = await ask(cluster, first, "PUT", "/v1/kv/a?dc=egde", "x");
@@ -115,7 +115,7 @@ test("a datacenter with an unexpected name behind a gateway is not used, and the
   });
 });
 
-test("requests to an unreachable gateway fail fast, and succeed once it is back", async () => {
+test("requests to an unreachable gateway fail fast, and succeed after the gateway recovers", async () => {
   await withEdge({}, async (cluster, first, edge) => {
     await cluster.advance(5000);
     cluster.cutLink("dc1", "edge");
@@ -141,7 +141,7 @@ test("requests to an unreachable gateway fail fast, and succeed once it is back"
   });
 });
 
-test("a gateway answers only calls between datacenters", async () => {
+test("a gateway answers only cross-datacenter calls", async () => {
   await withEdge({}, async (_cluster, _first, edge) => {
     const { gateway } = edge.running as NonNullable<Node["running"]>;
     for (const path of ["/raft/1/message", "/rpc/1/call", "/rpc/1/hello", "/gossip/1/lan"])
@@ -152,7 +152,7 @@ test("a gateway answers only calls between datacenters", async () => {
   });
 });
 
-test("a sleeping datacenter behind a gateway is polled every five minutes, and called on demand", async () => {
+test("a datacenter that sleeps behind a gateway is polled every five minutes, and called on demand", async () => {
   await withEdge({ sleeps: true }, async (cluster, first, edge) => {
     await cluster.advance(10_000);
     let asked = 0;
@@ -178,7 +178,7 @@ test("a sleeping datacenter behind a gateway is polled every five minutes, and c
 const KEY = "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8=";
 const OTHER_KEY = "ICEiIyQlJicoKSorLC0uLw==";
 
-test("gateway calls and keyring changes work across different gossip keys, or without one", async () => {
+test("gateway calls work when the two datacenters have different gossip keys, or one has no key", async () => {
   for (const keys of [
     [KEY, KEY],
     [KEY, OTHER_KEY],

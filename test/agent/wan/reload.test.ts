@@ -41,7 +41,7 @@ async function withGateways(body: (cluster: Cluster, first: Node, client: Node) 
   }
 }
 
-test("reload: remote_datacenters can be added, changed and removed without disturbing the others", async () => {
+test("a reload adds, changes and removes remote_datacenters entries without disturbing other entries", async () => {
   await withGateways(async (cluster, first, client) => {
     // Sort, because their order by distance is random here.
     const names = async (): Promise<unknown> =>
@@ -117,7 +117,7 @@ test("a reload changes the node's metadata in the catalog, but its name and addr
 
 const copy = (Prefix: string, ToPrefix = Prefix): KVRuleInput => ({ From: "dc1", Prefix, ToPrefix, Mode: "one-way" });
 
-test("reload: kv_replication rules can be added, changed and removed, and unchanged ones continue", async () => {
+test("a reload adds, changes and removes kv_replication rules without interrupting unchanged rules", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 3, { seed: 62 });
   try {
     const [source] = cluster.serversOf("dc1") as [Node];

@@ -102,7 +102,7 @@ test("a keyprefix watch's handler gets the entries under the prefix, or null if 
     assert.deepEqual(programs.take(), []);
   }));
 
-test("watches of services, nodes, a service and checks pass the catalog's data to their handler", () =>
+test("services, nodes, service and checks watches pass catalog data to their handlers", () =>
   withAgent(
     [
       { type: "services" },
@@ -167,7 +167,7 @@ test("an event watch's handler gets only new events with the requested name", ()
     assert.deepEqual(payloads(), [["Mw=="], ["NA=="], ["NQ=="]]);
   }));
 
-test("an event watch that starts late first gets all events that the agent still has", () =>
+test("an event watch that starts late first receives the agent's buffered events", () =>
   withAgent([], async (agent, programs) => {
     const fire = async (payload: string): Promise<void> => {
       await agent.fetch("PUT", "/v1/event/fire/deploy", payload);
@@ -210,7 +210,7 @@ test("an agent_service watch runs its handler when the local service's definitio
     );
   }));
 
-test("a watch retries a failed read after 5 s, 20 s, 45 s, and at most 3 min", () =>
+test("a watch retries a failed read with a backoff from 5 seconds up to 3 minutes", () =>
   withAgent([{ type: "agent_service", service_id: "none" }], async (agent) => {
     const retries = (): unknown[] =>
       agent.platform.logs.filter(({ message }) => message === "Watch errored").map(({ fields }) => fields?.["retry"]);
@@ -270,7 +270,7 @@ test("a server that never had a leader does not give a watch an empty result", a
   await agent.stop();
 });
 
-test("a watch logs its handler's output at debug and its failure as an error, and continues", () =>
+test("a watch logs its handler's output and failures, and keeps running", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     const logged = (level: string): unknown[] =>
       agent.platform.logs
@@ -302,7 +302,7 @@ test("a watch handler that is a command line runs in the shell", () =>
     },
   ));
 
-test("a watch's HTTP handler is sent the value, with its index", async () => {
+test("a watch sends the value and its index to an HTTP handler", async () => {
   const sent: { url: string; method: string; headers: Headers; body: string }[] = [];
   let status = 200;
   const agent = await startTestAgent({
@@ -366,7 +366,7 @@ test("a watch's script handler reports an error on a runtime that cannot run pro
   await agent.stop();
 });
 
-test("a reload stops the old watches and starts the new ones", () =>
+test("a reload replaces the running watches with the newly configured watches", () =>
   withAgent([{ type: "key", key: "a" }], async (agent, programs) => {
     programs.take();
     agent.agent.reload(testConfig({ settings: { watches: [{ type: "key", key: "b", args: ["new"] }] } }));

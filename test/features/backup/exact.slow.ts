@@ -73,7 +73,7 @@ test("backups in S3 survive lost objects and rehearsal restores", { skip: unavai
   const prefix = (name: string): string => url.replace("/consul?", `/${name}?`);
 
   await t.test(
-    "a backup with missing log objects reports an error, but the state before the gap can be restored",
+    "a backup with missing log objects reports an error, but restores the state before the gap",
     async (t) => {
       const to = prefix("holes");
       const server = await site(t).start("a", { to });
@@ -102,7 +102,7 @@ test("backups in S3 survive lost objects and rehearsal restores", { skip: unavai
   );
 
   await t.test(
-    "a test restore into a second datacenter has the original's history, and does not replace its backup",
+    "a test restore into a second datacenter keeps the history and does not overwrite the original's backup",
     async (t) => {
       const to = prefix("shared");
       const { start } = site(t);
@@ -132,7 +132,7 @@ test("backups in S3 survive lost objects and rehearsal restores", { skip: unavai
   );
 });
 
-test("backups: after the clock jumps forward or back, a backup and ?at= select the same write for a time", async (t) => {
+test("a backup and ?at= resolve a timestamp to the same write after a clock jump", async (t) => {
   const { start, moveClock, folder } = site(t);
   const server = await start("a", { to: folder("archive") });
   for (const byMs of [2 * HOUR_MS, -2 * HOUR_MS]) {
@@ -178,7 +178,7 @@ test("backups: starting with the clock 100 days ahead deletes no backup", async 
   assert.match(await command("verify", `-at=${index}`, backup.to), /^0/);
 });
 
-test("backups are reported as unhealthy if servers differ in their key or folder", async (t) => {
+test("backups are reported as unhealthy if servers use different backup keys or folders", async (t) => {
   const { start, folder, path } = site(t);
   const keyFile = (name: string, key: string): string => (writeFileSync(join(path, name), key), join(path, name));
   const backup = { to: folder("archive"), key_file: keyFile("key-a", KEY_A) };

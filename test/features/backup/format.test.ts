@@ -43,7 +43,7 @@ for (const file of readdirSync(RECORDED))
     assert.deepEqual([store.lastIndex, store.hash()], [index, hash]);
   });
 
-test("backup archive: verify names any object in which one bit has changed", async () => {
+test("backup verification names any object that has a flipped bit", async () => {
   const { storage, archive } = await sample();
   assert.equal(storage.objects.size, 20);
   for (const [name, { length }] of new Map(storage.objects))
@@ -54,7 +54,7 @@ test("backup archive: verify names any object in which one bit has changed", asy
     }
 });
 
-test("backup archive: a missing object is detected, so a restore never silently returns older data", async () => {
+test("a restore detects a missing backup object instead of silently returning older data", async () => {
   const { storage, store, newest } = await sample();
   for (const name of storage.names(/runs|log|snapshot/).filter((each) => each !== newest)) {
     const rest = new MemoryObjects([...storage.objects].filter(([each]) => each !== name));
@@ -66,13 +66,13 @@ test("backup archive: a missing object is detected, so a restore never silently 
   }
 });
 
-test("backup archive: a replay gets past a damaged snapshot by starting from the one before", async () => {
+test("a backup replay falls back to the previous snapshot if the latest is damaged", async () => {
   const { storage, archive, store } = await sample();
   storage.flip(storage.names(/snapshot-/).at(-1) as string);
   assert.equal((await replay(archive)).store.hash(), store.hash());
 });
 
-test("backup archive: a log that replays to another state is damaged", async () => {
+test("a backup is reported as damaged if its log replays to the wrong state hash", async () => {
   const { storage, archive, newest } = await sample();
   const { header, items } = await archive.require<PieceHeader>(newest.slice(4));
   const other = { ...header, end: { ...header.end, hash: "0123456789abcdef" } };
@@ -80,7 +80,7 @@ test("backup archive: a log that replays to another state is damaged", async () 
   assert.match(await damageIn(archive), /but the servers had 0123456789abcdef/);
 });
 
-test("backup archive: with a key, a moved or unencrypted object is refused despite a valid checksum", async () => {
+test("an encrypted backup rejects a moved or unencrypted object even if the checksum is valid", async () => {
   const { storage, archive, newest } = await sample(KEY_A);
   const { header, items } = await archive.require(newest.slice(4));
   const moved = (await archive.pack("elsewhere", header, await items())).bytes.subarray(0, -32);
@@ -91,7 +91,7 @@ test("backup archive: with a key, a moved or unencrypted object is refused despi
 });
 
 for (const isNoted of [true, false])
-  test(`a backup finds the write for a time, ${isNoted ? "by the notes" : "also in 0.2.0's pieces"}`, async () => {
+  test(`a backup maps a timestamp to the right write, ${isNoted ? "by the notes" : "also in 0.2.0's pieces"}`, async () => {
     const archive = new MemoryObjects().archive();
     const store = new StateStore();
     const now = () => ({ logIndex: store.lastIndex, term: 1, index: store.lastIndex, hash: store.hash(), atMs: 100 });
@@ -116,7 +116,7 @@ for (const isNoted of [true, false])
     await assert.rejects(replay(archive, { at: { atMs: 40 } }), /begins later/);
   });
 
-test("backup archive: a replay fails if log objects follow a missing snapshot, instead of returning older data", async () => {
+test("a backup replay fails if the snapshot before its log objects is missing", async () => {
   const { storage, archive, newest } = await sample();
   const { end } = (await archive.require<PieceHeader>(newest.slice(4))).header;
   const run = { timeline: "sample", origin: "", term: 1, start: end, parent: null };

@@ -62,7 +62,7 @@ async function tool(runtime: RuntimeName, words: string[], env: Record<string, s
   return (await promisify(execFile)(program!, [...first, ...words], { env: childEnvironment(env) })).stdout;
 }
 
-describe("S3", { skip: unavailable("s3") }, () => {
+describe("backups to S3", { skip: unavailable("s3") }, () => {
   before(async () => {
     const { url, stop } = await STORAGES["s3"]!(dir.path);
     closers.push(stop);
@@ -71,7 +71,7 @@ describe("S3", { skip: unavailable("s3") }, () => {
   });
   after(() => Promise.all(closers.map((close) => close())).then(dir.remove));
 
-  test("each S3 request survives each transient failure, and a retried create recognizes its object", async () => {
+  test("S3 requests are retried after transient failures, and a retried create recognizes its own object", async () => {
     const storage = await open("each");
     const bytes = Uint8Array.from({ length: 100_000 }, (_, at) => at % 251);
     for (const fault of PASSING) {
@@ -88,7 +88,7 @@ describe("S3", { skip: unavailable("s3") }, () => {
     }
   });
 
-  test("an upload that is corrupted in transit is not stored, and a refusal is not retried", async () => {
+  test("an S3 upload corrupted in transit is not stored, and a refused request is not retried", async () => {
     const storage = await open("checked");
     faultOf = inTurn(["changed body"]);
     await storage.set("a", Uint8Array.of(1, 2));
@@ -126,7 +126,7 @@ describe("S3", { skip: unavailable("s3") }, () => {
     assert.equal((await agent.send("GET", "/v1/kv/a?raw")).text, "3");
   });
 
-  test("snapshots use a profile, a proxy and AWS_CA_BUNDLE on each runtime, and survive a 503", async (t) => {
+  test("S3 snapshots honour an AWS profile, a proxy and AWS_CA_BUNDLE on each runtime", async (t) => {
     const agent = await startAgent();
     t.after(() => agent.kill9());
     const tls = certificate();

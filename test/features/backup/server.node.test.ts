@@ -56,7 +56,7 @@ async function serve(
   };
 }
 
-test("backup: every write can be restored by index or by time, wherever it falls in the archive", async (t) => {
+test("a backup can restore the state at any write, by index or by time", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 500 });
   const moments = [];
@@ -120,7 +120,7 @@ test("backup: an abandoned rebuild does not affect the next restore", async (t) 
   assert.equal(keysOf(await replay(storage.archive())), "a=old b=new");
 });
 
-test("backup: after a rebuild, the journal refuses the indexes of the lost servers", async (t) => {
+test("the journal answers 410 for indexes from before a rebuild from backup", async (t) => {
   const storage = new MemoryObjects();
   const old = await serve(t, storage);
   for (let n = 0; n < 20; n++) await old.put("app/a", `${n}`, 0);
@@ -136,7 +136,7 @@ test("backup: after a rebuild, the journal refuses the indexes of the lost serve
   assert.equal((await rebuilt.fetch("GET", `/v1/kv/app/a?raw&at=${Index}`)).text, "old");
 });
 
-test("backup: a replay refuses to choose if a restored copy and the original both write to the archive", async (t) => {
+test("a backup replay fails if both the original and a restored copy have written to the archive", async (t) => {
   const storage = new MemoryObjects();
   const original = await serve(t, storage);
   await original.put("a", "1", 2000);
@@ -147,7 +147,7 @@ test("backup: a replay refuses to choose if a restored copy and the original bot
   await assert.rejects(replay(storage.archive()), /several timelines/);
 });
 
-test("backup: a snapshot whose manifest arrives damaged is replaced", async (t) => {
+test("a backup snapshot is uploaded again if its manifest was damaged in transit", async (t) => {
   const storage = new MemoryObjects();
   storage.before = () => {
     for (const name of storage.names(/snapshot$/)) {
@@ -160,7 +160,7 @@ test("backup: a snapshot whose manifest arrives damaged is replaced", async (t) 
   assert.equal(keysOf(await replay(storage.archive())), "a=1");
 });
 
-test("backup: the state that a restore replaces stays in the archive, even if it was not uploaded yet", async (t) => {
+test("the backup archive keeps the state from before a restore, even if that state was not yet uploaded", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage);
   const first = await server.put("a", "1");
@@ -177,7 +177,7 @@ test("backup: the state that a restore replaces stays in the archive, even if it
   assert.match(await server.cli("history -archive=s3://b kv b"), /ends with a restore/);
 });
 
-test("backup: a hanging storage blocks no write, is reported, and leaves a visible gap", async (t) => {
+test("hanging backup storage is reported and leaves a visible gap, but blocks no writes", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { waitingBytesMax: 2000 });
   let release = (): void => {};
@@ -197,7 +197,7 @@ test("backup: a hanging storage blocks no write, is reported, and leaves a visib
   assert.match(await server.cli(`verify -at=${indexes[20]}`), /^1: .* and resumes at/);
 });
 
-test("backup: a storage that loses everything gets a new snapshot", async (t) => {
+test("the leader uploads a new snapshot if the backup storage loses all objects", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage);
   await server.put("a", "1");
@@ -206,7 +206,7 @@ test("backup: a storage that loses everything gets a new snapshot", async (t) =>
   assert.equal(keysOf(await replay(storage.archive())), "a=1 b=2");
 });
 
-test("backup: a failed verification is reported, and a new snapshot is written that needs no earlier log", async (t) => {
+test("a failed backup verification is reported and triggers a new full snapshot", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 1000 });
   const intact = await server.put("a", "1");
@@ -227,7 +227,7 @@ test("backup: a failed verification is reported, and a new snapshot is written t
   assert.partialDeepStrictEqual(await server.status(), { Healthy: true, Failures: 1 });
 });
 
-test("backup: old backups expire only after a verification, and an interrupted deletion is finished later", async (t) => {
+test("old backups expire only after a verification, and an interrupted deletion resumes later", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { snapshotEveryMs: 500, keepMs: 2000, verifies: false });
   for (let n = 0; n < 20; n++) await server.put("a", `${n}`);
@@ -248,7 +248,7 @@ test("backup: old backups expire only after a verification, and an interrupted d
   assert.match(await server.cli("verify -at=5s"), /^1: the archive begins later/);
 });
 
-test("backup: keys encrypt the data, and a reload rotates them without a gap", async (t) => {
+test("backups are encrypted, and a reload rotates the key without a gap", async (t) => {
   const storage = Object.assign(new MemoryObjects(), { keys: KEY_A });
   const server = await serve(t, storage);
   const index = await server.put("a", "a secret value", 0);
@@ -267,7 +267,7 @@ test("backup: keys encrypt the data, and a reload rotates them without a gap", a
   for (const keys of ["", KEY_A]) await assert.rejects(replay(storage.archive(keys)), /pass a -key-file/);
 });
 
-test("backup: `backup open` serves reads from the backup, refuses writes and expires nothing", async (t) => {
+test("`backup open` serves a backup read-only and expires nothing", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage);
   await server.fetch("PUT", "/v1/session/create", { TTL: "10s" });
@@ -301,7 +301,7 @@ test("backup: `backup open` serves reads from the backup, refuses writes and exp
   );
 });
 
-test("backup: wrong settings are refused, and secrets in the URL are not shown", async (t) => {
+test("invalid backup settings are refused without showing the URL's secrets", async (t) => {
   const config = (backup: object) => () => testConfig({ settings: { backup } });
   assert.throws(config({ to: "/var/backup" }), /backup.to must be file:/);
   assert.throws(config({ to: "s3://b", keep: "30", verify: "no" }), /verify must be[^]*keep must be a duration/);
@@ -330,7 +330,7 @@ async function group(t: TestContext, storage: MemoryObjects, more: ClusterOption
   return { cluster, provers, put, leader: await cluster.untilLeader() };
 }
 
-test("backup: a follower runs the verification, and the next leader continues without a snapshot", async (t) => {
+test("a follower verifies the backup, and a new leader continues the log without a new snapshot", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, provers, put, leader } = await group(t, storage);
   assert.ok(provers.length === 1 && provers[0] !== leader);
@@ -356,7 +356,7 @@ test("backup: a new leader does not append to the archived log if the last resto
   assert.equal(keysOf(await replay(storage.archive())), "b=1");
 });
 
-test("backup: after a quorum recovery the archive follows the survivor, and keeps the lost writes", async (t) => {
+test("after a quorum recovery, the backup continues from the surviving server and keeps the lost writes", async (t) => {
   const storage = new MemoryObjects();
   const { cluster, put, leader } = await group(t, storage);
   const survivor = cluster.nodes.find((node) => node !== leader) as Node;
@@ -377,7 +377,7 @@ test("backup: after a quorum recovery the archive follows the survivor, and keep
   assert.equal(keysOf(await replay(storage.archive(), { at: { atMs } })), "lost=1");
 });
 
-test("history -archive prints the journal's rows, and keeps forgotten values hidden", async (t) => {
+test("`history -archive` prints the journal's rows without forgotten values", async (t) => {
   const server = await serve(t, new MemoryObjects());
   const first = await server.put("a/1", "hunter2");
   for (const value of "1234") await server.put("a/2", value);
@@ -396,7 +396,7 @@ test("history -archive prints the journal's rows, and keeps forgotten values hid
   }
 });
 
-test("backup: a long gap is found even in a storage that cannot list, and commands say what they could not check", async (t) => {
+test("backup commands detect a long gap even if the storage cannot list objects", async (t) => {
   const storage = Object.assign(new MemoryObjects(), { canList: false });
   const server = await serve(t, storage);
   for (let n = 0; n < 24; n++) await server.put("a", `${n}`);
@@ -417,7 +417,7 @@ test("backup: the leader finds a gap in its archived log within an hour, and wri
   assert.equal(keysOf(await replay(storage.archive())), "a=7");
 });
 
-test("backup: commands do not report an archive as complete if objects are missing or writes are not uploaded yet", async (t) => {
+test("backup commands report an archive as incomplete if objects are missing or uploads are pending", async (t) => {
   const storage = new MemoryObjects();
   const server = await serve(t, storage, { verifies: false });
   const first = await server.put("a", "1");
@@ -439,7 +439,7 @@ test("backup: commands do not report an archive as complete if objects are missi
   assert.match(await server.cli("restore -yes"), /^1: .*is missing, although the servers have stored it/);
 });
 
-test("backup: an idle datacenter and a restored copy that share an archive both log a warning", async (t) => {
+test("an idle datacenter and its restored copy both warn when they share a backup archive", async (t) => {
   const storage = new MemoryObjects();
   const original = await serve(t, storage);
   await original.put("a", "1");
@@ -460,7 +460,7 @@ test("backup: an idle datacenter and a restored copy that share an archive both 
   await assert.rejects(replay(storage.archive()), /several timelines/);
 });
 
-test("backup: a server with another key or without backup settings is reported", async (t) => {
+test("a server with a different backup key or no backup settings is reported", async (t) => {
   const storage = new MemoryObjects();
   const other = Object.assign(new MemoryObjects(), { keys: KEY_B });
   const { cluster, leader } = await group(t, storage, {

@@ -12,7 +12,7 @@ import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-wo
 import { eventually } from "../../support/eventually.ts";
 import { KEY_A, keysOf, MemoryObjects } from "./support.ts";
 
-test("Worker: the log is backed up to R2 while idle, and a wake-up continues the same run", async (t) => {
+test("an idle Worker backs up its log to R2, and continues the same backup after waking", async (t) => {
   const bindings = { CONFIG: 'backup { to = "r2://bucket/consul", every = "3s" }', PROCONSUL_BACKUP_KEY: KEY_A };
   const worker = await LocalWorker.start({ code: await bundle(HARNESS), bindings });
   t.after(() => worker.stop());

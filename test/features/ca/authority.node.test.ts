@@ -37,7 +37,7 @@ test("without connect.enabled, every CA route is refused", async (t) => {
   }
 });
 
-test("a leaf certificate has one SPIFFE ID, is cached, and is renewed before it expires", async (t) => {
+test("a leaf certificate has a single SPIFFE ID, and is cached until its renewal before expiry", async (t) => {
   const agent = await start(t);
   const [leaf, same] = await Promise.all([leafOf(agent), leafOf(agent)]);
   const { TrustDomain, Roots } = await rootsOf(agent);
@@ -56,7 +56,7 @@ test("a leaf certificate has one SPIFFE ID, is cached, and is renewed before it 
   assert.notEqual(next.PrivateKeyPEM, leaf.PrivateKeyPEM);
 });
 
-test("a CA rotation wakes blocking queries, cross-signs the new root, and removes the old one after its leaves expire", async (t) => {
+test("a CA rotation cross-signs the new root, and keeps the old root until its leaf certificates expire", async (t) => {
   const agent = await start(t);
   const leaf = await leafOf(agent);
   const old = (await rootsOf(agent)).Roots[0] as CaRoot;
@@ -111,7 +111,7 @@ test("an imported CA key appears in no reply, log or snapshot", async (t) => {
   assert.ok(!JSON.stringify(agent.platform.logs).includes(line(PrivateKey)));
 });
 
-test("the CA configuration is read back as written, and one from a file gets Consul's defaults", async (t) => {
+test("the CA configuration is read back as written, and a config file's CA gets Consul's defaults", async (t) => {
   const agent = await start(t, { settings: { connect: { ca_config: { leaf_cert_ttl: "2h" } } } });
   const read = async (): Promise<object> => ({ ...(await agent.fetch("GET", CONFIG)).json().Config });
   await rootsOf(agent);
@@ -150,7 +150,7 @@ test("an invalid CA configuration is refused and changes nothing", async (t) => 
   assert.deepEqual(await rootsOf(agent), before);
 });
 
-test("CVE-2022-40716, CVE-2021-37219: a certificate has only the requester's URI, and no server name", async (t) => {
+test("CVE-2022-40716, CVE-2021-37219: an issued certificate has only the requester's URI and no server name", async (t) => {
   const { agent, fetch } = await start(t);
   const key = await pki.generateKey();
   const sign = async (kind: "service" | "node", names: Partial<Names>): Promise<unknown> =>

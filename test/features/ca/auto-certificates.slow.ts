@@ -140,7 +140,7 @@ test(
       for (const client of clients) await client.answers("/v1/catalog/nodes");
     });
 
-    await t.test("auto_config survives a restart and a reload without its intro token", async () => {
+    await t.test("an auto_config agent restarts and reloads after its intro token is deleted", async () => {
       await introduced.signal("SIGKILL");
       rmSync(intro_token_file);
       introduced.start();

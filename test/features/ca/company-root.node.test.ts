@@ -48,7 +48,7 @@ test("a company-signed root issues certificates, with or without its issuer in t
   }
 });
 
-test("a CA root that may not sign is refused", async (t) => {
+test("a CA root without signing permission is refused", async (t) => {
   const agent = await start(t, { platform });
   const before = await rootsOf(agent);
   for (const [extension, message] of [

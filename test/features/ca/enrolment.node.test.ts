@@ -78,7 +78,7 @@ test("auto_encrypt needs allow_tls and node:write", async (t) => {
   }
 });
 
-test("a client agent renews its certificate in time, and restarts with it while servers are down", async (t) => {
+test("a client agent renews its certificate in time, and reuses it on restart while servers are down", async (t) => {
   const server = await startServer(t, {
     auto_encrypt: { allow_tls: true },
     connect: { ca_config: { leaf_cert_ttl: "1h" } },
@@ -99,7 +99,7 @@ test("a client agent renews its certificate in time, and restarts with it while 
   );
 });
 
-test("CVE-2021-41803: an intro token enrols its own node only, whatever the name contains", async (t) => {
+test("CVE-2021-41803: an intro token enrols only its own node, even with special characters in the name", async (t) => {
   const server = await startServer(t, { acl, auto_config: authorizing() });
   const ask = async (node: string, jwt: string, name = "a"): Promise<Welcome> => {
     const { request } = await newSigningRequest({ kind: "node", name }, "dc1");

@@ -24,7 +24,7 @@ async function get(node: Node, path: string): Promise<TestReply> {
   return ok(reply);
 }
 
-test("after a restore without the CA secret, the error suggests two fixes, and both work", async (t) => {
+test("both fixes suggested after a restore without the CA secret work", async (t) => {
   const first = await start(t);
   const root = (await rootsOf(first)).Roots[0]?.RootCert as string;
   const { bytes } = await first.fetch("GET", "/v1/snapshot");
@@ -60,7 +60,7 @@ test("a configured CA secret is never saved, and can be replaced across restarts
   assert.deepEqual(await stores.blobs.list("connect-ca-"), []);
 });
 
-test("new servers get the CA secret, client agents do not, and signing survives a change of leader", async (t) => {
+test("the CA secret is shared only with servers, so signing survives a change of leader", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
@@ -87,7 +87,7 @@ test("new servers get the CA secret, client agents do not, and signing survives 
   assert.equal((await cluster.run(client.fetch("GET", `${LEAF}web`))).text, leaf.text);
 });
 
-test("every server has the CA secret before the CA exists, so the first leader may die at once", async (t) => {
+test("every server receives the CA secret before the CA is created, so the first leader can fail safely", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const leader = await cluster.untilLeader();
@@ -101,7 +101,7 @@ test("every server has the CA secret before the CA exists, so the first leader m
   assert.ok(chainsTo((await get(await cluster.untilLeader(), `${LEAF}web`)).json().CertPEM, root));
 });
 
-test("forcing a new root is not suggested while an unreachable server may have the CA secret", async (t) => {
+test("the CA error does not suggest forcing a new root while an unreachable server may have the secret", async (t) => {
   const cluster = await Cluster.start(3);
   t.after(() => cluster.stop());
   const first = await cluster.untilLeader();

@@ -6,7 +6,7 @@ import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-wo
 import { temporaryDir } from "../../support/process.ts";
 import { chainsTo, CONFIG, LEAF, ROOTS } from "./support.ts";
 
-test("the Worker's CA survives a restart, rotates and renews a leaf certificate", async (t) => {
+test("a Worker's CA survives a restart and a root rotation, and renews leaf certificates", async (t) => {
   const dir = temporaryDir();
   const options = { code: await bundle(HARNESS), dir: dir.path, bindings: { CONFIG: '{"connect":{"enabled":true}}' } };
   let worker = await LocalWorker.start(options);

@@ -23,7 +23,7 @@ async function restart(agent: TestAgent, options: TestAgentOptions): Promise<Tes
 }
 
 for (const optionsOf of [disk, onTables])
-  test(`${optionsOf.name}: a key that changes very often loses only its own history, and no answer is wrong`, async () => {
+  test(`${optionsOf.name}: the journal drops only a frequently changing key's history, and never returns wrong values`, async () => {
     const options = { ...optionsOf(), ...small };
     const next = random(7 + Number(process.env["SEED"] ?? 0));
     let agent = await startTestAgent(options);
@@ -86,7 +86,7 @@ test("a failing check with changing output does not evict the history of keys", 
   await agent.stop();
 });
 
-test("a key's history survives a restart after the journal has thinned out another key's many changes", async () => {
+test("a key's history survives a restart after the journal prunes a frequently changing key", async () => {
   const options = { ...disk(), ...small };
   let agent = await startTestAgent(options);
   const index = await put(agent, "a", "old");
@@ -102,7 +102,7 @@ test("a key's history survives a restart after the journal has thinned out anoth
   await agent.stop();
 });
 
-test("when a quota refuses a write, the journal frees space and writes go on", async (t) => {
+test("the journal frees space when a disk quota is hit, so writes continue", async (t) => {
   const options = disk();
   const agent = await startTestAgent(options);
   const index = await put(agent, "a", "old");
@@ -139,7 +139,7 @@ async function workOn(day: number, options: TestAgentOptions): Promise<{ agent: 
 }
 
 for (const optionsOf of [disk, onTables]) {
-  test(`${optionsOf.name}: starting with the clock 100 days ahead or behind deletes nothing`, async () => {
+  test(`${optionsOf.name}: starting with the clock 100 days ahead or behind deletes no history`, async () => {
     const options = optionsOf();
     let first: number | undefined;
     for (const day of [0, 100, 100.1, 0.2, -100, 0.4, 36_500, 0.6]) {
@@ -150,7 +150,7 @@ for (const optionsOf of [disk, onTables]) {
     }
   });
 
-  test(`${optionsOf.name}: old history expires after lasting clock jumps, but the newest files are kept`, async () => {
+  test(`${optionsOf.name}: a permanent clock jump expires old history but keeps the newest journal files`, async () => {
     const oldestAfter = async (days: number[]) => {
       const options = optionsOf();
       const indexes: number[] = [];

@@ -43,7 +43,7 @@ function home(t: TestContext, isSmall: boolean) {
 
 for (const runtime of RUNTIMES)
   test(
-    `${runtime}: a key that changes very often on an 80 MB disk blocks no write, and other keys keep their history`,
+    `${runtime}: a frequently changing key on an 80 MB disk neither blocks writes nor evicts other keys' history`,
     { skip: !canMount },
     async (t) => {
       const { start } = home(t, true);
@@ -64,7 +64,7 @@ for (const runtime of RUNTIMES)
     },
   );
 
-test("0.2.0 opens a journal from which old changes were thinned out, and returns no wrong history", async (t) => {
+test("version 0.2.0 opens a pruned journal and returns no wrong history", async (t) => {
   const { start } = home(t, false);
   const small = { config: { ...config, journal: { max_size: "8MB" } } };
   let agent = await start(small);

@@ -12,7 +12,7 @@ const rowsAt = (node: Node, datacenter = ""): Promise<JournalRow[]> =>
   node.cluster.run(clientOf(node).changes.recent({ kinds: ["kv"], consistency: "stale", datacenter }));
 
 for (const enabled of [false, true])
-  test(`a server that was down rebuilds the same journal rows as the leader, at level ${enabled ? 2 : 1}`, async () => {
+  test(`a server that was down rebuilds the same journal rows as the leader, at feature level ${enabled ? 2 : 1}`, async () => {
     const cluster = await Cluster.start(3, { config: { acl: aclOn({ enabled }) } });
     const leader = await cluster.untilLeader();
     const follower = cluster.nodes.find((node) => node !== leader) as Node;
@@ -33,7 +33,7 @@ for (const enabled of [false, true])
     await cluster.stop();
   });
 
-test("a client agent reads the journal of another datacenter, and sets maintenance at an agent there", async () => {
+test("a client agent reads another datacenter's journal, and sets maintenance mode on an agent there", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { config: { primaryDatacenter: "dc1", acl: aclOn() } });
   const asked = await cluster.join("client", "dc2");
   const target = await cluster.join("client", "dc1");

@@ -40,7 +40,7 @@ test("the journal encodes a limited number of rows in each event loop turn", asy
 });
 
 for (const isRestarted of [false, true])
-  test(`the journal has all of a large write ${isRestarted ? "after a stop in the middle of the encoding" : "at once"}`, async () => {
+  test(`the journal records all of a large write ${isRestarted ? "after a stop in the middle of the encoding" : "at once"}`, async () => {
     const options = disk();
     const { first, before, remove, ...rest } = await filled(options);
     let { agent } = rest;

@@ -22,7 +22,7 @@ const register = (agent: TestAgent, Service: string, check: object = {}) =>
     Check: { CheckID: "c", Name: "c", ServiceID: "i", Status: "critical", ...check },
   });
 
-test("the journal shows old and new values, streams changes, and can be resumed", () =>
+test("the journal streams changes with old and new values, and the stream can be resumed", () =>
   withServer(async (agent) => {
     const backup = await manage(agent, "GET", "snapshot");
     for (const value of ["1", "2"]) await put(agent, "a", value);
@@ -45,7 +45,7 @@ test("the journal shows old and new values, streams changes, and can be resumed"
     assert.deepEqual([shown(await next(stream)), shown(await next(stream))], ["compacted", "state"]);
   }, OPEN));
 
-test("the journal's size is limited, and a check's time of change is kept after its row is dropped", () =>
+test("the journal evicts old rows at its size limit, but keeps each check's last change time", () =>
   withServer(async (agent) => {
     const changes = clientOf(agent);
     await register(agent, "web");
@@ -76,13 +76,13 @@ test("the journal's size is limited, and a check's time of change is kept after 
     assert.equal((await changes.recent({ limit: 1100 })).filter((row) => row.Incomplete).length, 1000);
   }, OPEN));
 
-test("a journal row leaves out a private key", () => {
+test("journal rows omit private keys", () => {
   const entry = { Kind: "inline-certificate", Name: "a" };
   const change = { table: "config", key: "a", before: null, after: { ...entry, PrivateKey: "x" } };
   assert.deepEqual(rowOf({ index: 2, atMs: 0, by: undefined, ...change }, 0)?.After, entry);
 });
 
-test("the journal holds no token secret, and shows each token only what it may read now", () =>
+test("the journal stores no token secrets, and filters rows by the token's current permissions", () =>
   withServer(async (agent) => {
     const token = await newToken(agent, readKeys("a"));
     await put(agent, "a/db-Password", "hunter2");
@@ -119,7 +119,7 @@ test("the journal holds no token secret, and shows each token only what it may r
     assert.doesNotMatch(JSON.stringify(again), /"old"/);
   }));
 
-test("with the list policy, the journal names only keys that may be listed", () =>
+test("with enable_key_list_policy, the journal names only keys that the token may list", () =>
   withServer(
     async (agent) => {
       const { secret } = await newToken(
@@ -132,7 +132,7 @@ test("with the list policy, the journal names only keys that may be listed", () 
     { config: { acl: aclOn({ enableKeyListPolicy: true }) } },
   ));
 
-test("several watches share one stream, and a refused or blocked watch does not affect the others", () =>
+test("a refused or blocked watch does not affect other watches on the same stream", () =>
   withServer(
     async (agent) => {
       const { secret } = await newToken(agent, readKeys("a"));
@@ -157,7 +157,7 @@ test("several watches share one stream, and a refused or blocked watch does not 
     { settings: { http_config: { block_endpoints: ["/v1/kv/ax"] } } },
   ));
 
-test("the page's lists can be watched, and invalid watches are refused", () =>
+test("the web UI's lists can be watched, and invalid watches are refused", () =>
   withServer(async (agent) => {
     await register(agent, "web");
     const { ID } = (await manage(agent, "PUT", "session/create", {})).json();

@@ -66,7 +66,7 @@ for (const [where, optionsOf, seed] of [
     await agent.stop();
   });
 
-test("on tables, the journal's mark is stored under the name that 0.2.0 used", async () => {
+test("the journal's checkpoint in table storage keeps the field names of version 0.2.0", async () => {
   const agent = await startTestAgent(onTables());
   await put(agent, "a", "1");
   const mark = decode(agent.agent.platform.tables!.table("mark").get("mark")!) as object;
@@ -92,7 +92,7 @@ for (const optionsOf of [disk, onTables])
     await agent.stop();
   });
 
-test("max_size and keep drop the oldest journal files", async () => {
+test("the max_size and keep settings delete the oldest journal files", async () => {
   const options = disk();
   const agent = await startTestAgent({ ...options, settings: { journal: { keep: "1m", max_size: "1MB" } } });
   const indexes: number[] = [];
@@ -142,7 +142,7 @@ test("forgotten and newly excluded values are erased from the files, even after 
   await agent.stop();
 });
 
-test("a failing journal disk blocks neither writes nor snapshots, and the journal catches up", async (t) => {
+test("a failing journal disk blocks neither writes nor snapshots, and the journal catches up afterwards", async (t) => {
   const options = disk();
   let agent = await startTestAgent(options);
   const failing = t.mock.method(options.blobs, "write", () => Promise.reject(new Error("no space left on device")));
@@ -165,7 +165,7 @@ test("a failing journal disk blocks neither writes nor snapshots, and the journa
   await agent.stop();
 });
 
-test("a server fetches the history that it missed or lost from other servers, and keeps forgotten values hidden", async () => {
+test("a server fetches missing history from other servers without exposing forgotten values", async () => {
   const api = (node: Node): Api => ({ fetch: (...request) => cluster.run(node.fetch(...request)) });
   const cluster = await Cluster.start(3, { raft: { snapshotThreshold: 2, trailingLogs: 2 } });
   const leader = await cluster.untilLeader();
@@ -206,7 +206,7 @@ test("a server fetches the history that it missed or lost from other servers, an
   await cluster.stop();
 });
 
-test("a follower that lags passes reads of the past to the leader", async (t) => {
+test("a lagging follower forwards historical reads to the leader", async (t) => {
   const cluster = await Cluster.start(3);
   const leader = await cluster.untilLeader();
   const follower = cluster.nodes.find((node) => node !== leader)!;
@@ -222,7 +222,7 @@ test("a follower that lags passes reads of the past to the leader", async (t) =>
   await cluster.stop();
 });
 
-test("the journal keeps the keys of an oversized write but not all values, and ?at= gets 410 for the missing ones", async () => {
+test("the journal records every key of an oversized write, and ?at= gets 410 for dropped values", async () => {
   const agent = await startTestAgent({ settings: { journal: { max_size: "1MB" } } });
   const value = "x".repeat(300_000);
   await put(agent, "f/1", value);

@@ -16,7 +16,7 @@ for (const [blocked, statuses] of [
   ["/v1/history/catalog/", [200, 200, 200, 200, 200, 403]],
   ["/v1/history/undo", [200, 200, 200, 200, 200, 200]],
 ] as const)
-  test(`blocking ${blocked} also blocks the other routes to the same history`, () =>
+  test(`blocking ${blocked} in block_endpoints also blocks other routes to the same history`, () =>
     withServer(
       async (agent) => {
         for (const key of ["app/db", "b"]) await manage(agent, "PUT", `kv/${key}`, "old");
@@ -66,7 +66,7 @@ function holdReads({ agent }: TestAgent): (() => void)[] {
   return held;
 }
 
-test("history searches take turns between callers, and a read with ?at= does not wait for them", () =>
+test("history searches are scheduled fairly between callers, and do not delay ?at= reads", () =>
   withServer(async (agent) => {
     const held = holdReads(agent);
     const answered: string[] = [];
@@ -89,7 +89,7 @@ test("history searches take turns between callers, and a read with ?at= does not
     assert.deepEqual(answered, ["past", "flood", "other"]);
   }));
 
-test("a history search stops when its client disconnects, or never starts if it is still queued", () =>
+test("a running or queued history search is cancelled when its client disconnects", () =>
   withServer(async (agent) => {
     await manage(agent, "PUT", "kv/a", "1");
     const held = holdReads(agent);
@@ -122,7 +122,7 @@ test("a history search does not decode every row that ACLs hide from its caller"
     assert.equal(decoded, 1);
   }));
 
-test("streams open the journal's files one at a time", () =>
+test("history streams open the journal's files one at a time", () =>
   withServer(async (agent) => {
     const { server, route } = agent.agent;
     await manage(agent, "PUT", "kv/a", "1");
@@ -140,7 +140,7 @@ test("streams open the journal's files one at a time", () =>
     assert.equal(most, 1);
   }));
 
-test("a transaction with ?at= rebuilds overlapping keys once, and is refused first if it has too many operations", () => {
+test("a transaction with ?at= merges overlapping key reads, and is refused if it has too many operations", () => {
   const tree = (key: string) => ({ kind: "kv", verb: "get-tree", key });
   const get = (key: string) => ({ kind: "kv", verb: "get", key });
   const { keys, tables } = pastReadOf(txnRead, [

@@ -34,7 +34,7 @@ async function cli(agent: TestAgent, line: string, meanwhile?: () => Promise<unk
   return `${await runCli(io)} ${io.out}${io.err}`;
 }
 
-test("every route that accepts ?at= gives its past answer, and every other route refuses it", () =>
+test("every route either answers ?at= with its past state or refuses the parameter", () =>
   withServer(async (agent) => {
     await register(agent, "web", "web");
     await put(agent, "web");
@@ -110,7 +110,7 @@ test("every route that accepts ?at= gives its past answer, and every other route
     assert.equal(await statusOf(agent, "kv/web?at=1s", ROOT), 404);
   }));
 
-test("history is refused or marked as not kept where the journal lacks the data", () =>
+test('a historical read gets 410 or "<not kept>" for data that the journal lacks', () =>
   withServer(
     async (agent) => {
       await put(agent, "beat/1");
@@ -137,7 +137,7 @@ test("history is refused or marked as not kept where the journal lacks the data"
     { settings: { journal: { exclude: ["beat/"] } } },
   ));
 
-test("a token with random rules sees the history of exactly the data that it may read now", () =>
+test("a token with random ACL rules sees history only for data that it can currently read", () =>
   withServer(async (agent) => {
     const names = ["a", "ab", "b"];
     const token = await newToken(agent, readKeys(""));
@@ -215,7 +215,7 @@ test("a service's history includes a node's checks only while the service ran on
       ]);
   }));
 
-test("undo restores a key, a large folder and an entry, unless they changed after the preview", () =>
+test("undo restores keys, large folders and config entries, unless they changed after the preview", () =>
   withServer(async (agent) => {
     await put(agent, "db?flags=7", '{\n"max": 128\n}');
     assert.match(await cli(agent, "undo kv db -yes"), /^1 The last change created db/);
@@ -257,7 +257,7 @@ test("undo restores a key, a large folder and an entry, unless they changed afte
     assert.match(await cli(agent, `intention check -at=${indexOf(agent) - 1} db web`), /Denied/);
   }));
 
-test("undo leaves a key alone if another session has locked it since", () =>
+test("undo skips a key that another session has since locked", () =>
   withServer(async (agent) => {
     const session = async () => (await manage(agent, "PUT", "session/create", { NodeChecks: [] })).json().ID;
     const [first, second] = [await session(), await session()];
@@ -292,7 +292,7 @@ test("undoing a snapshot restore brings back the replaced keys and tokens", () =
       assert.ok(!Buffer.from((await blobs.read(name))!).includes(secret));
   }));
 
-test("block_endpoints also covers the history and the undo of its keys", () =>
+test("block_endpoints also blocks history and undo for the blocked keys", () =>
   withServer(
     async (agent) => {
       await manage(
@@ -345,7 +345,7 @@ test('with old_values = "write", a read-only token cannot get an old value by an
     { settings: { journal: { old_values: "write" } } },
   ));
 
-test("an undo of a folder skips forgotten and excluded keys, and says so", () =>
+test("undoing a folder skips and reports forgotten and excluded keys", () =>
   withServer(
     async (agent) => {
       const keys = ["app/a", "app/gone", "app/key", "app/beat/1"];

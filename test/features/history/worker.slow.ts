@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { createClient, type JournalRow } from "../../../src/client/admin.ts";
 import { bundle, HARNESS, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 
-test("Worker: the journal streams new writes after a sleep, and keeps its earlier history", async (t) => {
+test("a Worker's journal keeps its history and streams new writes after hibernation", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
   t.after(() => worker.stop());
   const { changes, history, kv, snapshot } = createClient({
@@ -40,7 +40,7 @@ test("Worker: the journal streams new writes after a sleep, and keeps its earlie
   await assert.rejects(kv.get("large", { at }), { status: 410 });
 });
 
-test("Worker: a key that changes very often does not push out the history of other keys", async (t) => {
+test("a frequently changing key does not evict other keys' history on a Worker", async (t) => {
   const worker = await LocalWorker.start({
     code: await bundle(HARNESS),
     bindings: { CONFIG: 'journal { max_size = "4MB" }' },

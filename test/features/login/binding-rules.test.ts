@@ -65,7 +65,7 @@ test("a binding rule is validated against its auth method", () => {
   for (const [bad, message] of cases) assert.throws(() => validateBindingRule(bad, JWT), { code: "refused", message });
 });
 
-test("every matching binding rule adds to a login's token, once", () => {
+test("a login token gets the grants of every matching binding rule, without duplicates", () => {
   const rules = [
     rule("service", "shop-${value.user}"),
     rule("service", "other", "value.user == deploy"),
@@ -96,14 +96,14 @@ test("every matching binding rule adds to a login's token, once", () => {
   });
 });
 
-test("a login fails if no binding rule applies, or if one bound name is invalid", () => {
+test("a login fails if no binding rule matches or any bound name is invalid", () => {
   assert.throws(() => bind(JWT, [rule("role", "absent")], {}, CONTEXT), { code: "permission-denied" });
   const rules = [rule("role", "admins"), rule("service", "${value.user}")];
   for (const user of ["Not A Name", "", "\u212Aim"])
     assert.throws(() => bind(JWT, rules, { value: { user } }, CONTEXT), { code: "refused" });
 });
 
-test("in a binding rule's selector, a missing claim equals no value and matches no pattern", () => {
+test("a missing claim matches no value or pattern in a binding rule's selector", () => {
   assert.ok(bind(JWT, [rule("role", "admins", 'value.user != ""')], {}, CONTEXT).Roles);
   const byPattern = [rule("role", "admins", 'value.user matches "^a"')];
   assert.ok(bind(JWT, byPattern, { value: { user: "audit" } }, CONTEXT).Roles);

@@ -86,7 +86,7 @@ test("JWT login: claims are mapped by name or by JSON Pointer", async () => {
   await world.refuses(mapped, await ours.sign({ level: {} }), /"level" must hold/);
 });
 
-test("JWKS: logins share a fetch, new keys are found, and withdrawn keys stop working", async () => {
+test("JWKS: logins share a key fetch, and pick up added and withdrawn keys", async () => {
   const world = new World();
   const [first, second] = [await ours.sign(), await other.sign()];
   let keys = [ours.jwk];
@@ -104,7 +104,7 @@ test("JWKS: logins share a fetch, new keys are found, and withdrawn keys stop wo
   assert.equal(world.requests.length, 3);
 });
 
-test("JWKS: keys need no ID, and stay cached for an hour during an outage", async () => {
+test("JWKS: a key without an ID works, and stays cached for an hour during an outage", async () => {
   const world = new World();
   const unnamed = await signer();
   const jwt = await unnamed.sign();
@@ -140,7 +140,7 @@ test("JWKS: bad, endless and slow replies fail the login", async () => {
   }
 });
 
-test("OIDC discovery: the provider's keys are found, and its issuer is required", async () => {
+test("OIDC discovery finds the provider's keys and enforces its issuer", async () => {
   const world = new World();
   const discovery = method({ OIDCDiscoveryURL: ISSUER, JWTSupportedAlgs: ["ES256"] });
   const document = { issuer: ISSUER, jwks_uri: `${ISSUER}/keys` };
@@ -182,7 +182,7 @@ test("OIDC discovery: the provider's algorithms apply unless the auth method lis
   await provider(ISSUER, keys).refuses(discovery, await ours.sign(claims), /does not announce ES256/);
 });
 
-test("OIDC discovery: only Google may leave the scheme out of its issuer", async () => {
+test("OIDC discovery accepts an issuer without a URL scheme only from Google", async () => {
   const google = "https://accounts.google.com";
   const jwt = await ours.sign({ iss: "accounts.google.com" });
   for (const BoundIssuer of ["", google, "accounts.google.com"])

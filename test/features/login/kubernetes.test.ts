@@ -29,7 +29,7 @@ function cluster(status: object, annotations = {}): { world: World; seen: HttpPr
   return { world, seen };
 }
 
-test("a Kubernetes login reviews the token, and takes the name from the account's annotation", async () => {
+test("a Kubernetes login runs a TokenReview, and takes the name from the service account's annotation", async () => {
   const { world, seen } = cluster(ACCEPTED, { "consul.hashicorp.com/service-name": "store" });
   const { serviceaccount } = await world.authenticator.verify(method(), JWT);
   assert.deepEqual(serviceaccount, { namespace: "shop", name: "store", uid: "u1" });
@@ -85,7 +85,7 @@ test("Kubernetes login: only an authenticated service account logs in", async ()
   for (const [status, message] of cases) await cluster(status).world.refuses(method(), JWT, message);
 });
 
-test("a runtime that cannot use an auth method's CA certificate refuses the method and sends nothing", async () => {
+test("an auth method is refused without any request if the runtime cannot use its CA certificate", async () => {
   const world = new World();
   for (const each of [method(), { Type: "jwt", Config: { JWKSURL: "https://idp.test", JWKSCACert: tls.cert } }]) {
     await assert.rejects(world.authenticator.check(each), /cannot use the auth method's CA certificate/);

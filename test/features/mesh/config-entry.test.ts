@@ -137,12 +137,12 @@ const forms: readonly { name: string; given: unknown; kept: ConfigEntryInput }[]
 ];
 
 for (const { name, given, kept } of forms) {
-  test(`a config entry is decoded correctly in this case: ${name}`, () => {
+  test(`a config entry is decoded correctly (${name})`, () => {
     assert.deepEqual(plain(readConfigEntry(given)), kept);
   });
 }
 
-test("decoding a config entry: user-chosen keys have no special meaning", () => {
+test("config entry decoding treats keys such as __proto__ as ordinary keys", () => {
   const given = JSON.parse(
     '{"Kind":"proxy-defaults","Name":"global","Config":{"__proto__":{"x":1}},"Meta":{"constructor":"a"}}',
   ) as unknown;
@@ -155,7 +155,7 @@ test("decoding a config entry: user-chosen keys have no special meaning", () => 
 const badForms: readonly [string, unknown, string][] = [
   ["no kind", {}, "Payload does not contain a kind/Kind key at the top level"],
   ["a kind that is not a string", { Kind: 5 }, "Kind value in payload is not a string"],
-  ["no such kind", { Kind: "odd", Name: "x" }, "invalid config entry kind: odd"],
+  ["an unknown kind", { Kind: "odd", Name: "x" }, "invalid config entry kind: odd"],
   ["a kind of Consul Enterprise", { Kind: "sameness-group", Name: "x" }, "invalid config entry kind: sameness-group"],
   [
     "an unknown field",
@@ -218,7 +218,7 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     { Kind: "bound-api-gateway", Name: "g" },
     /only writable by controller/,
   ],
-  ["no wildcard for defaults", { Kind: "service-defaults", Name: "*" }, /not a wildcard/],
+  ["service defaults cannot have a wildcard name", { Kind: "service-defaults", Name: "*" }, /not a wildcard/],
   [
     "a meta value has a maximum length",
     { Kind: "service-defaults", Name: "w", Meta: { a: "x".repeat(513) } },
@@ -305,7 +305,7 @@ const rules: readonly [string, unknown, RegExp | true][] = [
     /more than once/,
   ],
   [
-    "no partial wildcard",
+    "a partial wildcard is refused",
     { Kind: "service-intentions", Name: "w*", Sources: [{ Name: "a", Action: "allow" }] },
     /partial values/,
   ],
@@ -485,7 +485,7 @@ const badValues: readonly (readonly [given: object, said: RegExp])[] = [
   [remoteKeys({ JWKSCluster: { DiscoveryType: "odd" } }), /DiscoveryType must be one of STRICT_DNS/],
 ];
 
-test("invalid values are refused for every kind of config entry, and the error names the field", () => {
+test("every config entry kind refuses invalid values with an error that names the field", () => {
   for (const [given, said] of badValues)
     assert.match(
       message(() => new Entries().set(given)),
@@ -494,7 +494,7 @@ test("invalid values are refused for every kind of config entry, and the error n
     );
 });
 
-test("config entries with unusual values that Consul accepts are stored", () => {
+test("unusual config entry values are accepted if Consul accepts them", () => {
   const odd = [
     upstream({ Protocol: "udp" }),
     override({ Protocol: "udp" }),
@@ -618,7 +618,7 @@ test("permissive mutual TLS must be allowed by the mesh entry", () => {
   for (const given of lax) entries.set(given);
 });
 
-test("a stored config entry that is now invalid can still be listed, read, replaced and deleted", () => {
+test("a stored config entry that fails current validation can still be read, replaced and deleted", () => {
   // Bypass validation, as the released version and cross-datacenter replication do.
   const entry = { ...subset("A b"), Kind: "service-resolver", Name: "w", ConnectTimeout: "-5s" };
   const [entries, others] = [new Entries(), new Entries()];
@@ -634,7 +634,7 @@ test("a stored config entry that is now invalid can still be listed, read, repla
   assert.equal(others.set(subset("a-b"), 5), true);
 });
 
-test("defaults are filled in for intention precedence and order, reference kinds, weights and methods", () => {
+test("config entries get defaults for intention precedence, reference kinds, weights and methods", () => {
   const entries = new Entries();
   entries.set(defaults({ Name: "web", Protocol: "http" }));
   entries.set({
@@ -674,7 +674,7 @@ test("defaults are filled in for intention precedence and order, reference kinds
   assert.equal(route.Rules[0]?.Services[0]?.Weight, 0);
 });
 
-test("http-route, api-gateway: the fields added in Consul 1.22 are accepted, even if they are empty", () => {
+test("http-route and api-gateway entries accept the fields added in Consul 1.22, even when empty", () => {
   const filters = { ExtProc: null, ExtAuthz: null };
   const route = readConfigEntry({
     Kind: "http-route",
@@ -706,7 +706,7 @@ test("writing a decoded config entry does not modify it", () => {
 
 // ------------------------------------------------------------------------------------------------ chains
 
-test("discovery chain: routing needs an HTTP-like protocol, whichever entry changes", () => {
+test("discovery chain: any config entry change that leaves a router without an HTTP-like protocol is refused", () => {
   const entries = new Entries();
   const router = { Kind: "service-router", Name: "web", Routes: [{ Destination: { Service: "api" } }] };
   assert.match(
@@ -766,7 +766,7 @@ test("discovery chain: cycles are refused", () => {
   entries.set({ Kind: "service-resolver", Name: "c", Redirect: { Service: "a", Datacenter: "dc2" } });
 });
 
-test("discovery chain: each splitter is visited once, however many paths lead to it", () => {
+test("discovery chain: each splitter is visited once, even if many paths reach it", () => {
   const entries = new Entries();
   entries.set({ Kind: "proxy-defaults", Name: "global", Config: { protocol: "http" } });
   for (let level = 0; level < 40; level++)
@@ -832,7 +832,7 @@ test("a config entry's dependency must exist, and cannot be deleted", () => {
   }
 });
 
-test("a service's protocol cannot change while a listener uses it, however the name is spelled", () => {
+test("a service's protocol cannot change while a listener uses the service, under any spelling of its name", () => {
   const entries = new Entries();
   entries.set(offering("http", "*"));
   entries.set(defaults({ Protocol: "http" }));
@@ -840,7 +840,7 @@ test("a service's protocol cannot change while a listener uses it, however the n
   for (const Name of ["w", "W"]) assert.throws(() => entries.set(defaults({ Name, Protocol: "grpc" })), /listener/);
 });
 
-test("a service behind a TCP listener may change its protocol to HTTP, but a router for it is refused", () => {
+test("a service behind a TCP listener may switch to HTTP but cannot have a router", () => {
   const entries = new Entries();
   entries.set(offering("tcp"));
   entries.set(defaults({ Protocol: "http" }));
@@ -859,7 +859,7 @@ test("a JWT provider cannot be deleted while intentions name it", () => {
   assert.equal(entries.remove("jwt-provider", "j"), true);
 });
 
-test("config entries that already conflict in the store can still be updated, replicated and deleted", () => {
+test("stored config entries that already conflict can still be updated, replicated and deleted", () => {
   const entries = new Entries();
   const lax = defaults({ MutualTLSMode: "permissive" });
   const all = [lax, offering("http"), byPath({ JWT }), { Kind: "terminating-gateway", Name: "g" }].map(readConfigEntry);
@@ -888,7 +888,7 @@ test("a cas write needs the config entry's index, and an identical write changes
   assert.equal(entries.remove("service-defaults", "web"), true);
 });
 
-test("a config entry's hash is an exact number, and changes only with its content", () => {
+test("a config entry's hash is an exact number that changes only with the entry's content", () => {
   const hashOf = (entry: object): unknown => {
     const entries = new Entries();
     for (let i = 0; i < 3; i++) entries.set({ Kind: "service-defaults", Name: `filler${i}` });

@@ -29,7 +29,7 @@ test("a config entry is written, read, listed and deleted as in Consul", async (
   assert.equal((await agent.fetch("DELETE", "/v1/config/service-defaults/web")).text, "{}");
 });
 
-test("cas allows a write or a delete only at the config entry's index", async () => {
+test("a cas write or delete succeeds only with the config entry's current index", async () => {
   assert.equal((await put(web, "?cas=0")).text, "true");
   assert.equal((await put({ ...web, Protocol: "grpc" }, "?cas=0")).text, "false");
   const modifyIndex = async (): Promise<number> =>
@@ -74,7 +74,7 @@ for (const [method, path, body, status, text] of refusals) {
   });
 }
 
-test("blocking queries work on a config entry, a missing entry and a kind", async () => {
+test("blocking queries work on a config entry, a missing entry and a list of entries", async () => {
   await put(web);
   const index = (await agent.fetch("GET", "/v1/config/service-defaults/web")).header("x-consul-index");
   const waiting = [
@@ -104,7 +104,7 @@ test("a filter narrows the list of service defaults", async () => {
   );
 });
 
-test("config_entries.bootstrap: the leader writes missing entries, and leaves existing ones alone", async () => {
+test("config_entries.bootstrap creates missing entries and does not overwrite existing entries", async () => {
   const settings = {
     config_entries: { bootstrap: [{ kind: "service-defaults", name: "web", protocol: "grpc" }, { kind: "mesh" }] },
   };
@@ -116,7 +116,7 @@ test("config_entries.bootstrap: the leader writes missing entries, and leaves ex
   assert.equal((await agent.fetch("GET", "/v1/config/mesh/mesh")).status, 200);
 });
 
-test("config_entries.bootstrap: a gateway may come before the protocol that it needs", async () => {
+test("config_entries.bootstrap may list a gateway before the service-defaults that it depends on", async () => {
   const listeners = [{ port: 1, protocol: "http", services: [{ name: "web" }] }];
   const bootstrap = [
     { kind: "ingress-gateway", name: "g", listeners },
@@ -138,7 +138,7 @@ test("a router is refused if its route leads to a missing subset or to another p
   assert.equal((await routeTo({ Service: "api", ServiceSubset: "v2" })).status, 200);
 });
 
-test("config_entries.bootstrap: a router may come before the resolver of its subset", async () => {
+test("config_entries.bootstrap may list a router before the resolver that defines its subset", async () => {
   const bootstrap = [
     { kind: "proxy-defaults", name: "global", config: { protocol: "http" } },
     { kind: "service-router", name: "web", routes: [{ destination: { service: "api", service_subset: "v2" } }] },
@@ -149,7 +149,7 @@ test("config_entries.bootstrap: a router may come before the resolver of its sub
   assert.equal((await agent.fetch("GET", "/v1/config/service-router/web")).status, 200);
 });
 
-test("config_entries.bootstrap: an invalid entry fails the start, and the error gives its position", async () => {
+test("an invalid config_entries.bootstrap entry fails startup, and the error gives its position", async () => {
   await assert.rejects(
     startTestAgent({ settings: { config_entries: { bootstrap: [{ kind: "mesh" }, { kind: "odd" }] } } }),
     /config_entries\.bootstrap\[1\]: invalid config entry kind: odd/,

@@ -40,7 +40,7 @@ async function allows({ fetch }: TestAgent, source: string, Target: string): Pro
 }
 
 agentTest(
-  "intentions: the highest precedence decides, and a peer's service is not a local one",
+  "the highest-precedence intention decides, and a peer's service does not match a local name",
   async (agent) => {
     const { fetch } = agent;
     for (const [source, destination, Action] of [
@@ -70,7 +70,7 @@ agentTest(
 );
 
 agentTest(
-  "an intentions entry keeps its sources in the written order, but the match route sorts them",
+  "an intentions entry keeps its sources in the written order, but the match route sorts by precedence",
   async (agent) => {
     const Sources = ["web", "api", "cron"].map((Name) => ({ Name, Action: "allow" }));
     await store(agent, { Kind: "service-intentions", Name: "db", Sources });
@@ -124,7 +124,7 @@ agentTest("intentions can be managed by ID, and bad requests are refused", async
   }
 });
 
-test("intentions: a client agent goes on authorizing connections while no server answers", async () => {
+test("a client agent keeps authorizing connections by intentions while all servers are down", async () => {
   const cluster = await Cluster.start(1, { seed: 4, config: { connect: testConfig({}).connect } });
   try {
     const client = await cluster.join("client");
@@ -160,7 +160,7 @@ test("intentions: concurrent writes to one destination are all kept", async () =
 });
 
 agentTest(
-  "intentions and chains need connect.enabled",
+  "intentions and discovery chains need connect.enabled",
   async ({ fetch }) => {
     for (const path of [PATH, "/v1/discovery-chain/web"])
       assert.match((await fetch("GET", path)).text, /Connect must be enabled/);
@@ -192,48 +192,51 @@ agentTest("intentions can be managed with the `intention` commands", async (agen
   }
 });
 
-agentTest("a discovery chain has routes, nested splits, redirects, default subsets and failover", async (agent) => {
-  const id = (name: string, datacenter = "dc1"): string => `${name}.default.default.${datacenter}`;
-  const path = "/v1/discovery-chain/web";
-  assert.equal((await agent.fetch("GET", path)).json().Chain.Default, true);
-  await store(
-    agent,
-    { Kind: "proxy-defaults", Config: { protocol: "http" } },
-    {
-      Kind: "service-resolver",
-      Name: "api",
-      DefaultSubset: "v1",
-      Subsets: { v1: {}, v2: {} },
-      Failover: { v2: { Datacenters: ["dc1", "dc2"] } },
-    },
-    { Kind: "service-resolver", Name: "old", Redirect: { Service: "api", Datacenter: "dc3" } },
-    { Kind: "service-splitter", Name: "api", Splits: [{ Weight: 75 }, { Weight: 25, ServiceSubset: "v2" }] },
-    { Kind: "service-splitter", Name: "web", Splits: [{ Weight: 50 }, { Weight: 50, Service: "api" }] },
-    {
-      Kind: "service-router",
-      Name: "web",
-      Routes: [{ Match: { HTTP: { PathExact: "/o" } }, Destination: { Service: "old" } }],
-    },
-  );
-  const { StartNode, Nodes, Targets } = (await agent.fetch("GET", path)).json().Chain;
-  const [route, fallback] = Nodes[StartNode].Routes;
-  assert.equal(route.NextNode, `resolver:${id("v1.api", "dc3")}`);
-  assert.deepEqual(
-    Nodes[fallback.NextNode].Splits.map(({ Weight, NextNode }: { Weight: number; NextNode: string }) => [
-      Weight,
-      Nodes[NextNode].Name,
-    ]),
-    [
-      [50, id("web")],
-      [37.5, id("v1.api")],
-      [12.5, id("v2.api")],
-    ],
-  );
-  assert.deepEqual(Nodes[`resolver:${id("v2.api")}`].Resolver.Failover.Targets, [id("v2.api", "dc2")]);
-  assert.deepEqual([Object.keys(Nodes).length, Object.keys(Targets).length], [6, 5]);
-  const { Chain } = (await agent.fetch("POST", `${path}?compile-dc=dc2`, { OverrideProtocol: "tcp" })).json();
-  assert.deepEqual([Chain.StartNode, Chain.CustomizationHash.length], [`resolver:${id("web", "dc2")}`, 8]);
-});
+agentTest(
+  "a compiled discovery chain includes routes, nested splits, redirects, default subsets and failover",
+  async (agent) => {
+    const id = (name: string, datacenter = "dc1"): string => `${name}.default.default.${datacenter}`;
+    const path = "/v1/discovery-chain/web";
+    assert.equal((await agent.fetch("GET", path)).json().Chain.Default, true);
+    await store(
+      agent,
+      { Kind: "proxy-defaults", Config: { protocol: "http" } },
+      {
+        Kind: "service-resolver",
+        Name: "api",
+        DefaultSubset: "v1",
+        Subsets: { v1: {}, v2: {} },
+        Failover: { v2: { Datacenters: ["dc1", "dc2"] } },
+      },
+      { Kind: "service-resolver", Name: "old", Redirect: { Service: "api", Datacenter: "dc3" } },
+      { Kind: "service-splitter", Name: "api", Splits: [{ Weight: 75 }, { Weight: 25, ServiceSubset: "v2" }] },
+      { Kind: "service-splitter", Name: "web", Splits: [{ Weight: 50 }, { Weight: 50, Service: "api" }] },
+      {
+        Kind: "service-router",
+        Name: "web",
+        Routes: [{ Match: { HTTP: { PathExact: "/o" } }, Destination: { Service: "old" } }],
+      },
+    );
+    const { StartNode, Nodes, Targets } = (await agent.fetch("GET", path)).json().Chain;
+    const [route, fallback] = Nodes[StartNode].Routes;
+    assert.equal(route.NextNode, `resolver:${id("v1.api", "dc3")}`);
+    assert.deepEqual(
+      Nodes[fallback.NextNode].Splits.map(({ Weight, NextNode }: { Weight: number; NextNode: string }) => [
+        Weight,
+        Nodes[NextNode].Name,
+      ]),
+      [
+        [50, id("web")],
+        [37.5, id("v1.api")],
+        [12.5, id("v2.api")],
+      ],
+    );
+    assert.deepEqual(Nodes[`resolver:${id("v2.api")}`].Resolver.Failover.Targets, [id("v2.api", "dc2")]);
+    assert.deepEqual([Object.keys(Nodes).length, Object.keys(Targets).length], [6, 5]);
+    const { Chain } = (await agent.fetch("POST", `${path}?compile-dc=dc2`, { OverrideProtocol: "tcp" })).json();
+    assert.deepEqual([Chain.StartNode, Chain.CustomizationHash.length], [`resolver:${id("web", "dc2")}`, 8]);
+  },
+);
 
 agentTest("exported services and .ingress DNS names reflect their config entries", async (agent) => {
   for (const Service of [{ Service: "db" }, { Service: "gw", Kind: "ingress-gateway", Port: 1 }])

@@ -16,7 +16,7 @@ async function start(t: TestContext, options: TestAgentOptions): Promise<TestAge
   return agent.fetch;
 }
 
-test("the web page is served under its content path, with a strict CSP and within 50 KiB", async (t) => {
+test("the web page is served under its content path, has a strict CSP and fits in 50 KiB", async (t) => {
   const fetch = await start(t, { settings: { ui_config: { content_path: "/ops/page" } } });
   for (const path of ["/", "/ops/page"]) {
     const location = (await fetch("GET", path)).header("location") ?? "";
@@ -40,7 +40,7 @@ test("the web page is served under its content path, with a strict CSP and withi
   assert.equal((await fetch("PUT", view)).status, 405);
 });
 
-test("web page: ui_config.dir serves its files, but no hidden files and nothing outside it", async (t) => {
+test("ui_config.dir serves its files, but not hidden files or paths outside the directory", async (t) => {
   const readFile = async (path: string) => (path.includes("absent") ? null : new TextEncoder().encode(path));
   const fetch = await start(t, { settings: { ui_config: { dir: "site" } }, platform: { readFile } });
   const script = await fetch("GET", "/ui/js/a%20b.js");
@@ -50,7 +50,7 @@ test("web page: ui_config.dir serves its files, but no hidden files and nothing 
     assert.equal((await fetch("GET", `/ui/${name}`)).text, "site/index.html", name);
 });
 
-test("web page: a refused write gets the reason", async (t) => {
+test("the web page's API reports which setting makes the page read-only", async (t) => {
   const cases = [
     [{}, /^$/],
     [{ ui_config: { read_only: true } }, /read_only/],
@@ -62,7 +62,7 @@ test("web page: a refused write gets the reason", async (t) => {
   }
 });
 
-test("proconsul ui: the login code works once, and only logged-in requests reach the agent", async () => {
+test("`proconsul ui` accepts its login code once, and forwards only logged-in requests to the agent", async () => {
   const fetch = async (url: string, init: RequestInit) =>
     new Response(`${url} ${new Headers(init.headers).get("x-consul-token")}`);
   const proxy = pageProxy({ address: "http://agent", token: "secret", fetch }, "code", "pass");
@@ -82,7 +82,7 @@ test("proconsul ui: the login code works once, and only logged-in requests reach
   );
 });
 
-test("web page: a watch with ?once ends after it has sent the current state, even one in several parts", async (t) => {
+test("a watch with ?once ends after sending the current state, even a multi-part state", async (t) => {
   const fetch = await start(t, {});
   for (const name of "abc") await fetch("PUT", `/v1/kv/big/${name}`, "x".repeat(300_000));
   await fetch("PUT", "/v1/catalog/register", { Node: "a/b", Address: "192.0.2.1", Service: { Service: "web" } });

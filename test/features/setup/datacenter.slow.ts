@@ -45,7 +45,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
   );
   await s1.until("all three servers vote", isVoters(s1, token, 3));
 
-  await t.test("a service of one client agent is in the DNS of every agent", async () => {
+  await t.test("a service registered on one client agent resolves in every agent's DNS", async () => {
     assert.equal(
       (await c1.api("PUT", "agent/service/register", token, { Name: "web", Address: "10.1.2.3" })).status,
       200,
@@ -76,7 +76,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
     }
   });
 
-  await t.test("doctor finds only the missing backup", async () => {
+  await t.test("`doctor` reports only the missing backup on a newly set up datacenter", async () => {
     const env = { CONSUL_HTTP_TOKEN: token };
     await s1.until("one server may fail", async () => {
       return (await s1.api("GET", "operator/autopilot/health", token)).json?.FailureTolerance === 1;
@@ -89,7 +89,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
     }
   });
 
-  await t.test("secret files have mode 0600, and only servers have the authority's key", () => {
+  await t.test("secret files have mode 0600, and only servers have the CA key", () => {
     for (const { name, dataDir } of all) {
       const files = readdirSync(dataDir).filter((file) => /^(?:init|agent-|management|may)/.test(file));
       const own =
@@ -102,7 +102,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
   });
 
   await t.test(
-    "HTTPS needs only the CA file and a token, and the agents' ports refuse a caller without a certificate",
+    "HTTPS needs only the CA file and a token, but agent-to-agent ports require a client certificate",
     async () => {
       const ca = ["--cacert", join(s1.configDir, "tls/agent-ca.pem")];
       for (const { ports } of all) {
@@ -117,7 +117,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
     },
   );
 
-  await t.test("the list of invitations names who used them, and shows no secret", async () => {
+  await t.test("the invitation list shows who used each invitation, but no secrets", async () => {
     const { out } = await c2.run(["invite", "list"], { env: { CONSUL_HTTP_TOKEN: token } });
     assert.match(out, /server +2 of 2 .* s2, s3\n.*client agent +3 of 3 .* c1, c2, c3\n$/);
     assert.doesNotMatch((await c2.api("GET", "operator/invitations", token)).text, /pci1_|Hash/);
@@ -126,7 +126,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
   });
 
   await t.test(
-    "exactly three of twenty machines join by a three-use invitation, even while the leader is killed",
+    "a three-use invitation admits exactly three of twenty machines, even if the leader is killed",
     async () => {
       const invitation = await s1.invite(token, "-uses=3");
       const racers = await Promise.all(Array.from({ length: 20 }, (_, at) => Machine.create(t, `r${at}`, "bun")));
@@ -154,7 +154,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
   );
 });
 
-test("init refuses bad input, changes no file and does not use up the invitation", async (t) => {
+test("`init` refuses bad input without changing files or consuming the invitation", async (t) => {
   const s1 = await founder(t, "deno");
   const { token } = s1;
   const machine = await Machine.create(t, "c1");
@@ -206,7 +206,7 @@ test("init refuses bad input, changes no file and does not use up the invitation
   await refuses(s1.run(["agent", `-config-dir=${s1.configDir}`]), /has no init-settings\.json.*init -join/);
 });
 
-test("a container joins by PROCONSUL_INVITATION, and restarts without it", async (t) => {
+test("a container joins with PROCONSUL_INVITATION, and restarts without the variable", async (t) => {
   const s1 = await founder(t, "bun");
   const container = await Machine.create(t, "box", "bun");
   container.start(container.flags, { PROCONSUL_INVITATION: await s1.invite(s1.token) });
@@ -216,7 +216,7 @@ test("a container joins by PROCONSUL_INVITATION, and restarts without it", async
   await container.untilNodes(s1.token, ["box", "s1"]);
 });
 
-test("a second datacenter joins by an invitation, replicates tokens, and invites its own agents", async (t) => {
+test("a second datacenter that joins by invitation replicates tokens and can invite its own agents", async (t) => {
   const s1 = await founder(t);
   const { token } = s1;
   const [far, client] = [await Machine.create(t, "s1", "bun"), await Machine.create(t, "c1")];
@@ -232,7 +232,7 @@ test("a second datacenter joins by an invitation, replicates tokens, and invites
   await client.untilNodes(token, ["c1", "s1"]);
 });
 
-test("after 400 days without running, a datacenter starts again unaided", async (t) => {
+test("a datacenter restarts without manual steps after 400 days offline", async (t) => {
   // TLS uses the real clock, so the datacenter is set up in the past.
   const [s1, c1, c2] = [await Machine.create(t, "s1"), await Machine.create(t, "c1"), await Machine.create(t, "c2")];
   s1.aheadMs = -400 * DAY_MS;

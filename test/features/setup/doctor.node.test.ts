@@ -79,7 +79,7 @@ async function factsOf(t: TestContext, agent: Partial<AgentFacts>, rest: Partial
   return { agent: { ...own, ...agent }, group: unknown, members: unknown, backup: unknown, ...rest };
 }
 
-test("doctor: exposed ports are reported first, and the config that init writes exposes none", async (t) => {
+test("`doctor` reports exposed ports first, and finds none in the config that `init` writes", async (t) => {
   const flags = ["-dev", "-client=0.0.0.0", "-bind=10.0.0.1"];
   const { running } = await single(t, { flags });
   const report = await examine(running);
@@ -98,7 +98,7 @@ test("doctor: exposed ports are reported first, and the config that init writes 
   assert.deepEqual(exposureOf((built as { config: AgentConfig }).config, true), { API: [], Agents: [] });
 });
 
-test("doctor: the printed commands fix a token that is missing, deleted or lacks rights", async (t) => {
+test("`doctor` prints commands that fix a missing, deleted or underprivileged token", async (t) => {
   const { running, fetch } = await single(t, { settings: ACLS });
   const mend = async (check: string, problem: RegExp) => {
     const [create = "", set = ""] = finding(await examine(running), check, problem).Commands;
@@ -119,7 +119,7 @@ test("doctor: the printed commands fix a token that is missing, deleted or lacks
   }
 });
 
-test('doctor: a token without rights gets "could not check" for every check', async (t) => {
+test('`doctor` reports "could not check" for every check if the token has no permissions', async (t) => {
   const { running } = await single(t, { settings: ACLS });
   const { code, out } = await cli(running, "doctor", "");
   assert.equal(code, 1);
@@ -129,7 +129,7 @@ test('doctor: a token without rights gets "could not check" for every check', as
   );
 });
 
-test("doctor: a certificate that expires soon is reported, unless it renews itself in time", async (t) => {
+test("`doctor` reports a certificate that expires soon, unless it will be renewed automatically", async (t) => {
   let held: CertificateExpiry[] = [];
   const tls = { expiries: () => held } as unknown as AgentTls;
   const { running } = await single(t, { platform: { tls } });
@@ -151,7 +151,7 @@ test("doctor: a certificate that expires soon is reported, unless it renews itse
   finding(await managed(9), "certificates", /not been renewed/);
 });
 
-test("doctor: a low limit on open files, a full disk and a full heap are reported, the critical one first", async (t) => {
+test("`doctor` reports a low open-file limit, a full disk and a full heap, most severe first", async (t) => {
   const host = new Machine();
   const { running } = await single(t, { platform: { host }, config: { dataDir: "/var/my data" } });
   host.files = 1024;
@@ -170,7 +170,7 @@ test("doctor: a low limit on open files, a full disk and a full heap are reporte
   for (const check of ["open-files", "heap", "disk"]) passes(await examine(running), check);
 });
 
-test("doctor: a backup that is unproven or failing is found", async (t) => {
+test("`doctor` reports an unverified or failing backup", async (t) => {
   const storage = new MemoryObjects();
   const agent = await single(t, {
     config: { backup: { ...BACKUP, verifies: false } },
@@ -199,7 +199,7 @@ test("doctor: a backup that is unproven or failing is found", async (t) => {
   passes(await examine(running), "backup");
 });
 
-test("doctor: two servers get warnings about failure tolerance and an even count, until a third joins", async (t) => {
+test("`doctor` warns about failure tolerance and an even server count until a third server joins", async (t) => {
   const { cluster, report } = await several(t, 2);
   const before = await report();
   assert.match(finding(before, "failure-tolerance", /only 2/).Commands.join(), /-server .*-retry-join=10\.0\.0\.\d$/);
@@ -210,7 +210,7 @@ test("doctor: two servers get warnings about failure tolerance and an even count
   assert.deepEqual([checksOf(after.Findings), after.Unchecked], [["backup"], []]);
 });
 
-test("doctor: three servers with a backup pass every check, until a server is down or the leader is lost", async (t) => {
+test("`doctor` passes three servers with a backup, and reports a failed server or a lost leader", async (t) => {
   const storage = new MemoryObjects();
   const options = { config: { backup: BACKUP }, archiveOf: () => storage.place(() => START_MS) };
   const { cluster, leader, report } = await several(t, 3, options);
@@ -233,7 +233,7 @@ test("doctor: three servers with a backup pass every check, until a server is do
   assert.deepEqual([...new Set(checksOf(alone.Unchecked))], ["failure-tolerance", "backup", "clocks", "server-count"]);
 });
 
-test("doctor: a wrong clock is found from a client agent too, even if it makes a server refuse calls", async (t) => {
+test("`doctor` detects a wrong clock from a client agent, even if a server refuses calls as a result", async (t) => {
   const skews = new Map<string, number>();
   const { cluster, leader, report } = await several(t, 3, {
     config: { encrypt: KEY_A },
@@ -251,7 +251,7 @@ test("doctor: a wrong clock is found from a client agent too, even if it makes a
   passes(await report(), "clocks");
 });
 
-test("doctor: a slow reply is not taken for a wrong clock", async (t) => {
+test("`doctor` does not mistake a slow reply for a wrong clock", async (t) => {
   const clock = { OffsetMs: 0, RoundTripMs: 0, Error: "" };
   const Clocks = [
     { ...clock, Node: "a" },
@@ -260,7 +260,7 @@ test("doctor: a slow reply is not taken for a wrong clock", async (t) => {
   assert.ok(checksOf(judge(await factsOf(t, { Clocks })).Unchecked).includes("clocks"));
 });
 
-test("doctor: the checks of the server count allow for a witness, for servers set up by init, and for a Worker", async (t) => {
+test("`doctor` adapts its server count checks to a witness, an `init` setup and a Worker", async (t) => {
   const voters = (...names: string[]) => names.map((Name) => ({ Name, Address: "", Voter: true, Healthy: true }));
   const witnessed = { FailureTolerance: 1, Servers: voters("a", "b", "witness") };
   passes(judge(await factsOf(t, {}, { group: witnessed })), "server-count");
@@ -275,7 +275,7 @@ test("doctor: the checks of the server count allow for a witness, for servers se
   assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "clocks"]);
 });
 
-test("doctor: mixed versions among live members are reported, even by an agent that lacks the doctor route", async () => {
+test("`doctor` reports mixed versions among live members, even if the agent lacks the doctor route", async () => {
   const ask = async (...members: [build: string, status: number][]) => {
     const listed = members.map(([build, Status], at) => ({ Name: `n${at}`, Status, Tags: { build } }));
     const { code, out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
@@ -288,7 +288,7 @@ test("doctor: mixed versions among live members are reported, even by an agent t
   assert.match(report.Unchecked[0]!.Reason, /Consul, or an older version/);
 });
 
-test("doctor: the exit code is 1 for a missing or silent agent, another program on the port, or wrong flags", async () => {
+test("`doctor` exits with 1 if it cannot reach a working agent or the flags are invalid", async () => {
   const refused = await run("doctor", () => Promise.reject(new TypeError("ECONNREFUSED")));
   assert.match(`${refused.code} ${refused.out}${refused.err}`, /^1 Error asking the agent: .*connection refused/);
   const io = new FakeIo(["doctor"], never);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Machine } from "./machines.ts";
 
-test("setup: under a strict umask, the agent's user can reach the settings, and secrets stay private", async (t) => {
+test("under a strict umask, setup keeps the config readable by the agent's user and the secrets private", async (t) => {
   const machine = await Machine.create(t, "s1", "bun");
   chmodSync(machine.dir, 0o710);
   const [configDir, dataDir] = [join(machine.dir, "etc/proconsul"), join(machine.dir, "var/lib/data")];

@@ -31,20 +31,20 @@ const useBy = (machine: number, token = machine, more = {}) =>
     ...more,
   }) as const;
 
-test("an invitation is one plain word, and survives line breaks from copying", () => {
+test("an invitation is a single word that still parses after copying adds line breaks", () => {
   const word = formatInvitation(SAID);
   assert.match(word, /^pci1_[\w-]+$/);
   assert.deepEqual(parseInvitation(` ${word.slice(0, 50)}\r\n${word.slice(50)}\n`), SAID);
 });
 
-test("an invitation that is cut anywhere is refused, and the message does not show it", () => {
+test("a truncated invitation is refused, and the error does not echo the invitation", () => {
   const word = formatInvitation(SAID);
   for (let length = 0; length < word.length; length++)
     assert.throws(() => parseInvitation(word.slice(0, length)), /^\w+: (?:This is not an|The) invitation(?:,| is inc)/);
   assert.throws(() => parseInvitation(word.replace("pci1", "pci2")), /newer version/);
 });
 
-test("a machine that repeats its join call uses the invitation only once, and gets the same tokens", () => {
+test("a repeated join call consumes the invitation only once, and returns the same tokens", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const [log, next] = [invited({ Uses: 3 }), random(seed)];
     const given = new Map();
@@ -62,7 +62,7 @@ test("a machine that repeats its join call uses the invitation only once, and ge
   }
 });
 
-test("a join with a wrong secret, an expired invitation or a taken name does not count as a use", () => {
+test("a join with a wrong secret, expired invitation or duplicate name does not consume the invitation", () => {
   const log = invited({ Uses: 2 });
   log.value(register("taken"));
   assert.match(log.refusal(useBy(1, 1, { secretHash: "other" })), /unknown/);
@@ -82,7 +82,7 @@ test("two invitations cannot both create the same datacenter", () => {
   assert.deepEqual(log.value(useBy(1, 3)), tokens);
 });
 
-test("at most 256 invitations are kept, and expired ones make room", () => {
+test("at most 256 invitations are stored, and expired invitations are evicted first", () => {
   const log = invited();
   const create = (number: number, CreateTime: number) =>
     ({

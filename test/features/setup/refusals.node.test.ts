@@ -22,54 +22,60 @@ test("setup: the first server and joining machines refuse invalid invitations", 
   const invitation = await s1.invite(token);
   const foreign = formatInvitation({ ...parseInvitation(invitation), authorityHash: new Uint8Array(32) });
 
-  await t.test("an agent that cannot join by PROCONSUL_INVITATION stops, and leaves it unused", async (t) => {
-    const box = await Machine.create(t, "box", "bun");
-    const inMemory = box.flags.filter((flag) => !flag.startsWith("-data-dir"));
-    await refuses(box, ["-dev", ...inMemory], invitation, /development agent cannot join.*-data-dir instead of -dev/);
-    await refuses(box, ["-dev", ...box.flags], invitation, /development agent cannot join/);
-    await refuses(box, inMemory, invitation, /To join by PROCONSUL_INVITATION, add -data-dir/);
-    await refuses(box, box.flags, "", /PROCONSUL_INVITATION is empty/);
-    await refuses(box, box.flags, "secret", /PROCONSUL_INVITATION: This is not an invitation/);
-    await refuses(box, [...box.flags, "-server", "-bootstrap-expect=1"], invitation, /could start a second group/);
-    const env = { PROCONSUL_INVITATION: invitation };
-    const founded = await box.run(["init", `-config-dir=${box.configDir}`, ...box.flags], { env });
-    assert.match(`${founded.code} ${founded.err}`, /^1 PROCONSUL_INVITATION is set, but without -join/);
-    assert.deepEqual(readdirSync(box.dir), []);
+  await t.test(
+    "an agent that cannot join with PROCONSUL_INVITATION exits without consuming the invitation",
+    async (t) => {
+      const box = await Machine.create(t, "box", "bun");
+      const inMemory = box.flags.filter((flag) => !flag.startsWith("-data-dir"));
+      await refuses(box, ["-dev", ...inMemory], invitation, /development agent cannot join.*-data-dir instead of -dev/);
+      await refuses(box, ["-dev", ...box.flags], invitation, /development agent cannot join/);
+      await refuses(box, inMemory, invitation, /To join by PROCONSUL_INVITATION, add -data-dir/);
+      await refuses(box, box.flags, "", /PROCONSUL_INVITATION is empty/);
+      await refuses(box, box.flags, "secret", /PROCONSUL_INVITATION: This is not an invitation/);
+      await refuses(box, [...box.flags, "-server", "-bootstrap-expect=1"], invitation, /could start a second group/);
+      const env = { PROCONSUL_INVITATION: invitation };
+      const founded = await box.run(["init", `-config-dir=${box.configDir}`, ...box.flags], { env });
+      assert.match(`${founded.code} ${founded.err}`, /^1 PROCONSUL_INVITATION is set, but without -join/);
+      assert.deepEqual(readdirSync(box.dir), []);
 
-    box.start(box.flags, env);
-    await box.untilNodes(token, ["box", "s1"]);
-    await box.kill();
-    await refuses(box, box.flags, foreign, /is for another datacenter.*empty data directory/);
-    // A container that restarts still has the variable.
-    box.start(box.flags, env);
-    await box.until("it denies", async () => (await box.api("GET", "agent/self", "")).status === 403);
-    assert.match(box.log, /^==> This agent has already joined, so it does not use PROCONSUL_INVITATION/);
-  });
+      box.start(box.flags, env);
+      await box.untilNodes(token, ["box", "s1"]);
+      await box.kill();
+      await refuses(box, box.flags, foreign, /is for another datacenter.*empty data directory/);
+      // A container that restarts still has the variable.
+      box.start(box.flags, env);
+      await box.until("it denies", async () => (await box.api("GET", "agent/self", "")).status === 403);
+      assert.match(box.log, /^==> This agent has already joined, so it does not use PROCONSUL_INVITATION/);
+    },
+  );
 
-  await t.test("a data directory that init made is refused without init.hcl, also in startAgent", async (t) => {
-    const machine = await Machine.create(t, "c1", "bun");
-    const { dataDir, configDir } = machine;
-    const own = await s1.invite(token);
-    const embedded = async (given: string | null, flags: string[] = []): Promise<void> => {
-      if (given !== null) process.env.PROCONSUL_INVITATION = given;
-      const options = { dataDir, cluster: flags.length > 0, flags };
-      await (await startAgent(options).finally(() => delete process.env.PROCONSUL_INVITATION)).close();
-    };
-    await assert.rejects(embedded(own), /startAgent does not join.*init -join/);
-    assert.ok(!existsSync(join(dataDir, "raft")));
+  await t.test(
+    "the agent and startAgent refuse a data directory created by `init` if init.hcl is not loaded",
+    async (t) => {
+      const machine = await Machine.create(t, "c1", "bun");
+      const { dataDir, configDir } = machine;
+      const own = await s1.invite(token);
+      const embedded = async (given: string | null, flags: string[] = []): Promise<void> => {
+        if (given !== null) process.env.PROCONSUL_INVITATION = given;
+        const options = { dataDir, cluster: flags.length > 0, flags };
+        await (await startAgent(options).finally(() => delete process.env.PROCONSUL_INVITATION)).close();
+      };
+      await assert.rejects(embedded(own), /startAgent does not join.*init -join/);
+      assert.ok(!existsSync(join(dataDir, "raft")));
 
-    assert.equal((await machine.init(own)).code, 0);
-    const lacksFile = /would be unprotected without its init\.hcl.*-config-dir/;
-    for (const given of [null, own]) await refuses(machine, machine.flags, given, lacksFile);
-    await assert.rejects(embedded(null), lacksFile);
-    const flags = [`-config-dir=${configDir}`];
-    await refuses(machine, [...flags, "-server", "-bootstrap"], null, /could start a second group/);
-    await refuses(machine, flags, foreign, /is for another datacenter/);
-    await assert.rejects(embedded(foreign, flags), /is for another datacenter/);
-    await embedded(own, flags);
-  });
+      assert.equal((await machine.init(own)).code, 0);
+      const lacksFile = /would be unprotected without its init\.hcl.*-config-dir/;
+      for (const given of [null, own]) await refuses(machine, machine.flags, given, lacksFile);
+      await assert.rejects(embedded(null), lacksFile);
+      const flags = [`-config-dir=${configDir}`];
+      await refuses(machine, [...flags, "-server", "-bootstrap"], null, /could start a second group/);
+      await refuses(machine, flags, foreign, /is for another datacenter/);
+      await assert.rejects(embedded(foreign, flags), /is for another datacenter/);
+      await embedded(own, flags);
+    },
+  );
 
-  await t.test("-read-replica needs an invitation for a server", async (t) => {
+  await t.test("`init -read-replica` needs a server invitation", async (t) => {
     const [client, replica] = [await Machine.create(t, "c2", "bun"), await Machine.create(t, "r1", "bun")];
     assert.match((await client.init(undefined, "-read-replica")).err, /-read-replica needs -join/);
     const joined = await client.init(await s1.invite(token), "-read-replica");
@@ -116,7 +122,7 @@ async function fill(create: (terms: object) => Promise<{ status: number; text: s
   }
 }
 
-test("setup: a datacenter that init has not made refuses an invitation with 409", async (t) => {
+test("a datacenter that was not set up by `init` refuses to create an invitation with 409", async (t) => {
   const agent = await startTestAgent();
   t.after(() => agent.stop());
   const { status, text } = await agent.fetch("PUT", "/v1/operator/invitation", {});

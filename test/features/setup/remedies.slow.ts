@@ -78,7 +78,7 @@ async function apply(machine: Machine, command: string): Promise<void> {
 const listens = (machine: Machine): Promise<void> =>
   machine.until("it leads", async () => (await machine.api("GET", "status/leader", "")).json);
 
-test("doctor's remedies: renewal, backup, too few servers, a wrong clock and a server that is down", async (t) => {
+test("`doctor` suggests working fixes for renewal, backup, server count, clock and failed-server problems", async (t) => {
   const [s1, s2, s3] = await Promise.all(["s1", "s2", "s3"].map((name) => Machine.create(t, name, "bun")));
   // The agent signs its certificate 21 days ago, and first looks at it again half a minute after its start.
   s1.aheadMs = -21 * DAY_MS;
@@ -123,7 +123,7 @@ test("doctor's remedies: renewal, backup, too few servers, a wrong clock and a s
   await doctor.passes("failure-tolerance");
 });
 
-test("doctor's remedies: open files, the heap, a short certificate and a short authority", async (t) => {
+test("`doctor` suggests working fixes for the open-file limit, the heap and expiring certificates", async (t) => {
   const machine = await Machine.create(t, "n1");
   const doctor = doctorAt(machine);
   const at = (name: string): string => join(machine.dir, name);
@@ -176,7 +176,7 @@ test("doctor's remedies: open files, the heap, a short certificate and a short a
   await doctor.passes("certificates");
 });
 
-test("doctor's remedies: an agent of an older release", async (t) => {
+test("`doctor` suggests a working fix for an agent on an older release", async (t) => {
   const server = await Machine.create(t, "s1", "bun");
   const doctor = doctorAt(server);
   server.start([...server.flags, ...ALONE]);
@@ -198,35 +198,39 @@ test("doctor's remedies: an agent of an older release", async (t) => {
   assert.equal(members.find(({ Name }) => Name === "c1").Status, 1);
 });
 
-test("doctor's remedies: a full disk and open ports", { skip: !canUnshare && "it needs namespaces" }, async (t) => {
-  const machine = await Machine.create(t, "n1", "bun");
-  const doctor = doctorAt(machine);
-  // This process holds a network with only loopback, and mounts that nobody else sees, until its input ends.
-  const holder = spawn("unshare", [...UNSHARE, "sh", "-c", "echo; exec cat"]);
-  t.after(() => holder.stdin.end());
-  await once(holder.stdout, "data");
-  machine.wrapper = ["nsenter", `--target=${holder.pid}`, "-U", "-m", "-n", "--preserve-credentials", "env", "-C"];
-  machine.wrapper.push(machine.dir);
-  await type(machine, "ip link set lo up; mkdir disk; mount -t tmpfs -o size=64m,nr_inodes=1000 none disk");
-  const everywhere = ["-bind=0.0.0.0", "-advertise=127.0.0.1"];
-  machine.start([...machine.flags, ...ALONE, ...everywhere, `-data-dir=${machine.dir}/disk/my data`]);
+test(
+  "`doctor` suggests working fixes for a full disk and exposed ports",
+  { skip: !canUnshare && "it needs namespaces" },
+  async (t) => {
+    const machine = await Machine.create(t, "n1", "bun");
+    const doctor = doctorAt(machine);
+    // This process holds a network with only loopback, and mounts that nobody else sees, until its input ends.
+    const holder = spawn("unshare", [...UNSHARE, "sh", "-c", "echo; exec cat"]);
+    t.after(() => holder.stdin.end());
+    await once(holder.stdout, "data");
+    machine.wrapper = ["nsenter", `--target=${holder.pid}`, "-U", "-m", "-n", "--preserve-credentials", "env", "-C"];
+    machine.wrapper.push(machine.dir);
+    await type(machine, "ip link set lo up; mkdir disk; mount -t tmpfs -o size=64m,nr_inodes=1000 none disk");
+    const everywhere = ["-bind=0.0.0.0", "-advertise=127.0.0.1"];
+    machine.start([...machine.flags, ...ALONE, ...everywhere, `-data-dir=${machine.dir}/disk/my data`]);
 
-  const [init] = (await doctor.finds(/CRITICAL ports: .*act as a server/)).commands;
-  for (const [fill, problem] of [
-    ["head -c $(($(df -B1 --output=avail . | tail -n 1) - 4000000)) /dev/zero > big", /disk: .* 9\d% of its space/],
-    ["touch $(seq 920)", /disk: .* 9\d% of its inodes/],
-  ] as const) {
-    await type(machine, `mkdir disk/logs; cd disk/logs; ${fill}`);
-    const listed = await type(machine, (await doctor.finds(problem)).commands[0]);
-    // The last line is the whole disk.
-    const largest = listed.trimEnd().split("\n").at(-2)!.split("\t")[1];
-    assert.match(largest, /\/disk\/logs$/);
-    await type(machine, `rm -r ${forShell(largest)}`);
-    await doctor.passes("disk");
-  }
+    const [init] = (await doctor.finds(/CRITICAL ports: .*act as a server/)).commands;
+    for (const [fill, problem] of [
+      ["head -c $(($(df -B1 --output=avail . | tail -n 1) - 4000000)) /dev/zero > big", /disk: .* 9\d% of its space/],
+      ["touch $(seq 920)", /disk: .* 9\d% of its inodes/],
+    ] as const) {
+      await type(machine, `mkdir disk/logs; cd disk/logs; ${fill}`);
+      const listed = await type(machine, (await doctor.finds(problem)).commands[0]);
+      // The last line is the whole disk.
+      const largest = listed.trimEnd().split("\n").at(-2)!.split("\t")[1];
+      assert.match(largest, /\/disk\/logs$/);
+      await type(machine, `rm -r ${forShell(largest)}`);
+      await doctor.passes("disk");
+    }
 
-  await machine.kill();
-  await type(machine, [init, `-config-dir=${machine.configDir}`, ...machine.flags, ...everywhere].join(" "));
-  machine.start();
-  await doctorAt(machine, machine.token).passes("ports");
-});
+    await machine.kill();
+    await type(machine, [init, `-config-dir=${machine.configDir}`, ...machine.flags, ...everywhere].join(" "));
+    machine.start();
+    await doctorAt(machine, machine.token).passes("ports");
+  },
+);

@@ -19,7 +19,7 @@ async function daysLeft({ configDir, ports }: Machine, port: string): Promise<nu
   return days;
 }
 
-test("running agents on Node, Bun and Deno renew their certificates after half their life", async (t) => {
+test("running agents on Node, Bun and Deno renew their certificates halfway to expiry", async (t) => {
   const all: Machine[] = [];
   for (const role of ["s", "c"])
     for (const runtime of ["node", "bun", "deno"] as const)

@@ -68,7 +68,7 @@ async function client(t: TestContext, authority: string, platform: TestAgentOpti
 const daysLeft = async (chain: string, nowMs: number): Promise<number> =>
   Math.round(((await loadPki()).readCertificate(chain).notAfterMs - nowMs) / DAY_MS);
 
-test("setup: an expired client agent finds a server by retry_join, when those that it knew are gone", async (t) => {
+test("a client agent with an expired certificate finds a server through retry_join if its known servers are gone", async (t) => {
   const [authority, startMs] = [await newAuthority(host), NOW_MS + 40 * DAY_MS];
   const peers = peersOf({ "10.0.0.9:8300": await server(t, authority, {}, { startMs }) });
   const lost = await client(t, authority, { peers, wall: () => startMs }, []);
@@ -95,7 +95,7 @@ test("setup: an expired client agent renews at a server that joined after its la
   assert.equal(await daysLeft(presented[0], startMs), 30);
 });
 
-test("setup: a client agent asks the next server if one signs a certificate that is not valid yet", async (t) => {
+test("a client agent tries the next server if it receives a certificate that is not yet valid", async (t) => {
   const [authority, startMs] = [await newAuthority(host), NOW_MS + 40 * DAY_MS];
   const peers = peersOf({
     "10.0.0.1:8300": await server(t, authority, {}, { startMs: startMs + 2 * DAY_MS }),
@@ -105,7 +105,7 @@ test("setup: a client agent asks the next server if one signs a certificate that
   assert.equal(await daysLeft(presented[0], startMs), 30);
 });
 
-test("setup: a client agent that started with a wrong clock uses its certificate once the clock is set", async (t) => {
+test("a client agent that started with a wrong clock uses its certificate once the clock is corrected", async (t) => {
   let wallMs = NOW_MS - 400 * DAY_MS;
   const { presented, advance } = await client(t, await newAuthority(host), { wall: () => wallMs }, []);
   assert.equal(presented.length, 0);
@@ -114,7 +114,7 @@ test("setup: a client agent that started with a wrong clock uses its certificate
   assert.equal(await daysLeft(presented[0], wallMs), 29);
 });
 
-test("setup: a certificate is not renewed for a token that is accepted only because of down_policy", async (t) => {
+test("a server refuses certificate renewal for a token accepted only through down_policy", async (t) => {
   const settings = { datacenter: "dc2", primary_datacenter: "dc1" };
   const cutOff = await server(t, await newAuthority(host), { down_policy: "allow", tokens: {} }, { settings });
   const token = "99999999-2222-3333-4444-555555555555";

@@ -28,7 +28,7 @@ const kinds: KeyKind[] = [
   { type: "rsa", bits: 2048 },
 ];
 for (const kind of kinds)
-  test(`${kind.type} ${kind.bits}: a signing request becomes a certificate`, async () => {
+  test(`the CA issues a certificate from a signing request with a ${kind.type} ${kind.bits} key`, async () => {
     const key = await pki.generateKey(kind);
     assert.ok(key.startsWith(`-----BEGIN ${kind.type.toUpperCase()} PRIVATE KEY-----\n`));
     const pkcs8 = createPrivateKey(key).export({ type: "pkcs8", format: "pem" }) as string;
@@ -64,7 +64,7 @@ test("a cross-signed CA keeps its identity, and its leaf certificates chain to t
   assert.ok(!new X509Certificate(leaf).verify(new X509Certificate(namesake.certificate.pem).publicKey));
 });
 
-test("every name in a signing request is reported (CVE-2022-40716)", async () => {
+test("CVE-2022-40716: the signing request parser returns every name in the request", async () => {
   // Made by `openssl req`.
   const request = await pki.readRequest(`-----BEGIN CERTIFICATE REQUEST-----
 MIIBMTCB2QIBADAYMQowCAYDVQQDDAFhMQowCAYDVQQDDAFiMFkwEwYHKoZIzj0C
@@ -105,7 +105,7 @@ test("DER integers are encoded as minimal and positive", () => {
   );
 });
 
-test("the certificate code refuses unusable input with the reason", async () => {
+test("the PKI functions refuse unusable keys and certificates with the reason", async () => {
   const key = await pki.generateKey();
   const authority = await authorityOf(key);
   const { pem, publicKey } = authority.certificate;

@@ -19,7 +19,7 @@ import { answersOf, APP_TOKEN, differences } from "./sample.ts";
 const withFile = (io: FakeIo) => void io.files.set("c.snap", recordedFile);
 const LeftOut = [{ What: "Connect CA records", Count: 3, Names: [] }];
 
-test("a restored Consul snapshot gives Consul's answers, and can be saved for Consul again", async (t) => {
+test("a restored Consul snapshot gives the same answers as Consul, and can be exported back", async (t) => {
   const { agent, ask, send } = await agentAtRecording();
   t.after(() => agent.stop());
   assert.equal((await send("PUT", "/v1/snapshot", recordedFile, "")).status, 403);
@@ -45,7 +45,7 @@ test("a restored Consul snapshot gives Consul's answers, and can be saved for Co
   assert.match((await run("migrate check", ours)).err, /not written by Consul/);
 });
 
-test("a damaged Consul snapshot changes nothing", async (t) => {
+test("restoring a damaged Consul snapshot changes nothing", async (t) => {
   const { agent, send } = await agentAtRecording();
   t.after(() => agent.stop());
   await send("PUT", "/v1/kv/mine", "1");
@@ -67,13 +67,13 @@ test("a damaged Consul snapshot changes nothing", async (t) => {
   }
 });
 
-test("randomly damaged Consul snapshots are refused or are usable", async () => {
+test("a randomly damaged Consul snapshot is either refused or restores to a usable state", async () => {
   const { findings, refused } = await snapshotTrial(1, 300);
   assert.deepEqual(findings, []);
   assert.ok(refused > 50 && refused < 250, `${refused} were refused`);
 });
 
-test("the snapshot commands take Consul's files", async () => {
+test("the snapshot commands accept Consul's snapshot files", async () => {
   const report = JSON.parse(
     (await run("snapshot inspect -format=json -kvdetails -kvdepth=1 c.snap", {}, withFile)).out,
   );
@@ -88,7 +88,7 @@ test("the snapshot commands take Consul's files", async () => {
   assert.match((await run("snapshot save -base=c.snap s")).err, /-base needs -format=consul/);
 });
 
-test("migrate check reports what moves and what does not", async () => {
+test("`migrate check` reports which data can and cannot be migrated", async () => {
   const { out } = await run("migrate check", { "GET /v1/snapshot": { body: recordedFile } });
   assert.match(out, /^Consul 1\.7\.3, datacenter dc1.*Keys +9\n.*Will not move:\n {2}Connect CA records: 3\n/s);
   const survey = JSON.parse((await run("migrate check -format=json -file=c.snap", {}, withFile)).out);
@@ -97,7 +97,7 @@ test("migrate check reports what moves and what does not", async () => {
   assert.deepEqual([denied.code, /management token/.test(denied.err)], [1, true]);
 });
 
-test("migrate check reports the settings that differ from Consul's and would change answers", async () => {
+test("`migrate check` reports settings that differ from Consul's and would change answers", async () => {
   const DebugConfig = {
     Datacenter: "dc1",
     ConnectEnabled: true,
@@ -131,7 +131,7 @@ test("migrate check reports the settings that differ from Consul's and would cha
   assert.match(denied.out, /Not checked: Consul's settings \(.*denied/);
 });
 
-test("a migration's dry run names the -ignore flags that it needs, and passes with them", async () => {
+test("a migration dry run lists the required -ignore flags, and passes once they are given", async () => {
   const body = { Phase: "done", Obstacles: ["one", "two"], Checks: ["machines", "records"] };
   const routes = { "PUT /v1/operator/migration/switch": { body } };
   const some = await run("migrate switch -dry-run -ignore=machines", routes);
@@ -140,7 +140,7 @@ test("a migration's dry run names the -ignore flags that it needs, and passes wi
   assert.deepEqual([some.code, all.code], [1, 0]);
 });
 
-test("a service with named ports has its default port, also if it was stored without one", async (t) => {
+test("a service with named ports reports its default port, even if stored without a Port field", async (t) => {
   const { agent, ask, send } = await agentAtRecording();
   t.after(() => agent.stop());
   const Ports = [
@@ -160,7 +160,7 @@ const consulFiles = () => new Map(Object.entries(recorded.dataDir).map(([path, c
 const pathOf = (service: string) =>
   Object.keys(recorded.dataDir).find((path) => recorded.dataDir[path]!.includes(`{"ID":"${service}"`))!;
 
-test("-take-over imports Consul's services, checks, statuses and tokens, and later only what changed in Consul", async (t) => {
+test("-take-over imports a Consul agent's local state, and later runs import only Consul's changes", async (t) => {
   const dir = temporaryDir();
   t.after(dir.remove);
   for (const [path, content] of consulFiles().set("services/unfinished.tmp", utf8("{"))) {

@@ -24,7 +24,7 @@ async function valuesOf(state: Uint8Array, wanted: number) {
   return values;
 }
 
-test("MessagePack handles the values at the limits of each encoding", () => {
+test("the MessagePack codec handles the boundary values of each encoding", () => {
   const cases: [unknown, string][] = [
     [127, "7f"],
     [65_535, "cdffff"],
@@ -60,7 +60,7 @@ test("converting a recorded Consul snapshot to our rows and back keeps every row
   }
 });
 
-test("autopilot's Enterprise settings in a Consul snapshot are imported at level 3, and reported as left out below it", async () => {
+test("a Consul snapshot's Enterprise autopilot settings are imported at feature level 3, and otherwise reported as skipped", async () => {
   const convert = async (RedundancyZoneTag: string, level: number) => {
     const record = { MinQuorum: 3, RedundancyZoneTag, DisableUpgradeMigration: false, UpgradeVersionTag: "" };
     const { rows, leftOut } = await readConsulState(stateOf([[TYPE.Autopilot, record]]), undefined, level);
@@ -72,7 +72,7 @@ test("autopilot's Enterprise settings in a Consul snapshot are imported at level
   assert.deepEqual(await convert("zone", 2), [1, undefined, ["values of Autopilot.RedundancyZoneTag"]]);
 });
 
-test("Consul records that cannot be imported are reported, and are kept for a move back to Consul", async () => {
+test("Consul records that cannot be imported are reported and preserved for a migration back", async () => {
   const state = await read(
     [TYPE.Peering, "opaque"],
     [77, {}],
@@ -109,7 +109,7 @@ test("Consul records that cannot be imported are reported, and are kept for a mo
   assert.deepEqual((await readConsulState((await writeConsulState(sourceOf(state), state)).state)).foreign, foreign);
 });
 
-test("a snapshot for an old Consul leaves out records that would crash it, and makes no intention more permissive", async () => {
+test("a snapshot exported for an old Consul omits unsupported records without loosening any intention", async () => {
   const state = await read(
     [TYPE.ACLRole, { ID: "r", NodeIdentities: [{ NodeName: "n", Datacenter: "dc1" }] }],
     entry("mesh", {}),
@@ -149,7 +149,7 @@ test("fields that recent Consul versions added are converted in both directions"
   assert.equal(unpackEntry((await valuesOf(written, TYPE.ConfigEntry))[0]).fields["RequestTimeout"], 3e9);
 });
 
-test("MessagePack: one value cannot expand into millions of objects", () => {
+test("the MessagePack decoder refuses a value that expands into millions of objects", () => {
   const list = new Uint8Array(5 + 2 ** 22).fill(0xc0);
   list.set([0xdd, 0, 0x40, 0, 0]);
   assert.throws(() => void new Unpacker(list).value(), /too many items/);

@@ -5,7 +5,7 @@ import { roundTrip } from "./round-trip.ts";
 
 const skip = consulVersion() === null && "there is no consul on the PATH";
 
-test("a datacenter moves from a real Consul to Proconsul and back, by snapshots", { skip }, async (t) => {
+test("a datacenter migrates from a real Consul to Proconsul and back using snapshots", { skip }, async (t) => {
   const lab = new Lab();
   t.after(() => lab.remove());
   await roundTrip(lab, 2500, (line) => t.diagnostic(line));

@@ -13,7 +13,7 @@ const AGENT = { Node: "old", Address: "10.9.0.1", Check: { CheckID: "serfHealth"
 const MANAGER = { Policies: [{ Name: "global-management" }] };
 const AUTOPILOT = "/v1/operator/autopilot/configuration";
 
-test("during a live migration, token changes apply at once, and a slow snapshot does not undo them", async (t) => {
+test("token changes apply immediately during a live migration, and a slow snapshot does not revert them", async (t) => {
   const w = await World.start(t, { acl: true });
   const { cluster, client, consul } = w;
   const has = ({ AccessorID }: { AccessorID: string }) => w.leader.server.state.aclToken(AccessorID).value !== null;
@@ -44,7 +44,7 @@ test("during a live migration, token changes apply at once, and a slow snapshot 
   await w.ok(w.client, "GET", "/v1/agent/self", undefined, SecretID);
 });
 
-test("a live migration detects node writes, check writes and deletions that bypass it", async (t) => {
+test("a live migration detects node writes, check writes and deletions sent directly to Consul", async (t) => {
   const w = await World.start(t);
   const { client, consul, cluster } = w;
   const put = (node: typeof client, Node: string, more: object = {}) =>
@@ -78,7 +78,7 @@ test("a live migration detects node writes, check writes and deletions that bypa
   await w.refused("back", /Use -ignore=stray-writes/);
 });
 
-test("a live migration detects changes to migrated records that bypass it, but ignores expiry", async (t) => {
+test("a live migration detects migrated records changed directly in Consul, but ignores expiry", async (t) => {
   const w = await World.start(t, { acl: true });
   const { client, consul, cluster } = w;
   const put = async (path: string, body?: object | string) => (await w.ok(consul, "PUT", `/v1/${path}`, body)).json();
@@ -128,7 +128,7 @@ test("a live migration detects changes to migrated records that bypass it, but i
   ]);
 });
 
-test("a live migration detects a CA configuration, peering or restore that bypasses it", async (t) => {
+test("a live migration detects a CA change, peering or restore made directly in Consul", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   const newer = { CreateIndex: 900, ModifyIndex: 900 };
   const state = stateOf([
@@ -147,7 +147,7 @@ test("a live migration detects a CA configuration, peering or restore that bypas
   );
 });
 
-test("live migration: the status says what to do if Consul removes the node of a moved machine", async (t) => {
+test("the migration status suggests force-leave if Consul removes a migrated machine's node", async (t) => {
   const w = await World.start(t);
   const { client, consul, cluster } = w;
   const errors = async () => (await w.ok(w.leader, "GET", "/v1/operator/migration")).json().Errors;
@@ -186,7 +186,7 @@ test("live migration: autopilot's Enterprise settings migrate both ways", async 
   assert.equal(await tag(w.consul), "rack");
 });
 
-test("live migration: ignore skips only the named checks, and force skips all of them", async (t) => {
+test("live migration: -ignore skips only the named safety checks, and -force skips all checks", async (t) => {
   const w = await World.start(t);
   await w.ok(w.consul, "PUT", "/v1/catalog/register", AGENT);
   const datacenters = { status: 200, headers: {}, body: utf8('["dc1","dc2"]') };

@@ -13,7 +13,7 @@ import { ROOT, World } from "./world.ts";
 const indexOf = (reply: TestReply): number => Number(reply.header("x-consul-index"));
 const AGENT = { Node: "old", Address: "10.9.0.1", Check: { CheckID: "serfHealth", Name: "serf", Status: "passing" } };
 
-test("live migration: the copy of Consul's data is read-only, expires nothing, and refuses a mass deletion", async (t) => {
+test("live migration: the copy of Consul's data is read-only and protected from expiry and mass deletion", async (t) => {
   const w = await World.start(t, { steps: [] });
   const { cluster, consul, client } = w;
   await w.refused("switch", /needs the phase front/);
@@ -42,7 +42,7 @@ test("live migration: the copy of Consul's data is read-only, expires nothing, a
   await cluster.untilEqual();
 });
 
-test("services, locks, indexes and blocking queries survive a migration's switch and switch back", async (t) => {
+test("services, locks, indexes and blocking queries survive a migration's cutover and rollback", async (t) => {
   const w = await World.start(t);
   const { cluster, consul, client } = w;
   await w.ok(client, "PUT", "/v1/agent/service/register", { Name: "web", Port: 80 });
@@ -81,7 +81,7 @@ test("services, locks, indexes and blocking queries survive a migration's switch
   assert.equal(follower.server.state.lastIndex, w.leader.server.state.lastIndex);
 });
 
-test("in a migration, identical blocking queries share a request, and a dead machine loses its sessions", async (t) => {
+test("live migration: identical blocking queries share one request, and a dead node's sessions end", async (t) => {
   const w = await World.start(t);
   const path = `/v1/kv/a?raw&index=${indexOf(await w.ok(w.client, "GET", "/v1/kv/a"))}`;
   const blocked = Array.from({ length: 5 }, () => w.send(w.client, "GET", path));
@@ -106,7 +106,7 @@ test("live migration: a leader that cannot reach Consul transfers leadership", a
   assert.equal(await w.value(w.client, "a"), "new");
 });
 
-test("live migration: the switch waits for writes in flight, and holds later ones", async (t) => {
+test("live migration: the switch waits for in-flight writes and queues new writes", async (t) => {
   const w = await World.start(t);
   const [write, snapshot] = [w.stall("PUT /v1/kv/a", "request"), w.stall("GET /v1/snapshot", "reply", "switching")];
   const early = w.send(w.client, "PUT", "/v1/kv/a", "early");
@@ -165,7 +165,7 @@ test("live migration: a leader crash during a step does not change the source of
   }
 });
 
-test("live migration: a restore that is slow or has no effect does not move the source of truth", async (t) => {
+test("live migration: switching back fails safely if Consul's restore is slow or has no effect", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   w.override = (line) => (line === "PUT /v1/snapshot" ? { status: 200, headers: {}, body: utf8("") } : null);
   await w.refused("back", /did not restore/);
@@ -193,7 +193,7 @@ test("live migration: a restore that is slow or has no effect does not move the 
   assert.equal(await w.value(w.consul, "a"), "held");
 });
 
-test("live migration: after the switch, services still reach Consul and stray writes are reported", async (t) => {
+test("live migration: after the switch, services still sync to Consul, and direct Consul writes are reported", async (t) => {
   const w = await World.start(t, { steps: ["copy", "front", "switch"] });
   const hasWeb = (): boolean => w.consul.server.state.services().value.has("web");
   await w.ok(w.client, "PUT", "/v1/agent/service/register", { Name: "web" });
@@ -260,7 +260,7 @@ test("a datacenter without ACLs refuses to copy a Consul datacenter that has ACL
   await w.refused("copy?force", /acl.enabled is false here and true in Consul/);
 });
 
-test("a migration refuses to copy if Consul has enable_key_list_policy on and Proconsul has it off", async (t) => {
+test("a migration refuses to copy if enable_key_list_policy is on in Consul but off in Proconsul", async (t) => {
   const w = await World.start(t, { acl: true, steps: [] });
   const self = (await w.ok(w.consul, "GET", "/v1/agent/self")).json();
   self.DebugConfig.ACLEnableKeyListPolicy = true;

@@ -22,7 +22,7 @@ test("the archive and the journal record a migration in both directions", async 
   for (let n = 0; n < 40; n++) await w.ok(w.consul, "PUT", "/v1/kv/a", `${n}`);
   const inConsul = w.consul.server.state.lastIndex - 10;
   await put("front");
-  await t.test("during a migration, a read of the past never returns Consul's current data", async () => {
+  await t.test("a historical read during a migration never returns Consul's current data", async () => {
     assert.notEqual((await read(copied)).status, 200);
   });
   await w.step("switch");
@@ -51,7 +51,7 @@ test("the archive and the journal record a migration in both directions", async 
   });
 });
 
-test("a new leader archives its predecessor's entries with the correct indexes", async (t) => {
+test("a new leader backs up the previous leader's log entries with the correct indexes", async (t) => {
   const storage = new MemoryObjects();
   const w = await World.start(t, { archive: storage });
   await w.cluster.advance(300);
@@ -69,7 +69,7 @@ test("a new leader archives its predecessor's entries with the correct indexes",
   assert.equal((await w.ask(w.leader, "GET", "/v1/operator/backup")).json().StoredIndex, store.lastIndex);
 });
 
-test("services keep the virtual IPs that Consul gave them, unless those are taken", async (t) => {
+test("migrated services keep their virtual IPs from Consul, unless the IPs are already taken", async (t) => {
   const w = await World.start(t);
   const register = (Service: string, Address: string) =>
     w.ok(w.consul, "PUT", "/v1/catalog/register", {
