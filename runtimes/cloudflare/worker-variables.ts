@@ -107,9 +107,3 @@ function regionsOf(setting: string, written = ""): string[] {
   if (unknown === undefined) return regions;
   throw new OperationalError("invalid-request", `${setting}: ${unknown} is not one of ${REGION_NAMES.join(", ")}`);
 }
-
-/**
- * The maximum wait of a blocking query. Jitter adds up to a sixteenth, for a total under 240 s. A connection that is
- * silent for five minutes gets dropped in transit.
- */
-export const WAIT_MAX_MS = 225_000;

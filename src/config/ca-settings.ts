@@ -9,6 +9,7 @@ import { stringifyJson } from "../util/json.ts";
 import { quote } from "../util/quote.ts";
 import { anyMap } from "../util/shape-check.ts";
 import { toUserMap, userMap } from "../util/user-map.ts";
+import type { AgentConfig } from "./config-types.ts";
 
 /** The settings of the built-in provider, with defaults applied. */
 export interface CaSettings {
@@ -117,4 +118,21 @@ function checked(settings: CaSettings): CaSettings {
   if (signingsPerSecond < 0 || signingsAtOnce < 0)
     throw invalid("CSRMaxPerSecond and CSRMaxConcurrent cannot be negative");
   return settings;
+}
+
+/** Validates the authority's settings. */
+export function connectRules(
+  { enabled, caProvider, caConfig, caSecrets }: AgentConfig["connect"],
+  errors: string[],
+  warnings: string[],
+): void {
+  if (!caSecrets.every((secret) => /^[A-Za-z\d+/]{43}=$/.test(secret)))
+    errors.push("connect.ca_secrets: each secret must be 32 bytes in base64 (proconsul keygen prints one)");
+  try {
+    if (enabled) caSettings(caProvider, caConfig);
+  } catch (error) {
+    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the authority are
+    // refused.
+    warnings.push(`connect: no certificate authority can be created: ${(error as Error).message}`);
+  }
 }

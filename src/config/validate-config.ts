@@ -3,7 +3,7 @@ import { utf8 } from "../util/bytes.ts";
 import { parseCidr } from "../util/ip-address.ts";
 import { quote } from "../util/quote.ts";
 import { anchorRules } from "./join-by-url.ts";
-import { caSettings } from "./ca-settings.ts";
+import { connectRules } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { enrolmentRules } from "./auto-encrypt-and-config.ts";
@@ -283,23 +283,6 @@ function mesh(config: AgentConfig, errors: string[], warnings: string[]): void {
   }
   if (!server && streaming === true) {
     warnings.push("rpc.enable_streaming = true has no effect when not running in server mode");
-  }
-}
-
-/** Validates the authority's settings. */
-function connectRules(
-  { enabled, caProvider, caConfig, caSecrets }: AgentConfig["connect"],
-  errors: string[],
-  warnings: string[],
-): void {
-  if (!caSecrets.every((secret) => /^[A-Za-z\d+/]{43}=$/.test(secret)))
-    errors.push("connect.ca_secrets: each secret must be 32 bytes in base64 (proconsul keygen prints one)");
-  try {
-    if (enabled) caSettings(caProvider, caConfig);
-  } catch (error) {
-    // Version 0.1.0 accepted such settings, so the agent must still start. Only requests that need the authority are
-    // refused.
-    warnings.push(`connect: no certificate authority can be created: ${(error as Error).message}`);
   }
 }
 

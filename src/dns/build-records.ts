@@ -1,7 +1,7 @@
 // Builds the records of nodes and service instances as Consul does: addresses, SRV targets and TXT records for node
 // metadata (RFC 1464). An address that is a host name needs a CNAME and further lookups, which resolve.ts handles.
 
-import type { HealthCheck, Node } from "../types/records.ts";
+import type { Node } from "../types/records.ts";
 import { hex, utf8 } from "../util/bytes.ts";
 import { parseAddress } from "./ip-addresses.ts";
 import type { Row } from "./answer.ts";
@@ -92,14 +92,6 @@ function characterStrings(text: Uint8Array): Uint8Array[] {
   const parts: Uint8Array[] = [];
   for (let at = 0; at < text.length; at += TEXT_BYTES_MAX) parts.push(text.subarray(at, at + TEXT_BYTES_MAX));
   return parts;
-}
-
-/** Filters out instances with a critical check. With `only_passing`, all checks must be passing. */
-export function healthy(instances: readonly DnsInstance[], onlyPassing: boolean): readonly DnsInstance[] {
-  const out = (check: HealthCheck): boolean => (onlyPassing ? check.Status !== "passing" : check.Status === "critical");
-  return instances.some((instance) => instance.Checks.some(out))
-    ? instances.filter((instance) => !instance.Checks.some(out))
-    : instances;
 }
 
 /** Returns the instance's weight for its current health. */

@@ -2,6 +2,7 @@
 // (https://developer.hashicorp.com/consul/docs/discover/dns, and RFC 2308 for negative answers).
 
 import { OperationalError } from "../types/error.ts";
+import type { HealthCheck } from "../types/records.ts";
 import type { Random } from "../util/random.ts";
 import { formatAddress, parseAddress } from "./ip-addresses.ts";
 import { type DnsAnswer, arrange, emptyAnswer, type Row, shuffled } from "./answer.ts";
@@ -15,7 +16,6 @@ import {
   addressRow,
   type Asked,
   dotted,
-  healthy,
   metaRecords,
   nodeName,
   placeOf,
@@ -413,4 +413,12 @@ export function subnetAddress({ family, sourceBits, address }: ClientSubnet): st
   const whole = new Uint8Array(family === 1 ? 4 : 16);
   whole.set(address);
   return formatAddress(whole);
+}
+
+/** Filters out instances with a critical check. With `only_passing`, all checks must be passing. */
+function healthy(instances: readonly DnsInstance[], onlyPassing: boolean): readonly DnsInstance[] {
+  const out = (check: HealthCheck): boolean => (onlyPassing ? check.Status !== "passing" : check.Status === "critical");
+  return instances.some((instance) => instance.Checks.some(out))
+    ? instances.filter((instance) => !instance.Checks.some(out))
+    : instances;
 }

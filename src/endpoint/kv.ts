@@ -207,11 +207,3 @@ function applied(result: CommandResult): boolean {
   if (!result.ok) throw new OperationalError("refused", `raft apply failed: ${result.error.message}`);
   return result.value !== false;
 }
-
-/** Validates a key by the rules of Consul 1.22. Returns Consul's error message, or null if the key is valid. */
-export function kvKeyProblem(key: string): string | null {
-  if (key.startsWith("/")) return "invalid key name, must not begin with '/'";
-  if (key.startsWith(" ") || key.endsWith(" ")) return "invalid key name, leading/trailing spaces are not allowed";
-  if (key.includes("..") && key.split("/").includes("..")) return "invalid key name, path traversal is not allowed";
-  return null;
-}

@@ -1,9 +1,11 @@
-// Limits the items of a JSON body. Three bytes, `{},`, can decode into a record with dozens of fields, so a limit on
-// bytes does not bound the work. This runs before any decoder, and so before rights are known.
+// The limits on a JSON body. Three bytes, `{},`, can decode into a record with dozens of fields, so a limit on bytes
+// does not bound the work. Items are counted before any decoder runs, and so before rights are known.
 import { OperationalError } from "../types/error.ts";
 
 /** Records of 32 bytes fill a body of the default size before they reach this number. */
 const ITEMS_MAX = 16_384;
+/** The default size limit for a JSON body. */
+export const BODY_BYTES_MAX: number = 512 * 1024;
 
 /**
  * @param body the parsed body, and `bytes` its size.

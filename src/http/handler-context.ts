@@ -26,6 +26,7 @@ import type { Decoder } from "../util/decode-json.ts";
 import { stringifyJson } from "../util/json.ts";
 import { inSteps } from "../util/resumable.ts";
 import type { Work } from "../util/interruptible-work.ts";
+import { BODY_BYTES_MAX } from "./body-item-limit.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
@@ -45,9 +46,6 @@ import {
 } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import { tokenOf } from "./request-token.ts";
-
-/** The default size limit for a JSON body. */
-const BODY_BYTES_MAX = 512 * 1024;
 
 /** The parameters in which the watchers of one list differ. */
 const BLOCKING = /[?&](?:index|wait|token)=[^&]*/g;

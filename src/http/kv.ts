@@ -1,14 +1,5 @@
 // /v1/kv: https://developer.hashicorp.com/consul/api-docs/kv. As in Consul, invalid keys and numbers get a 500.
-import {
-  kvDelete,
-  type KvDeleteArgs,
-  kvGet,
-  kvKeyProblem,
-  kvKeys,
-  kvList,
-  kvPut,
-  type KvPutArgs,
-} from "../endpoint/kv.ts";
+import { kvDelete, type KvDeleteArgs, kvGet, kvKeys, kvList, kvPut, type KvPutArgs } from "../endpoint/kv.ts";
 import { OperationalError } from "../types/error.ts";
 import type { KVEntry } from "../types/records.ts";
 import { encodeBase64 } from "../util/base64.ts";
@@ -189,4 +180,12 @@ export function entryJson({ LockIndex, Key, Flags, Value, Session, CreateIndex, 
   const value = Value.length === 0 ? "null" : `"${encodeBase64(Value)}"`;
   const session = Session === undefined ? "" : `"Session":${stringifyJson(Session, false)},`;
   return `{"LockIndex":${LockIndex},"Key":${stringifyJson(Key, false)},"Flags":${Flags},"Value":${value},${session}"CreateIndex":${CreateIndex},"ModifyIndex":${ModifyIndex}}`;
+}
+
+/** Validates a key by the rules of Consul 1.22. Returns Consul's error message, or null if the key is valid. */
+export function kvKeyProblem(key: string): string | null {
+  if (key.startsWith("/")) return "invalid key name, must not begin with '/'";
+  if (key.startsWith(" ") || key.endsWith(" ")) return "invalid key name, leading/trailing spaces are not allowed";
+  if (key.includes("..") && key.split("/").includes("..")) return "invalid key name, path traversal is not allowed";
+  return null;
 }

@@ -11,6 +11,7 @@ import {
 } from "../endpoint/session.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { SERF_HEALTH } from "../server/leader/reconcile.ts";
+import { LOCK_DELAY_DEFAULT_NS } from "../state/lock-delay-rules.ts";
 import { OperationalError } from "../types/error.ts";
 import {
   type Decoder,
@@ -78,7 +79,6 @@ export const sessionRoutes: readonly RouteRow[] = [
 
 /** A lock delay below this value is read as seconds instead of nanoseconds. */
 const SECONDS_BELOW_NS = 1000;
-const LOCK_DELAY_DEFAULT_NS = 15e9;
 
 const lockDelay: Decoder<number | undefined> = optional(
   mapped(duration, (ns) => (ns > 0 && ns < SECONDS_BELOW_NS ? ns * 1e9 : ns)),

@@ -1,6 +1,5 @@
 // /v1/txn: https://developer.hashicorp.com/consul/api-docs/txn.
 import { storedServiceFault } from "../config/definitions/service-definition.ts";
-import { kvKeyProblem } from "../endpoint/kv.ts";
 import { nodeServiceShape } from "../endpoint/api-format.ts";
 import { checkOverlap, checkTxnLength } from "../endpoint/txn-permissions-and-limits.ts";
 import { txnApply, txnFaults, txnIsRead, txnRead } from "../endpoint/txn.ts";
@@ -12,6 +11,7 @@ import { stringifyWithoutBytes } from "../util/json.ts";
 import { record, tenancy } from "./body-decoders.ts";
 import { checkBody, checkOf, nodeBody, nodeOf, serviceBody, serviceFault, serviceOf } from "./catalog-body.ts";
 import type { Context } from "./handler-context.ts";
+import { kvKeyProblem } from "./kv.ts";
 import { listReply } from "./long-list.ts";
 import { jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";

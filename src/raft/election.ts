@@ -1,14 +1,9 @@
 // Elections (thesis §3.4), with pre-vote (§9.6), leader stickiness (§6.2) and leadership transfer (§3.10).
 import type { RaftCore } from "./core.ts";
+import { restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import { Leadership } from "./leader-state.ts";
 import { hearsQuorum } from "./lease.ts";
-import {
-  becomeCandidate,
-  becomeFollower,
-  becomePreCandidate,
-  restartElectionTimer,
-  setElectionDeadline,
-} from "./role.ts";
+import { becomeCandidate, becomeFollower, becomePreCandidate } from "./role.ts";
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
 

@@ -1,7 +1,8 @@
 // The follower's side of log replication (thesis §3.5).
 import { decodeConfiguration } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
-import { becomeFollower, heardLeader } from "./role.ts";
+import { heardLeader } from "./election-timer.ts";
+import { becomeFollower } from "./role.ts";
 import type { AppendEntries, Configuration } from "./types.ts";
 
 /** Handles entries or a heartbeat from a leader. */

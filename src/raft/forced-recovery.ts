@@ -3,8 +3,9 @@
 // leader. Its whole log then counts as committed. DESIGN.md ("Recovery by hand") gives the safety conditions.
 import { encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
+import { restartElectionTimer } from "./election-timer.ts";
 import { campaign } from "./election.ts";
-import { becomeFollower, restartElectionTimer } from "./role.ts";
+import { becomeFollower } from "./role.ts";
 import type { Configuration } from "./types.ts";
 
 /** Handles the `recover` input. */

@@ -1,43 +1,7 @@
-// Role changes that depend only on local state, and the election timer.
+// Role changes that depend only on local state.
 import type { RaftCore } from "./core.ts";
-import { LEASE_SHARE } from "./options.ts";
+import { restartCampaignTimer, restartElectionTimer } from "./election-timer.ts";
 import { VoteTally } from "./quorum.ts";
-
-/** The first campaign gets a quarter to half of the election timeout. Each retry doubles that. */
-const FIRST_CAMPAIGN_DIVISOR = 8;
-
-/** Restarts the timer with a new random election timeout in [T, 2T) (thesis §3.4). */
-export function restartElectionTimer(core: RaftCore): void {
-  const { electionTimeoutMs } = core.timings;
-  core.electionTimeoutMs = electionTimeoutMs + core.random.below(Math.max(1, Math.floor(electionTimeoutMs)));
-  setElectionDeadline(core, core.now + core.electionTimeoutMs);
-}
-
-/**
- * Schedules the retry of a campaign. Most failures are brief: a split vote, or a voter whose promise had not quite
- * expired. So the first retries come quickly. Only a server that keeps failing, because it is cut off or has a slow
- * disk, backs off to the full election timeout.
- */
-function restartCampaignTimer(core: RaftCore): void {
-  const { electionTimeoutMs } = core.timings;
-  const baseMs = Math.min(electionTimeoutMs, (electionTimeoutMs * 2 ** core.campaigns) / FIRST_CAMPAIGN_DIVISOR);
-  setElectionDeadline(core, core.now + baseMs + core.random.below(Math.max(1, Math.floor(baseMs))));
-}
-
-/** Sets the election deadline no earlier than `promiseUntilMs`: a server that cannot vote must not campaign. */
-export function setElectionDeadline(core: RaftCore, atMs: number): void {
-  core.electionDeadlineMs = Math.max(atMs, core.promiseUntilMs);
-  core.wasPutOff = false;
-}
-
-/** Records contact with the current leader, and promises not to vote until its lease has expired. */
-export function heardLeader(core: RaftCore, leaseMs: number): void {
-  core.lastHeardMs = core.now;
-  // The leader may be configured with a different lease than this server.
-  const promiseMs = Math.max(core.timings.electionTimeoutMs, leaseMs / LEASE_SHARE);
-  core.promiseUntilMs = Math.max(core.promiseUntilMs, core.now + promiseMs);
-  setElectionDeadline(core, core.now + core.electionTimeoutMs);
-}
 
 /** Becomes a follower of `leader` (null: unknown). Adopting a newer term clears the vote. */
 export function becomeFollower(core: RaftCore, term: number, leader: string | null): void {

@@ -2,7 +2,8 @@
 // positions, never their bytes.
 import { assert } from "../util/assert.ts";
 import type { RaftCore } from "./core.ts";
-import { becomeFollower, heardLeader } from "./role.ts";
+import { heardLeader } from "./election-timer.ts";
+import { becomeFollower } from "./role.ts";
 import type { SnapshotPoint } from "./types.ts";
 
 /** How much log may be retained for a follower that is receiving an older snapshot, in units of `trailingEntries`. */

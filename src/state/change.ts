@@ -11,37 +11,6 @@ export type Change =
   | { [N in TableName]: ChangeOf<N> }[TableName]
   | ({ table: "service-names" } & RowChange<ServiceName>);
 
-/** Consul caps a session's lock delay at 60 s. */
-const LOCK_DELAY_MAX_NS = 60_000_000_000;
-
-/** A lock that was released, or whose key was deleted, because its session ended. */
-export interface ReleasedLock {
-  key: string;
-  lockDelayNs: number;
-}
-
-/**
- * The locks that ended with their session in one apply. The leader blocks each of them for the session's lock delay.
- * Excludes locks that their holder released, and sessions without a delay.
- */
-export function releasedLocks(changes: readonly Change[]): ReleasedLock[] {
-  let delays: Map<string, number> | null = null;
-  for (const change of changes) {
-    if (change.table === "sessions" && change.before !== null && change.after === null && change.before.LockDelay > 0) {
-      (delays ??= new Map()).set(change.before.ID, Math.min(change.before.LockDelay, LOCK_DELAY_MAX_NS));
-    }
-  }
-  const released: ReleasedLock[] = [];
-  if (delays === null) return released;
-  for (const change of changes) {
-    if (change.table !== "kv" || change.before?.Session === undefined) continue;
-    if (change.after !== null && change.after.Session === change.before.Session) continue;
-    const lockDelayNs = delays.get(change.before.Session);
-    if (lockDelayNs !== undefined) released.push({ key: change.key, lockDelayNs });
-  }
-  return released;
-}
-
 /** The distinct topics that a change touches. KV prefixes are not included, because they follow from the key. */
 export function topicsOf(change: Change): string[] {
   // KV writes are the hot path, so they skip the lookup.

@@ -1,9 +1,10 @@
 // The list of commands. See "How to add a command" in DESIGN.md.
 
 export * from "./acl/commands.ts";
+export { autopilotSetCommand } from "./autopilot.ts";
 export { caSetCommand } from "./ca.ts";
 export { deregisterCommand, registerCommand } from "./catalog.ts";
-export { autopilotSetCommand, configDeleteCommand, configSetCommand } from "./config-entry.ts";
+export { configDeleteCommand, configSetCommand } from "./config-entry.ts";
 export { coordinateCommand } from "./coordinate.ts";
 export { federationSetCommand, replicateCommand } from "./federation.ts";
 export { migrationCopyCommand, migrationSetCommand } from "./source-of-truth-fence.ts";

@@ -1,14 +1,13 @@
-// Writes config entries (https://developer.hashicorp.com/consul/api-docs/config) and the autopilot configuration. The
-// endpoint validates an entry's content before it is proposed.
+// Writes config entries (https://developer.hashicorp.com/consul/api-docs/config). The endpoint validates an entry's
+// content before it is proposed.
 
-import type { AutopilotConfig, ConfigEntry, ConfigEntryInput, Uint64, Unindexed } from "../types/records.ts";
+import type { ConfigEntry, ConfigEntryInput, Uint64 } from "../types/records.ts";
 import { nullable, record, text, uint64 } from "../util/shape-check.ts";
 import type { CommandDescriptor, Refusal } from "./command-descriptor.ts";
 import { sameRecord } from "./deep-equal.ts";
 import { configKey, isKeyPart } from "./row-key.ts";
 import { casMatches } from "./kv.ts";
 import { notPrimary } from "./primary.ts";
-import { autopilotForm, ENTERPRISE_LEVEL, enterpriseSettings } from "./tables/autopilot.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
 /** Writes an entry unless it is unchanged. Returns false if `cas` does not match. */
@@ -68,37 +67,4 @@ export const configDeleteCommand: CommandDescriptor<ConfigDelete, boolean> = {
   metric: ["config_entry", "delete"],
   fields: { kind: text, name: text, cas: nullable(uint64) },
   apply: (tx, { kind, name, cas }) => notPrimary(tx) ?? configDelete(tx, kind, name, cas),
-};
-
-interface AutopilotSet {
-  type: "autopilot.set";
-  config: Unindexed<AutopilotConfig>;
-  cas: Uint64 | null;
-}
-
-/** Writes the autopilot configuration. The result is false if `cas` is set and does not match an existing row. */
-export const autopilotSetCommand: CommandDescriptor<AutopilotSet, boolean> = {
-  type: "autopilot.set",
-  level: 1,
-  ignoresFreeze: true,
-  metric: ["autopilot"],
-  fields: { config: autopilotForm, cas: nullable(uint64) },
-  apply(tx, { config: input, cas }) {
-    const before = tx.tables.autopilot.record;
-    if (cas !== null && (before === null || before.ModifyIndex !== cas)) return false;
-    if (before !== null && sameRecord(before, input)) return true;
-    const after: AutopilotConfig = {
-      CleanupDeadServers: input.CleanupDeadServers,
-      LastContactThreshold: input.LastContactThreshold,
-      MaxTrailingLogs: input.MaxTrailingLogs,
-      MinQuorum: input.MinQuorum,
-      ServerStabilizationTime: input.ServerStabilizationTime,
-      // Older servers drop them, and one of those may be the leader that proposed them.
-      ...(tx.tables.level >= ENTERPRISE_LEVEL && enterpriseSettings(input)),
-      CreateIndex: before?.CreateIndex ?? tx.index,
-      ModifyIndex: tx.index,
-    };
-    tx.write({ table: "autopilot", key: "", before, after });
-    return true;
-  },
 };

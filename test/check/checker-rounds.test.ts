@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CheckRounds, type KeptResult, type RoundsEffect, type RoundsInput } from "../../src/check/checker-rounds.ts";
-import { boundedSpec, type CheckSpec } from "../../src/check/spec.ts";
+import { boundedSpec } from "../../src/check/defaults-and-limits.ts";
+import type { CheckSpec } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 import { noTiming } from "../support/check-timing.ts";
 

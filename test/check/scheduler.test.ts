@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { AliasedCheck } from "../../src/check/alias.ts";
+import { boundedSpec } from "../../src/check/defaults-and-limits.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler } from "../../src/check/scheduler.ts";
-import { boundedSpec, type CheckSpec } from "../../src/check/spec.ts";
+import type { CheckSpec } from "../../src/check/spec.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 import { Random } from "../../src/util/random.ts";
 import { noTiming } from "../support/check-timing.ts";

@@ -1,8 +1,9 @@
 // Specs: bounds, equality, and how definitions become specs.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { boundedSpec } from "../../src/check/defaults-and-limits.ts";
 import { checkSpec } from "../../src/check/spec-from-definition.ts";
-import { boundedSpec, type CheckSpec, isSameSpec } from "../../src/check/spec.ts";
+import { type CheckSpec, isSameSpec } from "../../src/check/spec.ts";
 import { type CheckDefinition, decodeCheckDefinition } from "../../src/config/definitions/check-definition.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { noTiming } from "../support/check-timing.ts";

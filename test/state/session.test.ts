@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { releasedLocks } from "../../src/state/change.ts";
 import type { Command } from "../../src/state/command.ts";
+import { releasedLocks } from "../../src/state/lock-delay-rules.ts";
 import { check, deregister, kv, Log, node, op, query, register, service, session } from "./fixtures.ts";
 
 const destroy = (id: string): Command => ({ type: "session.destroy", id });

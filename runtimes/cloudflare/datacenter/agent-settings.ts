@@ -4,9 +4,10 @@ import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { quote } from "../../../src/util/quote.ts";
+import { WAIT_MAX_MS } from "../wait-limit.ts";
 import { objectAddress } from "./datacenter-calls.ts";
 import { fetchRefusal } from "../unreachable-addresses.ts";
-import { datacentersOf, type Environment, WAIT_MAX_MS } from "../worker-variables.ts";
+import { datacentersOf, type Environment } from "../worker-variables.ts";
 import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { HIDDEN_SECRET } from "../../../src/state/acl/tokens.ts";
 

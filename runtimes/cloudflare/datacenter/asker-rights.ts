@@ -5,7 +5,11 @@ import { ANONYMOUS_ACCESSOR_ID } from "../../../src/acl/builtin.ts";
 import { TokenRights } from "../../../src/agent/acl/token-rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import type { Lease } from "../object-protocol.ts";
+import { REPLICA_PATH } from "../replica/replica-protocol.ts";
 import { hasExternalDatacenters } from "./agent-settings.ts";
+
+/** These paths need no token: a client that logs in has none yet, and a replica sends a token with each query. */
+export const TOKENLESS_PATHS: readonly string[] = ["/v1/acl/login", REPLICA_PATH];
 
 /** The rights of a token, or of the default token for "". Null if ACLs are off or the token is invalid. */
 export async function rightsOf({ gate, tokens }: Agent, token: string): Promise<TokenRights | null> {

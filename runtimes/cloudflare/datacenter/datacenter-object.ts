@@ -16,12 +16,11 @@ import { startedByAlarm, startRefusal } from "../failed-start.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
 import { ObjectPlatform } from "../platform.ts";
-import { REPLICA_PATH } from "../replica/replica-protocol.ts";
 import { checkerRegionsOf, type Environment } from "../worker-variables.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { withTextHeaders } from "../text-headers.ts";
 import { configOf, sizeNote } from "./agent-settings.ts";
-import { lacksRequiredToken } from "./asker-rights.ts";
+import { lacksRequiredToken, TOKENLESS_PATHS } from "./asker-rights.ts";
 import { anchorOf } from "./leaf-sockets.ts";
 import { ManagementToken } from "./management-token.ts";
 import { serveCall } from "./datacenter-calls.ts";
@@ -35,8 +34,6 @@ import { TokenDns } from "./dns-per-token.ts";
 const IDLE_MS = 1000;
 /** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
 const ALARM_MS_MAX = 5 * 60_000;
-/** These paths need no token: a client that logs in has none yet, and a replica sends a token with each query. */
-const TOKENLESS_PATHS = ["/v1/acl/login", REPLICA_PATH];
 const TOKEN_REQUIRED = "ACL not found: this Worker has remote_datacenters, so every request needs a valid token\n";
 
 type Chunk = Uint8Array<ArrayBuffer>;

@@ -14,8 +14,7 @@ import {
   WATCH_PATH,
 } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
-import { WAIT_MAX_MS } from "../worker-variables.ts";
-import { durationMs } from "./stale-reads.ts";
+import { waitOf } from "../wait-limit.ts";
 
 /** Keep-alive interval. Proxies and clients drop a stream that stays silent for longer. */
 const ALIVE_MS = 25_000;
@@ -202,10 +201,4 @@ function withoutWait(inner: Request): Request {
   const url = new URL(inner.url);
   url.searchParams.delete("index");
   return new Request(url.href, inner);
-}
-
-/** An invalid `wait` is left for the object to report. */
-function waitOf(wait: string | null): number {
-  const ms = durationMs(wait) ?? 0;
-  return ms > 0 ? Math.min(ms, WAIT_MAX_MS) : WAIT_MAX_MS;
 }

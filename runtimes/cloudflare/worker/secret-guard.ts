@@ -5,12 +5,14 @@
 import { equal, utf8 } from "../../../src/util/bytes.ts";
 import type { Environment } from "../worker-variables.ts";
 import { WITNESS_PREFIX } from "../../../src/config/witness.ts";
-import { isCallPath, OBJECT_PREFIX } from "../object-protocol.ts";
+import { DNS_PATH, isCallPath, OBJECT_PREFIX } from "../object-protocol.ts";
 
 /** A token must fit in a socket's attachment, as JSON. Cloudflare limits secrets to 5 KB. */
 const TOKEN_CHARS_MAX = 6000;
 const LOOPBACK = new Set(["localhost", "127.0.0.1", "[::1]"]);
 const FOREIGN = "Cross-origin request refused: CORS_ORIGIN does not name the origin of this page\n";
+/** The Worker's liveness check needs no secret. It calls no object, so it costs nothing and reveals nothing. */
+export const LIVENESS_PATH = "/livez";
 const TO_DO =
   "This datacenter is closed: no secret is set.\n" +
   "Set one with `npx wrangler secret put PROCONSUL_TOKEN`, and send it as X-Consul-Token (or CONSUL_HTTP_TOKEN for the CLI).\n";
@@ -72,3 +74,14 @@ async function isSame(given: string, secret: string): Promise<boolean> {
 
 const refused = (why: string): Response =>
   new Response(why, { status: 403, headers: { "Content-Type": "text/plain; charset=utf-8" } });
+
+/**
+ * Whether a path belongs to the web page at `root`, or leads there. The page never hides the API. It needs no secret:
+ * it holds no data, and it is where the user enters the secret.
+ */
+export const isPagePath = (root: string, path: string): boolean =>
+  path === "/" || (`${path}/`.startsWith(root) && !/^\/(?:v1|rpc)\//.test(path) && path !== DNS_PATH);
+
+/** A CORS preflight needs no secret, because a browser sends none with it. */
+export const isPreflight = ({ method, headers }: Request): boolean =>
+  method === "OPTIONS" && headers.has("access-control-request-method");

@@ -1,7 +1,6 @@
 // Decides which reads a replica may answer (replica.ts): those that allow a stale answer and whose index reveals every
 // change.
-import { nsPerMs, parseDuration } from "../../../src/util/duration.ts";
-import { WAIT_MAX_MS } from "../worker-variables.ts";
+import { durationMs, WAIT_MAX_MS } from "../wait-limit.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
 /** Parameters that the agent must handle, or that rule out a stale answer. */
@@ -39,13 +38,4 @@ export function staleQuestionOf({ pathname, search }: URL, datacenter: string): 
     waitMs: waitMs > 0 ? Math.min(waitMs, WAIT_MAX_MS) : WAIT_MAX_MS,
     maxStaleMs: maxStaleMs > 0 ? maxStaleMs : Number.POSITIVE_INFINITY,
   };
-}
-
-/** Parses a duration parameter to milliseconds. Returns 0 if it is unset, and null if it is invalid. */
-export function durationMs(written: string | null): number | null {
-  try {
-    return written === null || written === "" ? 0 : parseDuration(written) / nsPerMs;
-  } catch {
-    return null;
-  }
 }

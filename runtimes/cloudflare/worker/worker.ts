@@ -1,8 +1,8 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
 // nearby replica for stale reads. It holds watches and blocking queries itself.
-import { aclTokenOf, refusalOf, tokenRefusal } from "./secret-guard.ts";
+import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
 import { held } from "./held-watches.ts";
-import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
+import { CHECKER_HEADER, DATACENTER_HEADER } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../worker-variables.ts";
@@ -11,8 +11,6 @@ import { answerWitness } from "./witness-route.ts";
 import { marking, TOKEN_HEADER } from "../acl-mismatch.ts";
 import { workerConfig } from "./worker-config.ts";
 
-/** The Worker's liveness check. It calls no object, so it costs nothing and reveals nothing. */
-const LIVENESS_PATH = "/livez";
 const ALLOWED_HEADERS = "Authorization, Content-Type, X-Consul-Index, X-Consul-Token";
 /**
  * Headers stripped from external requests. The first two may carry a secret that is not an ACL token, which the agent
@@ -29,13 +27,10 @@ export async function answer(request: Request, bindings: Bindings, isOwn: boolea
   if (bindings?.DATACENTER === undefined) return new Response(UNBOUND, { status: 500 });
   const environment = environmentOf(bindings);
   const { hasAcls, pageRoot } = await workerConfig(environment);
-  // The page is served without the secret: it holds no data, and it is where the user enters the secret.
   if (request.method === "GET" && pageRoot !== null && isPagePath(pageRoot, url.pathname))
     return (await import("./page.ts")).answerPage(request, pageRoot, url.pathname);
   const origin = environment.CORS_ORIGIN ?? "";
-  // A CORS preflight carries no secret.
-  if (origin !== "" && request.method === "OPTIONS" && request.headers.has("access-control-request-method"))
-    return preflight(origin);
+  if (origin !== "" && isPreflight(request)) return preflight(origin);
   const refusal = isOwn ? tokenRefusal(request, url) : await refusalOf(request, url, environment, hasAcls);
   if (refusal !== null) return allowing(origin, refusal);
   const witnessed = answerWitness(request, url.pathname, environment);
@@ -69,10 +64,6 @@ function allowing(origin: string, response: Response): Response {
 
 /** The client's location according to the edge. */
 const placeOf = (request: Request): AskerPlace | undefined => (request as Request & { cf?: AskerPlace }).cf;
-
-/** Whether a path belongs to the web page at `root`, or leads there. The page never hides the API. */
-const isPagePath = (root: string, path: string): boolean =>
-  path === "/" || (`${path}/`.startsWith(root) && !/^\/(?:v1|rpc)\//.test(path) && path !== DNS_PATH);
 
 /** HTTP caches do not know that `X-Consul-Token` is a credential, and would give the reply to other askers. */
 function asPrivate(response: Response): Response {

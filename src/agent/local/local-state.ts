@@ -3,7 +3,8 @@
 // alias checks.
 // https://developer.hashicorp.com/consul/api-docs/agent/service and /check
 import type { CheckOutcome } from "../../check/alias.ts";
-import { type CheckSpec, boundedSpec } from "../../check/spec.ts";
+import { boundedSpec } from "../../check/defaults-and-limits.ts";
+import type { CheckSpec } from "../../check/spec.ts";
 import {
   nodeMaintenanceId,
   nodeMaintenanceReason,

@@ -21,7 +21,8 @@ import {
 import type { Enrolment } from "./enrolment-server.ts";
 import { withoutIssuers } from "./root-rotation.ts";
 import { type HeldCertificate, loadCertificate, saveCertificate } from "./saved-certificate.ts";
-import { type Issued, leafRenewalTime, type SigningRequest } from "./signing-request.ts";
+import { leafRenewalTime } from "./service-certificates.ts";
+import type { Issued, SigningRequest } from "./signing-request.ts";
 
 const WATCH_MS = 600_000;
 /** Prevents a busy loop if this agent's clock is far ahead. */

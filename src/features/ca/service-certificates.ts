@@ -8,16 +8,11 @@ import type { CaRoots, LeafCertificate } from "../../types/ca.ts";
 import { OperationalError } from "../../types/error.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { quote } from "../../util/quote.ts";
+import type { Random } from "../../util/random.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { caSign, readRoots } from "./actions.ts";
 import { certificateTime } from "./endpoints.ts";
-import {
-  checkHolder,
-  type Issued,
-  leafRenewalTime,
-  newSigningRequest,
-  type SigningRequest,
-} from "./signing-request.ts";
+import { checkHolder, type Issued, newSigningRequest, type SigningRequest } from "./signing-request.ts";
 
 const CACHED_MAX = 4096;
 const RETRY_MS = 5000;
@@ -144,3 +139,7 @@ export class ServiceCertificates {
     return readRoots(this.#agent, askedBy(""), { ...read, consistency: "default", cache: ANY_AGE });
   }
 }
+
+/** When to renew: after 60 to 90 percent of the lifetime, so that agents do not all ask at once. */
+export const leafRenewalTime = ({ notBeforeMs, notAfterMs }: Issued, random: Random): number =>
+  notBeforeMs + (notAfterMs - notBeforeMs) * (0.6 + 0.3 * random.float());

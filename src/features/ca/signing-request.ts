@@ -3,7 +3,6 @@
 import type { AgentConfig } from "../../config/config-types.ts";
 import { invalid } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
-import type { Random } from "../../util/random.ts";
 import { loadPki, type Names, type Subject } from "./pki/index.ts";
 
 /** Whom a certificate is for. The asker needs write access to this service or node. */
@@ -96,7 +95,3 @@ function isServerName(name: string, domain: string): boolean {
   const lower = name.toLowerCase();
   return lower.endsWith(suffix) && /(?:^|\.)(?:server|\*)\.[^.]+$/.test(lower.slice(0, -suffix.length));
 }
-
-/** When to renew: after 60 to 90 percent of the lifetime, so that agents do not all ask at once. */
-export const leafRenewalTime = ({ notBeforeMs, notAfterMs }: Issued, random: Random): number =>
-  notBeforeMs + (notAfterMs - notBeforeMs) * (0.6 + 0.3 * random.float());

@@ -37,10 +37,6 @@ function termsOf(host: SigningHost, lifeMs: number): Terms {
 export const isValid = ({ notBeforeMs, notAfterMs }: SignedCertificate, nowMs: number): boolean =>
   nowMs >= notBeforeMs && nowMs < notAfterMs;
 
-/** True from half time, and also if the clock has gone back to before the certificate. */
-export const isDue = ({ notBeforeMs, notAfterMs }: SignedCertificate, nowMs: number): boolean =>
-  nowMs < notBeforeMs || nowMs >= (notBeforeMs + notAfterMs) / 2;
-
 /** Returns a new authority's certificate and key, in one PEM text. */
 export async function newAuthority(host: SigningHost): Promise<string> {
   const pki = await loadPki();

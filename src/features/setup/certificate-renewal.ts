@@ -2,7 +2,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import type { Part } from "../../agent/agent-part.ts";
 import { backoffMs } from "../../util/backoff.ts";
-import { isDue, isValid } from "./agent-ca.ts";
+import { isValid } from "./agent-ca.ts";
 import type { HeldCertificate } from "./init-files.ts";
 
 /** The wall clock can jump, so it is read again this often. */
@@ -58,3 +58,7 @@ export function renewing(agent: Agent, first: HeldCertificate, next: () => Promi
     stop: () => stopping.abort(),
   };
 }
+
+/** True from half time, and also if the clock has gone back to before the certificate. */
+const isDue = ({ notBeforeMs, notAfterMs }: HeldCertificate, nowMs: number): boolean =>
+  nowMs < notBeforeMs || nowMs >= (notBeforeMs + notAfterMs) / 2;

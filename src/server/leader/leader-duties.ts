@@ -3,8 +3,9 @@
 import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
-import { type Change, releasedLocks } from "../../state/change.ts";
+import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
+import { releasedLocks } from "../../state/lock-delay-rules.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";

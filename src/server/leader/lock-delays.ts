@@ -2,7 +2,7 @@
 // cannot be acquired for a while, so that the old holder can notice. Delays use the leader's clock and are not
 // replicated.
 import type { StoredTimes } from "../../host/stored-times.ts";
-import type { ReleasedLock } from "../../state/change.ts";
+import type { ReleasedLock } from "../../state/lock-delay-rules.ts";
 import { nsPerMs } from "../../util/duration.ts";
 
 /** Expired delays are swept when the table has doubled since the last sweep and has at least this size. */

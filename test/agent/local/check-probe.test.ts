@@ -4,7 +4,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from "node:ht
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { probe, type ProbeMeans, type ProbeOutcome } from "../../../src/agent/local/check-probe.ts";
-import { boundedSpec, type CheckSpec } from "../../../src/check/spec.ts";
+import { boundedSpec } from "../../../src/check/defaults-and-limits.ts";
+import type { CheckSpec } from "../../../src/check/spec.ts";
 import type { ExecOptions, ExecResult, Http2Place, HttpProbeRequest } from "../../../src/platform.ts";
 import { hex, utf8 } from "../../../src/util/bytes.ts";
 import { noTiming } from "../../support/check-timing.ts";

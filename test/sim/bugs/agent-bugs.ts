@@ -92,6 +92,6 @@ export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "critical-answered",
     what: "DNS names instances that are critical",
-    edits: [edit("dns/build-records.ts", 'check.Status === "critical");', "false);")],
+    edits: [edit("dns/resolve.ts", 'check.Status === "critical");', "false);")],
   },
 ];

@@ -45,7 +45,7 @@ export const SETUP_BUGS: readonly Bug[] = [
   bug(
     "renewed-only-when-expired",
     "an agent waits until its certificate has expired",
-    `${FEATURE}/agent-ca.ts`,
+    `${FEATURE}/certificate-renewal.ts`,
     "nowMs >= (notBeforeMs + notAfterMs) / 2",
     "nowMs >= notAfterMs",
   ),

@@ -19,6 +19,10 @@ import { onlySearches, type SearchEndpoint } from "./journal-query.ts";
 /** Larger values are withheld from a history. */
 export const HISTORY_VALUE_BYTES_MAX: number = 64 * 1024;
 const PAGE_BYTES = 4 * 1024 * 1024;
+/** An undo is one log entry, which blocks every server while it is applied. */
+export const UNDO_KEYS_MAX = 16_384;
+/** The total size of the values in that entry. */
+export const UNDO_BYTES_MAX: number = 8 * 1024 * 1024;
 
 /** What a history is about. */
 export interface HistorySelection {

@@ -6,12 +6,6 @@ import { turnsOf } from "../../../host/long-work-turns.ts";
 import type { Platform } from "../../../platform.ts";
 import type { ServerOptions } from "../../../server/server-options.ts";
 
-const SEGMENT_BYTES = 4 * 1024 * 1024;
-/** On table storage, a read of the journal may fetch every row of the tail, so the tail is kept short. */
-const STORED_SEGMENT_BYTES = 512 * 1024;
-/** A segment takes at most this share of `keep` and `max_size`, because it is deleted as a whole. */
-export const SEGMENT_SHARE: number = 1 / 8;
-
 /** The surroundings of a journal. */
 export interface JournalHost extends Pick<ServerOptions, "log"> {
   readonly platform: Pick<Platform, "blobs" | "tables" | "compression" | "wall" | "now">;
@@ -30,7 +24,3 @@ export const turnRows = ({ timers }: JournalHost): number => turnsOf(timers).row
 /** How many bytes of records one write or one read may hold in memory. A Durable Object has only 128 MB in all. */
 export const heldBytesMax = ({ platform }: JournalHost): number =>
   (platform.tables === undefined ? 64 : 8) * 1024 * 1024;
-
-/** The size of the rows at which a segment ends. */
-export const segmentBytes = ({ platform, journal }: JournalHost): number =>
-  Math.min(platform.tables === undefined ? SEGMENT_BYTES : STORED_SEGMENT_BYTES, journal.bytesMax * SEGMENT_SHARE);

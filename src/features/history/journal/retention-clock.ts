@@ -1,8 +1,8 @@
 // The time by which the journal ages. Deleting cannot be undone, so a wall clock that jumps ahead is believed only
 // after it has held for a while. Until then the journal ages by the time that this process has measured itself.
 import { text, utf8 } from "../../../util/bytes.ts";
-import { type JournalHost, SEGMENT_SHARE } from "./host.ts";
-import { type Segment, SEGMENT_PREFIX } from "./segment.ts";
+import type { JournalHost } from "./host.ts";
+import { type Segment, SEGMENT_PREFIX, SEGMENT_SHARE } from "./segment.ts";
 
 const NAME = `${SEGMENT_PREFIX}clock`;
 /** A step of up to this size is believed at once, so that a restart is no jump. */

@@ -5,12 +5,18 @@ import type { KeyRange } from "../../../state/command.ts";
 import { concat } from "../../../util/bytes.ts";
 import { crc32c } from "../../../util/crc32c.ts";
 import type { Block } from "./block.ts";
+import type { JournalHost } from "./host.ts";
 import { inRange, type JournalHead, type JournalPoint, type Thinned } from "./rows.ts";
 
 const FORMAT = 1;
 /** Version 0.2.0 must not read a thinned file, because it would answer as if no rows were missing. */
 const THINNED_FORMAT = 2;
 const CHECKSUM_BYTES = 4;
+const SEGMENT_BYTES = 4 * 1024 * 1024;
+/** On table storage, a read of the journal may fetch every row of the tail, so the tail is kept short. */
+const STORED_SEGMENT_BYTES = 512 * 1024;
+/** A segment takes at most this share of `keep` and `max_size`, because it is deleted as a whole. */
+export const SEGMENT_SHARE: number = 1 / 8;
 
 /** The prefix of the journal's blobs. */
 export const SEGMENT_PREFIX = "journal/";
@@ -119,3 +125,7 @@ export function expand(
 ): Uint8Array | Promise<Uint8Array> {
   return isCompressed ? compression!.decompress(column) : column;
 }
+
+/** The size of the rows at which a segment ends. */
+export const segmentBytes = ({ platform, journal }: JournalHost): number =>
+  Math.min(platform.tables === undefined ? SEGMENT_BYTES : STORED_SEGMENT_BYTES, journal.bytesMax * SEGMENT_SHARE);

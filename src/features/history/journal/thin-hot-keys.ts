@@ -5,9 +5,9 @@ import type { TableName } from "../../../state/schema.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { type Block, copyRows, type PlacedHead, readHeads } from "./block.ts";
 import { bytesOf, type JournalFiles } from "./segment-files.ts";
-import { type JournalHost, pause, SEGMENT_SHARE, segmentBytes } from "./host.ts";
+import { type JournalHost, pause } from "./host.ts";
 import type { Thinned } from "./rows.ts";
-import { expand, type Segment, SEGMENT_PREFIX, type SegmentContent } from "./segment.ts";
+import { expand, type Segment, SEGMENT_PREFIX, SEGMENT_SHARE, segmentBytes, type SegmentContent } from "./segment.ts";
 
 /** Holds the index up to which the files were examined, so that a restart does not read them all again. */
 const EXAMINED = `${SEGMENT_PREFIX}examined`;

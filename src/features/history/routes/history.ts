@@ -24,6 +24,8 @@ import {
   historyRead,
   historyUndo,
   type KeyWrite,
+  UNDO_BYTES_MAX,
+  UNDO_KEYS_MAX,
 } from "../endpoints/search-undo-forget.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
 import { keptKeys, type KeptKeys, skipTest } from "../endpoints/keys-for-undo.ts";
@@ -31,9 +33,6 @@ import { restoreUndo } from "../undo-restore.ts";
 import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 
 const LIMIT_DEFAULT = 100;
-/** An undo is one log entry, which blocks every server while it is applied. */
-const UNDO_KEYS_MAX = 16_384;
-const UNDO_BYTES_MAX = 8 * 1024 * 1024;
 
 const explained =
   (handle: (c: Context) => Promise<Reply>) =>

@@ -1,26 +1,8 @@
-// Validation for gateways, API gateway routes and certificates, the mesh entry, exported services and JWT providers.
+// Validation for gateways, and for the routes and certificates of API gateways.
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
-import { PROTOCOLS, TLS_VERSIONS } from "./field-rules.ts";
-import { type EntryFields, items, WILDCARD } from "./rule-helpers.ts";
-
-/** The range of allowed TLS versions. */
-interface TlsVersions {
-  TLSMinVersion?: string;
-  TLSMaxVersion?: string;
-}
-
-function checkTlsVersions(min: string | undefined, max: string | undefined, where: string, faults: string[]): void {
-  const [from, to] = [TLS_VERSIONS.indexOf(min ?? ""), TLS_VERSIONS.indexOf(max ?? "")];
-  // Index 0 is TLS_AUTO, which sets no limit.
-  if (from > 0 && to > 0 && from > to) faults.push(`${where}: TLSMinVersion ${min} is above TLSMaxVersion ${max}`);
-}
-
-/** Validates a `mesh` entry. */
-export function checkMesh(entry: EntryFields, faults: string[]): void {
-  for (const [direction, { TLSMinVersion, TLSMaxVersion }] of Object.entries((entry["TLS"] ?? {}) as object))
-    checkTlsVersions(TLSMinVersion, TLSMaxVersion, `TLS.${direction}`, faults);
-}
+import { PROTOCOLS } from "./field-rules.ts";
+import { checkTlsVersions, type EntryFields, items, type TlsVersions, WILDCARD } from "./rule-helpers.ts";
 
 /** A listener of an `ingress-gateway`. */
 export interface IngressListener {
@@ -81,22 +63,6 @@ export function checkTerminating(entry: EntryFields, faults: string[]): void {
     seen.add(Name);
     if ((CertFile === undefined) !== (KeyFile === undefined) || (CertFile !== undefined && CAFile === undefined))
       faults.push(`Service ${quote(Name)} must have a CertFile, CAFile, and KeyFile specified for TLS origination`);
-  }
-}
-
-/** Validates an `exported-services` entry. */
-export function checkExported(entry: EntryFields, faults: string[]): void {
-  if (entry.Name !== "default") faults.push(`exported-services Name must be "default"`);
-  for (const [at, { Name, Consumers = [] }] of items<{ Name: string; Consumers?: { Peer?: string }[] }>(
-    entry,
-    "Services",
-  ).entries()) {
-    if (Name === "") faults.push(`Services[${at}]: service name cannot be empty`);
-    if (Consumers.length === 0) faults.push(`Services[${at}]: must have at least one consumer`);
-    for (const [index, { Peer = "" }] of Consumers.entries()) {
-      if (Peer === WILDCARD)
-        faults.push(`Services[${at}].Consumers[${index}]: exporting to all peers (wildcard) is not supported`);
-    }
   }
 }
 
@@ -211,35 +177,4 @@ export function checkInlineCertificate(entry: EntryFields, faults: string[]): vo
     faults.push("failed to parse private key PEM");
   if (!(entry["Certificate"] as string).includes("-----BEGIN CERTIFICATE-----"))
     faults.push("failed to parse certificate PEM");
-}
-
-interface JwtKeySet {
-  Local?: { JWKS?: string; Filename?: string };
-  Remote?: { URI?: string };
-}
-
-const CLOCK_SKEW_SECONDS = 30;
-
-/** Fills in the default clock skew. */
-export function completeJwtProvider(entry: EntryFields): void {
-  entry["ClockSkewSeconds"] ??= CLOCK_SKEW_SECONDS;
-}
-
-/** Validates a `jwt-provider` entry. */
-export function checkJwtProvider(entry: EntryFields, faults: string[]): void {
-  const keys = entry["JSONWebKeySet"] as JwtKeySet | undefined;
-  if (keys === undefined) {
-    faults.push("JSONWebKeySet is required");
-    return;
-  }
-  const { Local, Remote } = keys;
-  if ((Local === undefined) === (Remote === undefined))
-    faults.push("must specify exactly one of Local or Remote JSON Web key set");
-  if (Local !== undefined && (Local.JWKS === undefined) === (Local.Filename === undefined))
-    faults.push("must specify exactly one of String or filename for local keyset");
-  if (Remote !== undefined && !/^(?:[a-z][a-z\d+.-]*:|\/|\*$)/i.test(Remote.URI ?? ""))
-    faults.push("Remote JWKS URI must be a valid URL");
-  for (const location of items<UserMap<unknown>>(entry, "Locations"))
-    if (Object.keys(location).length !== 1)
-      faults.push("must set exactly one of: JWT location header, query param or cookie");
 }

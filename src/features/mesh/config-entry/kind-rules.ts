@@ -8,6 +8,7 @@ import { checkFields, listed } from "./field-types.ts";
 import * as gateways from "./gateway-rules.ts";
 import * as intentions from "./intention-rules.ts";
 import { configEntryFields } from "./kind-fields.ts";
+import * as others from "./mesh-export-jwt-rules.ts";
 import type { EntryCheck, EntryFields } from "./rule-helpers.ts";
 import * as services from "./service-rules.ts";
 
@@ -58,23 +59,23 @@ const COMPLETE: Partial<Record<ConfigEntryKind, (entry: EntryFields) => void>> =
   "api-gateway": gateways.completeApiGateway,
   "http-route": gateways.completeHttpRoute,
   "tcp-route": gateways.completeTcpRoute,
-  "jwt-provider": gateways.completeJwtProvider,
+  "jwt-provider": others.completeJwtProvider,
 };
 
 const CHECK: Partial<Record<ConfigEntryKind, EntryCheck>> = {
   "service-defaults": services.checkServiceDefaults,
   "proxy-defaults": services.checkProxyDefaults,
   "service-intentions": intentions.checkIntentions,
-  mesh: gateways.checkMesh,
+  mesh: others.checkMesh,
   "service-router": services.checkRouter,
   "service-splitter": services.checkSplitter,
   "service-resolver": services.checkResolver,
   "ingress-gateway": gateways.checkIngress,
   "terminating-gateway": gateways.checkTerminating,
-  "exported-services": gateways.checkExported,
+  "exported-services": others.checkExported,
   "api-gateway": gateways.checkApiGateway,
   "http-route": gateways.checkHttpRoute,
   "tcp-route": gateways.checkTcpRoute,
   "inline-certificate": gateways.checkInlineCertificate,
-  "jwt-provider": gateways.checkJwtProvider,
+  "jwt-provider": others.checkJwtProvider,
 };
