@@ -26,11 +26,3 @@ export interface DnsConfig {
   /** Answers about other datacenters use the WAN addresses and ports. */
   translateWanAddresses: boolean;
 }
-
-/** Normalises a recursor to `address:port`, adding port 53 and IPv6 brackets if they are missing. */
-export function recursorAddress(recursor: string): string {
-  if (recursor.startsWith("[")) return recursor.includes("]:") ? recursor : `${recursor}:53`;
-  const colons = recursor.split(":").length - 1;
-  if (colons === 0) return `${recursor}:53`;
-  return colons === 1 ? recursor : `[${recursor}]:53`;
-}

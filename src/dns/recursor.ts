@@ -4,7 +4,7 @@
 import { OperationalError } from "../types/error.ts";
 import type { Random } from "../util/random.ts";
 import { shuffled } from "./answer.ts";
-import { type DnsConfig, recursorAddress } from "./config.ts";
+import type { DnsConfig } from "./config.ts";
 import { copyOf } from "./copy-bytes.ts";
 import { decodeMessage, encodeMessage, FLAG, type Message } from "./message.ts";
 import { CLASS_IN, RCODE, type ResourceRecord } from "./record-types.ts";
@@ -118,4 +118,12 @@ export function question(id: number, name: string, type: number): Message {
     authorities: [],
     additionals: [],
   };
+}
+
+/** Normalises a recursor to `address:port`, adding port 53 and IPv6 brackets if they are missing. */
+export function recursorAddress(recursor: string): string {
+  if (recursor.startsWith("[")) return recursor.includes("]:") ? recursor : `${recursor}:53`;
+  const colons = recursor.split(":").length - 1;
+  if (colons === 0) return `${recursor}:53`;
+  return colons === 1 ? recursor : `[${recursor}]:53`;
 }

@@ -1,6 +1,7 @@
 // Converts `dns_config` into settings for the DNS interface and options for its queries.
 import type { AgentConfig } from "../../config/config-types.ts";
-import { type DnsConfig, recursorAddress } from "../../dns/config.ts";
+import type { DnsConfig } from "../../dns/config.ts";
+import { recursorAddress } from "../../dns/recursor.ts";
 import { ANY_AGE, type QueryOptions } from "../../rpc/answer.ts";
 
 const MS_PER_SECOND = 1000;
