@@ -16,8 +16,5 @@ export function durationMs(written: string | null): number | null {
   }
 }
 
-/** An invalid `wait` is left for the object to report. */
-export function waitOf(wait: string | null): number {
-  const ms = durationMs(wait) ?? 0;
-  return ms > 0 ? Math.min(ms, WAIT_MAX_MS) : WAIT_MAX_MS;
-}
+/** The wait of a query that asks for `ms`, or for no particular wait if that is 0. */
+export const boundedWait = (ms: number): number => (ms > 0 ? Math.min(ms, WAIT_MAX_MS) : WAIT_MAX_MS);

@@ -7,12 +7,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentConfig } from "../../src/config/config-types.ts";
 import { mayBootstrap, NO_BOOTSTRAP } from "../../src/config/tls-config.ts";
 import { CA_FILE, FILES, INVITATION_VARIABLE as VARIABLE } from "../../src/features/setup/init-files.ts";
-import { OperationalError } from "../../src/types/error.ts";
+import { refused } from "../../src/types/error.ts";
 import { print } from "./log-output.ts";
 
 const FOLDER = "init";
 
-const refusal = (message: string): OperationalError => new OperationalError("refused", message);
 const holds = ({ dataDir }: AgentConfig, name: string): boolean => dataDir !== "" && existsSync(`${dataDir}/${name}`);
 
 /** Removes the variable, which checks and watches would inherit, and returns its value. */
@@ -25,7 +24,7 @@ export function takeInvitation(): string | undefined {
 /** Returns the folder that the agent must read first, or null. It may join to fill it. @throws OperationalError */
 export async function invitedConfigDir(config: AgentConfig, given: string | undefined): Promise<string | null> {
   if (config.dev && given !== undefined)
-    throw refusal(
+    throw refused(
       `${VARIABLE} is set, but a development agent cannot join, and would be unprotected. ` +
         "Use -data-dir instead of -dev, or unset the variable",
     );
@@ -49,8 +48,8 @@ export async function invitedConfigDir(config: AgentConfig, given: string | unde
   }
   // A shell or a compose file sets it so if the variable that it copies is missing.
   if (given.trim() === "")
-    throw refusal(`${VARIABLE} is empty. Set it to the output of "proconsul invite create", or unset it`);
-  if (mayBootstrap(config)) throw refusal(NO_BOOTSTRAP);
+    throw refused(`${VARIABLE} is empty. Set it to the output of "proconsul invite create", or unset it`);
+  if (mayBootstrap(config)) throw refused(NO_BOOTSTRAP);
   await join({ ...config, dataDir }, configDir, given);
   return configDir;
 }
@@ -63,7 +62,7 @@ export async function refuseUnprotected(config: AgentConfig): Promise<void> {
     return;
   }
   if (given !== undefined)
-    throw refusal(
+    throw refused(
       `${VARIABLE} is set, but startAgent does not join, and would be unprotected. Run "proconsul init -join" first, ` +
         "and pass its -config-dir in flags, with cluster: true. Or unset the variable",
     );
@@ -74,9 +73,9 @@ export async function refuseUnprotected(config: AgentConfig): Promise<void> {
 function refuseWithoutSettings(config: AgentConfig): void {
   const dataDir = resolve(config.dataDir);
   if (holds(config, FILES.unfinished))
-    throw refusal(`"proconsul init" has not finished in ${dataDir}: repeat it, or set ${VARIABLE} again`);
+    throw refused(`"proconsul init" has not finished in ${dataDir}: repeat it, or set ${VARIABLE} again`);
   if (holds(config, FILES.settings))
-    throw refusal(
+    throw refused(
       `"proconsul init" has set up ${dataDir}, and the agent would be unprotected without its init.hcl. Pass that ` +
         `file's folder as -config-dir. To manage the keys yourself, move ${FILES.settings} into your configuration`,
     );
@@ -87,7 +86,7 @@ async function refuseOtherAuthority(given: string, caFile: string, dataDir: stri
   const { isOfAuthority, parseInvitation } = await import("../../src/features/setup/invitation-text.ts");
   // The agent reports a missing file itself.
   if (!existsSync(caFile) || isOfAuthority(named(parseInvitation, given), readFileSync(caFile, "utf8"))) return;
-  throw refusal(
+  throw refused(
     `${VARIABLE} is for another datacenter than the one that ${dataDir} belongs to. ` +
       "To join it, use an empty data directory. To stay, unset the variable",
   );
@@ -98,7 +97,7 @@ function named<T>(parse: (text: string) => T, given: string): T {
   try {
     return parse(given);
   } catch (error) {
-    throw refusal(`${VARIABLE}: ${(error as Error).message}`);
+    throw refused(`${VARIABLE}: ${(error as Error).message}`);
   }
 }
 

@@ -6,7 +6,7 @@ import type { Clock } from "./clock.ts";
 import { either, within } from "./clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf, rooted } from "./instance.ts";
-import { BUDGET_MAX, BUDGET_SHARE, PAUSE_MS } from "./limits.ts";
+import { BUDGET_MAX, BUDGET_SHARE, CALL_MS, PAUSE_MS, RETRIES } from "./limits.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
@@ -90,7 +90,7 @@ export function discover(
         return loads.ejected();
       },
       pick: (tried) => loads.pick(replica.lookup().value, tried),
-      async fetch(path, { retries = 2, idempotent, timeoutMs = 30_000, waitUntil: later, ...init } = {}) {
+      async fetch(path, { retries = RETRIES, idempotent, timeoutMs = CALL_MS, waitUntil: later, ...init } = {}) {
         const { signal, body, method = "GET" } = init;
         // If no instance is known, wait for the refresh instead of running it in the background.
         await replica.ready({ signal, waitUntil: peek().value.length ? later : null } as LookupOptions);

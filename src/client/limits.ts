@@ -1,4 +1,4 @@
-// The client's fixed times and limits. This file imports nothing, so bundlers replace each name with its number.
+// The client's retries, times and limits. This file imports nothing, so bundlers replace each name with its number.
 
 /** How long a replica's blocking query waits, give or take 10%. */
 export const WAIT_MS = 60_000;
@@ -31,6 +31,10 @@ export const FIRST_MS = 10_000;
 /** A stream gives way to long polling after this many consecutive 5xx or 429 replies. */
 export const REFUSALS_MAX = 3;
 
+/** By default, `discover` repeats a call to a service this often. */
+export const RETRIES = 2;
+/** By default, each attempt waits this long for the response headers. */
+export const CALL_MS = 30_000;
 /** Each call to a service earns this share of a retry. */
 export const BUDGET_SHARE = 0.2;
 /** At most this many retries accumulate. */

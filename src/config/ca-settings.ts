@@ -1,6 +1,6 @@
 // Validates the configuration of the certificate authority, from `connect.ca_config` or from the API.
 // https://developer.hashicorp.com/consul/docs/secure-mesh/certificate/built-in
-import { OperationalError } from "../types/error.ts";
+import { refused } from "../types/error.ts";
 import type { UserMap } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
 import { DecodeError, type Decoder, duration, float, int, string } from "../util/decode-json.ts";
@@ -45,16 +45,15 @@ const NAMES = [
 ];
 
 const folded = (key: string): string => key.replaceAll("_", "").toLowerCase();
-const invalid = (message: string): OperationalError => new OperationalError("refused", message);
 
 /** @throws OperationalError `refused`, which never quotes a private key. */
 export function caSettings(provider: string, config: Readonly<UserMap<unknown>>): CaSettings {
   if (provider !== "consul")
-    throw invalid(
+    throw refused(
       `the CA provider ${quote(provider)} is not supported: Proconsul does not call external authorities. ` +
         'Use "consul", with PrivateKey and RootCert if you have your own root',
     );
-  if (anyMap(config) !== null) throw invalid("Config must be an object");
+  if (anyMap(config) !== null) throw refused("Config must be an object");
   const shown = userMap<unknown>();
   const filled = toUserMap<unknown>(Object.entries(DEFAULTS));
   let privateKey: unknown = "";
@@ -66,7 +65,7 @@ export function caSettings(provider: string, config: Readonly<UserMap<unknown>>)
   }
   // Everything else is stored in the clear.
   if (typeof privateKey !== "string" || stringifyJson(shown).includes("PRIVATE KEY"))
-    throw invalid("a private key can only be given as the text of PrivateKey");
+    throw refused("a private key can only be given as the text of PrivateKey");
   const read = <T>(name: string, decoder: Decoder<T>): T => field(name, filled[name], decoder);
   read("IntermediateCertTTL", duration);
   return checked({
@@ -97,26 +96,26 @@ function field<T>(name: string, value: unknown, decoder: Decoder<T>): T {
   try {
     return decoder(value, name);
   } catch (error) {
-    throw error instanceof DecodeError ? invalid(`invalid ${name}: ${error.message}`) : error;
+    throw error instanceof DecodeError ? refused(`invalid ${name}: ${error.message}`) : error;
   }
 }
 
 function keyKindOf(type: string, given: number): CaSettings["keyKind"] {
-  if (type !== "ec" && type !== "rsa") throw invalid("private key type must be either 'ec' or 'rsa'");
+  if (type !== "ec" && type !== "rsa") throw refused("private key type must be either 'ec' or 'rsa'");
   const bits = given || (KEY_BITS[type][0] as number);
   if (!KEY_BITS[type].includes(bits))
-    throw invalid(`${type} key length must be one of ${KEY_BITS[type].join(", ")} bits`);
+    throw refused(`${type} key length must be one of ${KEY_BITS[type].join(", ")} bits`);
   return { type, bits };
 }
 
 function checked(settings: CaSettings): CaSettings {
   const { leafTtlMs, rootTtlMs, clusterId, signingsPerSecond, signingsAtOnce } = settings;
   if (leafTtlMs < HOUR_MS || leafTtlMs > LEAF_HOURS_MAX * HOUR_MS)
-    throw invalid(`LeafCertTTL must be between 1h and ${LEAF_HOURS_MAX}h`);
-  if (rootTtlMs < 3 * leafTtlMs) throw invalid("RootCertTTL must be at least three times LeafCertTTL");
-  if (clusterId !== "" && !isUuid(clusterId)) throw invalid("cluster_id must be a UUID");
+    throw refused(`LeafCertTTL must be between 1h and ${LEAF_HOURS_MAX}h`);
+  if (rootTtlMs < 3 * leafTtlMs) throw refused("RootCertTTL must be at least three times LeafCertTTL");
+  if (clusterId !== "" && !isUuid(clusterId)) throw refused("cluster_id must be a UUID");
   if (signingsPerSecond < 0 || signingsAtOnce < 0)
-    throw invalid("CSRMaxPerSecond and CSRMaxConcurrent cannot be negative");
+    throw refused("CSRMaxPerSecond and CSRMaxConcurrent cannot be negative");
   return settings;
 }
 

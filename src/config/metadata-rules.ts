@@ -9,8 +9,9 @@ const reservedPrefix = "consul-";
 /** The only reserved key that users may set, on mesh gateways. */
 const wanFederationKey = "consul-wan-federation";
 
-/** Returns Consul's error message for invalid metadata, or null. */
-function metadataFault(meta: Readonly<Record<string, string>>, allowedReserved: string | null): string | null {
+/** Returns Consul's error message for invalid metadata, or null. @param kind of the service, if it is not a node's. */
+export function metadataFault(meta: Readonly<Record<string, string>>, kind: string = ""): string | null {
+  const allowedReserved = kind === "mesh-gateway" ? wanFederationKey : null;
   const pairs = Object.entries(meta);
   // Consul says "Node" for services too.
   if (pairs.length > pairsMax) return `Node metadata cannot contain more than ${pairsMax} key/value pairs`;
@@ -19,16 +20,6 @@ function metadataFault(meta: Readonly<Record<string, string>>, allowedReserved: 
     if (fault !== null) return `Couldn't load metadata pair ('${key}', '${value}'): ${fault}`;
   }
   return null;
-}
-
-/** `metadataFault` for a node. */
-export function nodeMetadataFault(meta: Readonly<Record<string, string>>): string | null {
-  return metadataFault(meta, null);
-}
-
-/** `metadataFault` for a service of that kind. */
-export function serviceMetadataFault(kind: string, meta: Readonly<Record<string, string>>): string | null {
-  return metadataFault(meta, kind === "mesh-gateway" ? wanFederationKey : null);
 }
 
 function pairFault(key: string, value: string, allowedReserved: string | null): string | null {

@@ -7,7 +7,7 @@ import { connectRules } from "./ca-settings.ts";
 import { cloudJoinRules } from "./cloud-join.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { enrolmentRules } from "./auto-encrypt-and-config.ts";
-import { nodeMetadataFault } from "./metadata-rules.ts";
+import { metadataFault } from "./metadata-rules.ts";
 import { tokenFaults } from "./remote-datacenters.ts";
 import { tlsRules } from "./tls-config.ts";
 
@@ -76,7 +76,7 @@ function identity(config: AgentConfig, errors: string[], warnings: string[]): vo
         "Valid lengths are between 1 and 63 bytes.",
     );
   }
-  const meta = nodeMetadataFault(config.nodeMeta);
+  const meta = metadataFault(config.nodeMeta);
   if (meta !== null) errors.push(`node_meta invalid: ${meta}`);
   const [first = "", ...rest] = config.altDomain.split(".");
   if (rest.length > 0 && ["service", "connect", "node", "query", "addr", datacenter].includes(first)) {

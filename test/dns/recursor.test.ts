@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { recursorAddress } from "../../src/dns/config.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/dns/message.ts";
 import { RCODE, type ResourceRecord, TYPE } from "../../src/dns/record-types.ts";
+import { recursorAddress } from "../../src/dns/recursor.ts";
 import type { Transport } from "../../src/dns/source.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { ask, askLater, lines, serviceFor } from "./ask.ts";

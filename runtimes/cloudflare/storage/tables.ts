@@ -2,7 +2,7 @@
 // like UTF-16 code units. An oversized record continues in another row. It cannot be refused, because other datacenters
 // may accept such values, and a log entry that cannot be applied would make every start fail.
 import type { StagedTables, StoredTable, TableStorage } from "../../../src/state/stored-tables.ts";
-import { concat, utf8 } from "../../../src/util/bytes.ts";
+import { concat, text, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
 import { prepareDowngrade } from "./downgrade.ts";
 import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf } from "./schema.ts";
@@ -240,7 +240,6 @@ function range(
 }
 
 const SURROGATE = /[\ud800-\udfff]/;
-const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Encodes as CESU-8 (UTF-8 with three bytes for each surrogate), so that the bytes sort like code units. */
 function encodeKey(key: string): Uint8Array<ArrayBuffer> {
@@ -258,7 +257,7 @@ function encodeKey(key: string): Uint8Array<ArrayBuffer> {
 function decodeKey(column: SqlValue | undefined): string {
   const bytes = bytesOf(column);
   // Only surrogates and a few other characters start with 0xED.
-  if (!bytes.includes(0xed)) return decoder.decode(bytes);
+  if (!bytes.includes(0xed)) return text(bytes);
   let key = "";
   for (let at = 0; at < bytes.length;) {
     const head = bytes[at] as number;

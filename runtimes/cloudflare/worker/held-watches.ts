@@ -14,7 +14,7 @@ import {
   WATCH_PATH,
 } from "../object-protocol.ts";
 import type { ObjectStub, WorkerSocket } from "../object-state.ts";
-import { waitOf } from "../wait-limit.ts";
+import { boundedWait, durationMs } from "../wait-limit.ts";
 
 /** Keep-alive interval. Proxies and clients drop a stream that stays silent for longer. */
 const ALIVE_MS = 25_000;
@@ -152,7 +152,8 @@ async function answerOf(inner: Request, object: Reach): Promise<Response> {
   // Fall back to an ordinary request if the socket was refused or the object was lost.
   if (messages === null || messages instanceof Response) return object().fetch(inner);
   try {
-    const waitMs = waitOf(searchParams.get("wait")) * (1 + Math.random() / 16);
+    // An invalid `wait` is left for the object to report.
+    const waitMs = boundedWait(durationMs(searchParams.get("wait")) ?? 0) * (1 + Math.random() / 16);
     const until = Date.now() + waitMs;
     let known: Response | null = null;
     let leaseEndMs = Infinity;

@@ -1,6 +1,6 @@
 // Decides which reads a replica may answer (replica.ts): those that allow a stale answer and whose index reveals every
 // change.
-import { durationMs, WAIT_MAX_MS } from "../wait-limit.ts";
+import { boundedWait, durationMs } from "../wait-limit.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;
 /** Parameters that the agent must handle, or that rule out a stale answer. */
@@ -35,7 +35,7 @@ export function staleQuestionOf({ pathname, search }: URL, datacenter: string): 
   return {
     target: `${pathname}?${query}`,
     index: Math.min(Number(index), Number.MAX_SAFE_INTEGER),
-    waitMs: waitMs > 0 ? Math.min(waitMs, WAIT_MAX_MS) : WAIT_MAX_MS,
+    waitMs: boundedWait(waitMs),
     maxStaleMs: maxStaleMs > 0 ? maxStaleMs : Number.POSITIVE_INFINITY,
   };
 }

@@ -20,7 +20,6 @@ import { reasonOf } from "../../util/error-reason.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import { probe, type ProbeMeans } from "./check-probe.ts";
 import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
-import { quoted } from "./registration.ts";
 import { RemoteChecks, type RemoteChecksOptions } from "./remote-checks.ts";
 
 /**
@@ -115,7 +114,7 @@ export class CheckRunner {
   updateTtl(id: string, status: CheckStatus, output: string): void {
     const { spec } = this.#options.local.requireCheck(id);
     if (spec?.kind !== "ttl") {
-      throw new OperationalError("refused", `CheckID ${quoted(id)} does not have associated TTL`);
+      throw new OperationalError("refused", `CheckID ${JSON.stringify(id)} does not have associated TTL`);
     }
     this.#host.dispatch({ type: "ttl-update", id, status, output });
   }

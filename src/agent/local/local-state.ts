@@ -17,7 +17,6 @@ import {
   type CheckRegistration,
   completeService,
   emptyCheck,
-  quoted,
   type ServiceRegistration,
   type Source,
   sidecarId,
@@ -123,7 +122,7 @@ export class LocalState {
   requireService(id: string): LocalService {
     const service = this.services.get(id);
     if (service !== undefined) return service;
-    const message = `Unknown service ID ${quoted(id)}. Ensure that the service ID is passed, not the service name.`;
+    const message = `Unknown service ID ${JSON.stringify(id)}. Ensure that the service ID is passed, not the service name.`;
     throw new OperationalError("not-found", message);
   }
 
@@ -131,7 +130,7 @@ export class LocalState {
   requireCheck(id: string): LocalCheck {
     const check = this.checks.get(id);
     if (check !== undefined) return check;
-    const message = `Unknown check ID ${quoted(id)}. Ensure that the check ID is passed, not the check name.`;
+    const message = `Unknown check ID ${JSON.stringify(id)}. Ensure that the check ID is passed, not the check name.`;
     throw new OperationalError("not-found", message);
   }
 
@@ -435,4 +434,4 @@ export class LocalState {
 }
 
 const noService = (id: string): OperationalError =>
-  new OperationalError("not-found", `ServiceID ${quoted(id)} does not exist`);
+  new OperationalError("not-found", `ServiceID ${JSON.stringify(id)} does not exist`);

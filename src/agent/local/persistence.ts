@@ -24,7 +24,6 @@ import {
   type PersistedState,
   persistedState,
 } from "./persisted-record.ts";
-import { quoted } from "./registration.ts";
 
 /** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
@@ -259,7 +258,7 @@ export class LocalPersistence {
       try {
         const record = decodeRecord(decoder, bytes);
         if (blobName(prefix, idOf(record)) !== name)
-          throw new Error(`the file name does not match the record ID ${quoted(idOf(record))}`);
+          throw new Error(`the file name does not match the record ID ${JSON.stringify(idOf(record))}`);
         records.set(name, record);
       } catch (error) {
         this.#logger.error("Failed decoding a persisted file, skipping it", { file: name, error });

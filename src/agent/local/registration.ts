@@ -143,8 +143,3 @@ function withOwnAddress(service: NodeService): UserMap<ServiceAddress> | null {
 export function sidecarId(serviceId: string): string {
   return `${serviceId}-sidecar-proxy`;
 }
-
-/** Quotes a plain name like Go's %q. */
-export function quoted(text: string): string {
-  return JSON.stringify(text);
-}

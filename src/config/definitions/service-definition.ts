@@ -19,7 +19,7 @@ import { invalid, OperationalError } from "../../types/error.ts";
 import type { ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
 import { acceptStatus, type CheckDefinition, checkError, checkFault, checkFields } from "./check-definition.ts";
 import { blocks, decodeDefinition, type DefinitionOptions, faultList, strictFields } from "./definition-decoder.ts";
-import { serviceMetadataFault } from "../metadata-rules.ts";
+import { metadataFault } from "../metadata-rules.ts";
 import {
   gatewayProxyFaults,
   type ProxyDefinition,
@@ -197,7 +197,7 @@ function judge(service: ServiceDefinition, options: DefinitionOptions): void {
   const weights = weightsFault(service.weights);
   if (weights !== null)
     throw invalid(fromFile ? `Invalid weight definition: ${weights}` : `Invalid Weights: ${weights}`);
-  const meta = serviceMetadataFault(service.kind, service.meta);
+  const meta = metadataFault(service.meta, service.kind);
   if (meta !== null) throw invalid(fromFile ? `invalid meta: ${meta}` : `Invalid Service Meta: ${meta}`);
   const faults = serviceFaults(service);
   if (fromFile) faults.push(...proxyModeFaults(service.proxy));
@@ -207,7 +207,7 @@ function judge(service: ServiceDefinition, options: DefinitionOptions): void {
   if (sidecar === null) return;
   if (service.ports.length > 0) throw invalid("MultiPort cannot be used with Consul Connect.");
   judgeChecks(sidecar.checks, options, "Invalid check in sidecar_service: ");
-  const sidecarMeta = serviceMetadataFault(sidecar.kind, sidecar.meta);
+  const sidecarMeta = metadataFault(sidecar.meta, sidecar.kind);
   if (sidecarMeta !== null) throw invalid(`Invalid SidecarService: ${sidecarMeta}`);
 }
 
@@ -270,7 +270,7 @@ export function catalogServiceFault(node: string, service: JudgedService): strin
 
 /** The part of that validation which Consul also applies in a transaction. */
 export function storedServiceFault(node: string, service: JudgedService): string | null {
-  const meta = serviceMetadataFault(service.kind, service.meta);
+  const meta = metadataFault(service.meta, service.kind);
   if (meta === null) return weightsFault(service.weights);
   return `failed inserting service: Invalid Service Meta for node ${node} and serviceID ${service.id}: ${meta}`;
 }

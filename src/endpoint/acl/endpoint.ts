@@ -4,20 +4,17 @@ import { type Asker, type Need, toRead, toWrite } from "../../acl/rights.ts";
 import type { AclAction, CommandResult } from "../../state/command.ts";
 import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
-import { OperationalError } from "../../types/error.ts";
+import { OperationalError, refused } from "../../types/error.ts";
 import { andThen } from "../../util/and-then.ts";
 import { isUuid, utf8, uuid } from "../../util/bytes.ts";
 import { type CommandEndpoint, everything, keyOf, type PrepareContext, type QueryEndpoint } from "../endpoint.ts";
-
-/** An ACL error with status 500, which Consul uses for most invalid requests. */
-export const invalidAcl = (message: string): OperationalError => new OperationalError("refused", message);
 
 /** The `needs` of a read of ACL records. */
 export const aclRead = (): readonly Need[] => [toRead("acl")];
 
 /** Returns `id`. @throws OperationalError if it is not a UUID. */
 export function requireAclId(id: string, noun: string): string {
-  if (!isUuid(id)) throw invalidAcl(`${noun} ID is missing or an invalid UUID`);
+  if (!isUuid(id)) throw refused(`${noun} ID is missing or an invalid UUID`);
   return id;
 }
 

@@ -6,8 +6,9 @@ import type { StateStore } from "../../state/store.ts";
 import { ACL_POLICIES_TOPIC } from "../../state/tables/acl-policies.ts";
 import { ACL_ROLES_TOPIC } from "../../state/tables/acl-roles.ts";
 import type { AclGrants, AclLink } from "../../types/acl.ts";
+import { refused } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
-import { invalidAcl, requireAclId } from "./endpoint.ts";
+import { requireAclId } from "./endpoint.ts";
 
 /** The sources of a token's or role's rules. */
 export type LinkedGrants = AclGrants & { Roles?: AclLink[] };
@@ -41,7 +42,7 @@ function resolve(
   for (const link of links ?? []) {
     const target = find(link).value;
     if (target === null)
-      throw invalidAcl(`No such ACL ${noun} with ${link.ID ? "ID" : "name"} ${quote(link.ID || link.Name)}`);
+      throw refused(`No such ACL ${noun} with ${link.ID ? "ID" : "name"} ${quote(link.ID || link.Name)}`);
     found.set(target.ID, { ID: target.ID, Name: target.Name });
   }
   return [...found.values()];

@@ -5,8 +5,9 @@ import { policyHash, roleHash } from "../../acl/hash.ts";
 import { validatePolicyName, validateRoleName } from "../../acl/name-rules.ts";
 import { parsePolicy } from "../../acl/policy.ts";
 import type { AclPolicy, AclRole } from "../../types/acl.ts";
+import { refused } from "../../types/error.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint.ts";
-import { aclCommand, aclQuery, invalidAcl, requireAclId } from "./endpoint.ts";
+import { aclCommand, aclQuery, requireAclId } from "./endpoint.ts";
 import { linkedRead, linksTo, resolveGrants, withCurrentLinks } from "./links.ts";
 
 /** Selects a policy or a role. */
@@ -45,9 +46,9 @@ export const aclPolicySet: CommandEndpoint<Draft<AclPolicy>, AclPolicy> = aclCom
     const builtin = builtinName(id);
     if (Name !== builtin) validatePolicyName(Name);
     if (builtin !== undefined && Datacenters?.length)
-      throw invalidAcl(`Changing the Datacenters of the ${builtin} policy is not permitted`);
+      throw refused(`Changing the Datacenters of the ${builtin} policy is not permitted`);
     if (builtin !== undefined && Rules !== state.aclPolicy(id).value?.Rules)
-      throw invalidAcl(`Changing the Rules for the builtin ${builtin} policy is not permitted`);
+      throw refused(`Changing the Rules for the builtin ${builtin} policy is not permitted`);
     parsePolicy(Rules, { isNew: true });
     const fields = { ID: id, Name, Description, Rules, ...(Datacenters && { Datacenters }) };
     return { type: "acl.policy-set", policy: { ...fields, Hash: policyHash(fields) }, isNew: ID === "" };
@@ -62,7 +63,7 @@ export const aclPolicyDelete: CommandEndpoint<{ id: string }, true> = aclCommand
   isForPrimary: true,
   build(_context, { id }) {
     const builtin = builtinName(requireAclId(id, "Policy"));
-    if (builtin !== undefined) throw invalidAcl(`Delete operation not permitted on the builtin ${builtin} policy`);
+    if (builtin !== undefined) throw refused(`Delete operation not permitted on the builtin ${builtin} policy`);
     return { type: "acl.policy-delete", id };
   },
   result: () => true,

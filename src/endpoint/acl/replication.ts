@@ -10,9 +10,10 @@ import {
   REPLICATED_ACL_TABLES,
 } from "../../state/acl/ranges.ts";
 import type { StateStore } from "../../state/store.ts";
+import { refused } from "../../types/error.ts";
 import { type CommandEndpoint, noToken, type QueryEndpoint } from "../endpoint.ts";
 import type { LinkStatus } from "../federation-view.ts";
-import { aclQuery, invalidAcl } from "./endpoint.ts";
+import { aclQuery } from "./endpoint.ts";
 
 const needs = (hasSecrets: boolean): Need[] => [hasSecrets ? toWrite("acl") : toRead("acl")];
 
@@ -27,7 +28,7 @@ export const aclDigestList: QueryEndpoint<{ withTokens: boolean }, AclRangeDiges
 /** The first page of the rows in a range. */
 export const aclPageGet: QueryEndpoint<AclRange, AclPage> = {
   ...aclQuery("acl.page", (state, range: AclRange) => {
-    if (!REPLICATED_ACL_TABLES.includes(range.table)) throw invalidAcl("this table is not replicated");
+    if (!REPLICATED_ACL_TABLES.includes(range.table)) throw refused("this table is not replicated");
     return { value: aclPages(range, initialized(state).aclRange(range))[0]!, index: state.lastIndex, topics: [] };
   }),
   needs: ({ table }) => needs(table === "aclTokens"),
@@ -37,7 +38,7 @@ export const aclPageGet: QueryEndpoint<AclRange, AclPage> = {
 /** Refuses to answer until the built-in records exist. An empty answer would make a secondary delete its records. */
 function initialized(state: StateStore): StateStore {
   if (state.aclPolicy(GLOBAL_MANAGEMENT_ID).value === null)
-    throw invalidAcl("the primary datacenter has not set up its ACLs yet");
+    throw refused("the primary datacenter has not set up its ACLs yet");
   return state;
 }
 

@@ -7,14 +7,14 @@ import { bootstrapRefusal } from "../../state/acl/tokens.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
-import { OperationalError } from "../../types/error.ts";
+import { OperationalError, refused } from "../../types/error.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 import { type CommandEndpoint, noToken, type PrepareContext } from "../endpoint.ts";
 import type { ForPrimary } from "../federation.ts";
-import { aclCommand, invalidAcl, requireAclId } from "./endpoint.ts";
+import { aclCommand, requireAclId } from "./endpoint.ts";
 import { type LinkedGrants, resolveGrants, withCurrentLinks } from "./links.ts";
 import { isInReach } from "./token-reads.ts";
 import { requireLocalTokens } from "./server-view.ts";
@@ -65,10 +65,10 @@ export const aclTokenCreate: CommandEndpoint<TokenDraft, AclToken> = aclCommand(
   build({ state, wallMs, newId, acl }, draft) {
     const { Description, Local } = draft;
     if (Local) requireLocalTokens(acl);
-    if (draft.AuthMethod !== "") throw invalidAcl("AuthMethod field is disallowed outside of login");
+    if (draft.AuthMethod !== "") throw refused("AuthMethod field is disallowed outside of login");
     const AccessorID = givenId("AccessorID", draft.AccessorID) || newId();
     const SecretID = givenId("SecretID", draft.SecretID) || newId();
-    if (fold(AccessorID) === fold(SecretID)) throw invalidAcl("Invalid Token: SecretID must differ from AccessorID");
+    if (fold(AccessorID) === fold(SecretID)) throw refused("Invalid Token: SecretID must differ from AccessorID");
     const grants = resolveGrants(state, draft, "token", Local);
     const fields = { AccessorID, SecretID, Description, ...grants, Local, ...expiryOf(draft, wallMs) };
     return { type: "acl.token-set", token: hashedToken({ ...fields, CreateTime: wallMs }), isNew: true };
@@ -83,15 +83,15 @@ export const aclTokenUpdate: CommandEndpoint<TokenDraft, AclToken> = aclCommand(
   acl: { isLocal: ({ AccessorID }, state) => isLocal({ id: AccessorID }, state) },
   build(context, draft) {
     const before = liveToken(context, { ...draft, id: draft.AccessorID });
-    if (before === null) throw invalidAcl(`Cannot find token ${quote(draft.AccessorID)}`);
+    if (before === null) throw refused(`Cannot find token ${quote(draft.AccessorID)}`);
     const { AccessorID, SecretID, Local, AuthMethod, ExpirationTime, CreateTime } = before;
     if (draft.SecretID !== "" && context.state.aclTokenBySecret(draft.SecretID).value?.AccessorID !== AccessorID)
-      throw invalidAcl("Changing a token's SecretID is not permitted");
-    if (draft.Local !== Local) throw invalidAcl(`Cannot toggle local mode of ${AccessorID}`);
+      throw refused("Changing a token's SecretID is not permitted");
+    if (draft.Local !== Local) throw refused(`Cannot toggle local mode of ${AccessorID}`);
     if (draft.AuthMethod !== "" && draft.AuthMethod !== AuthMethod)
-      throw invalidAcl(`Cannot change AuthMethod of ${AccessorID}`);
+      throw refused(`Cannot change AuthMethod of ${AccessorID}`);
     if (draft.ExpirationTTL !== 0 || (draft.ExpirationTime ?? ExpirationTime) !== ExpirationTime)
-      throw invalidAcl(`Cannot change expiration time of ${AccessorID}`);
+      throw refused(`Cannot change expiration time of ${AccessorID}`);
     const token = hashedToken({
       AccessorID,
       SecretID,
@@ -118,7 +118,7 @@ export const aclTokenClone: CommandEndpoint<ByAccessor & { description: string }
   build(context, args) {
     const original = liveToken(context, args);
     if (original === null) throw new OperationalError("permission-denied", NO_SUCH_TOKEN);
-    if (original.AuthMethod !== undefined) throw invalidAcl("Cannot clone a token created from an auth method");
+    if (original.AuthMethod !== undefined) throw refused("Cannot clone a token created from an auth method");
     const token = hashedToken({
       ...withCurrentLinks(context.state, original),
       AccessorID: context.newId(),
@@ -138,11 +138,11 @@ export const aclTokenDelete: CommandEndpoint<ByAccessor, true> = aclCommand({
   acl: { isLocal },
   build({ state }, args, asker) {
     const id = requireAclId(args.id, "Accessor");
-    if (id === ANONYMOUS_ACCESSOR_ID) throw invalidAcl("Delete operation not permitted on the anonymous token");
+    if (id === ANONYMOUS_ACCESSOR_ID) throw refused("Delete operation not permitted on the anonymous token");
     const token = state.aclToken(id).value;
     if (!isInReach(token, args)) throw new OperationalError("not-found", nothingToDelete("token").message);
     if (token.AccessorID === state.aclTokenBySecret(asker).value?.AccessorID)
-      throw invalidAcl("Deletion of the request's authorization token is not permitted");
+      throw refused("Deletion of the request's authorization token is not permitted");
     return { type: "acl.token-delete", id };
   },
   result: () => true,
@@ -157,7 +157,7 @@ export const aclTokenBootstrap: CommandEndpoint<{ secret: string }, AclToken> = 
   async build({ state, federation, datacenter, acl, newId, wallMs }, { secret }, _asker, accessor) {
     const primary = federation.primary.Datacenter;
     if (primary !== datacenter)
-      throw invalidAcl(`ACL support disabled: bootstrap ACLs in the primary datacenter, ${primary}`);
+      throw refused(`ACL support disabled: bootstrap ACLs in the primary datacenter, ${primary}`);
     const SecretID = givenId("BootstrapSecret", secret) || newId();
     const expected = state.aclResetIndex();
     const resetIndex = expected === 0 ? 0 : await acl.takeResetIndex(expected);
@@ -177,21 +177,21 @@ function liveToken({ state, wallMs }: PrepareContext, args: ByAccessor): AclToke
 }
 
 function givenId(field: string, id: string): string {
-  if (id !== "" && !isUuid(id)) throw invalidAcl(`Invalid Token: ${field} - not a valid UUID`);
+  if (id !== "" && !isUuid(id)) throw refused(`Invalid Token: ${field} - not a valid UUID`);
   if (id.startsWith(RESERVED_ID_PREFIX))
-    throw invalidAcl(`Invalid Token: ${field} - UUIDs with the prefix ${quote(RESERVED_ID_PREFIX)} are reserved`);
+    throw refused(`Invalid Token: ${field} - UUIDs with the prefix ${quote(RESERVED_ID_PREFIX)} are reserved`);
   return id;
 }
 
 function expiryOf({ ExpirationTime, ExpirationTTL }: TokenDraft, nowMs: number): Pick<AclToken, "ExpirationTime"> {
-  if (ExpirationTTL < 0) throw invalidAcl(`Token Expiration TTL '${formatDuration(ExpirationTTL)}' should be > 0`);
+  if (ExpirationTTL < 0) throw refused(`Token Expiration TTL '${formatDuration(ExpirationTTL)}' should be > 0`);
   if (ExpirationTTL === 0 && ExpirationTime === null) return {};
   if (ExpirationTTL !== 0 && ExpirationTime !== null)
-    throw invalidAcl("Token Expiration TTL and Expiration Time cannot both be set");
+    throw refused("Token Expiration TTL and Expiration Time cannot both be set");
   const ttlMs = ExpirationTime === null ? ExpirationTTL / nsPerMs : ExpirationTime - nowMs;
-  if (ttlMs < 0) throw invalidAcl("ExpirationTime cannot be before CreateTime");
+  if (ttlMs < 0) throw refused("ExpirationTime cannot be before CreateTime");
   if (ttlMs < TOKEN_TTL_MIN_MS)
-    throw invalidAcl(
+    throw refused(
       `ExpirationTime cannot be less than 1m0s in the future (was ${formatDuration(Math.round(ttlMs * nsPerMs))})`,
     );
   return expiryAfter(nowMs, ttlMs);
@@ -199,6 +199,6 @@ function expiryOf({ ExpirationTime, ExpirationTTL }: TokenDraft, nowMs: number):
 
 /** The expiry of a token that lives for `ttlMs`. @throws OperationalError `refused` */
 export function expiryAfter(nowMs: number, ttlMs: number): Pick<AclToken, "ExpirationTime"> {
-  if (nowMs + ttlMs > TIME_MAX_MS) throw invalidAcl("ExpirationTime cannot be after the year 9999");
+  if (nowMs + ttlMs > TIME_MAX_MS) throw refused("ExpirationTime cannot be after the year 9999");
   return { ExpirationTime: Math.round(nowMs + ttlMs) };
 }

@@ -2,7 +2,7 @@
 // Each datacenter has its own methods and rules.
 import { validateAuthMethodName } from "../../acl/name-rules.ts";
 import { aclNotFound } from "../../acl/permission-denied.ts";
-import { aclCommand, aclQuery, invalidAcl, requireAclId } from "../../endpoint/acl/endpoint.ts";
+import { aclCommand, aclQuery, requireAclId } from "../../endpoint/acl/endpoint.ts";
 import { isInReach } from "../../endpoint/acl/token-reads.ts";
 import { expiryAfter, hashedToken, TOKEN_TTL_MIN_MS, writtenToken } from "../../endpoint/acl/token-writes.ts";
 import { requireLocalTokens } from "../../endpoint/acl/server-view.ts";
@@ -10,7 +10,7 @@ import { type CommandEndpoint, noToken, type PrepareContext, type QueryEndpoint 
 import type { ForPrimary } from "../../endpoint/federation.ts";
 import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
 import type { AclAuthMethod, AclBindingRule, AclBindType, AclTemplateVariables, AclToken } from "../../types/acl.ts";
-import { OperationalError } from "../../types/error.ts";
+import { OperationalError, refused } from "../../types/error.ts";
 import type { Unindexed, UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
@@ -64,9 +64,9 @@ export const aclMethodSet: CommandEndpoint<MethodDraft, AclAuthMethod> = aclComm
     requireLocalTokens(context.acl);
     validateAuthMethodName(Name);
     const storedType = context.state.aclAuthMethod(Name).value?.Type ?? Type;
-    if (Type !== "" && Type !== storedType) throw invalidAcl("the Type field of an Auth Method is immutable");
+    if (Type !== "" && Type !== storedType) throw refused("the Type field of an Auth Method is immutable");
     if (MaxTokenTTL !== 0 && !(MaxTokenTTL >= TOKEN_TTL_MIN_MS * nsPerMs))
-      throw invalidAcl(`MaxTokenTTL ${formatDuration(MaxTokenTTL)} cannot be less than 1m0s`);
+      throw refused(`MaxTokenTTL ${formatDuration(MaxTokenTTL)} cannot be less than 1m0s`);
     if (TokenLocality !== "" && TokenLocality !== "local" && TokenLocality !== "global")
       throw invalidMethod("TokenLocality should be one of 'local' or 'global'");
     const method: Unindexed<AclAuthMethod> = {
@@ -113,13 +113,12 @@ export const aclRuleSet: CommandEndpoint<RuleDraft, AclBindingRule> = aclCommand
   build({ state, newId, acl }, { ID, Description, AuthMethod, Selector, BindType, BindName, BindVars }) {
     requireLocalTokens(acl);
     const before = ID === "" ? null : state.aclBindingRule(requireAclId(ID, "Binding Rule")).value;
-    if (ID !== "" && before === null) throw invalidAcl(`cannot find binding rule ${ID}`);
+    if (ID !== "" && before === null) throw refused(`cannot find binding rule ${ID}`);
     const name = before?.AuthMethod ?? AuthMethod;
-    if (name === "") throw invalidAcl("Invalid Binding Rule: no AuthMethod is set");
-    if (AuthMethod !== "" && AuthMethod !== name)
-      throw invalidAcl("the AuthMethod field of a Binding Rule is immutable");
+    if (name === "") throw refused("Invalid Binding Rule: no AuthMethod is set");
+    if (AuthMethod !== "" && AuthMethod !== name) throw refused("the AuthMethod field of a Binding Rule is immutable");
     const method = state.aclAuthMethod(name).value;
-    if (method === null) throw invalidAcl(`cannot find auth method with name ${quote(name)}`);
+    if (method === null) throw refused(`cannot find auth method with name ${quote(name)}`);
     const rule = {
       ID: before?.ID ?? newId(),
       Description,

@@ -1,7 +1,7 @@
 // An invitation as people pass it on: `pci1_`, and then in base64url the authority's hash, the secret, where the
 // servers are, and a checksum.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { OperationalError } from "../../types/error.ts";
+import { invalid } from "../../types/error.ts";
 import { decodeBase64, decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
 import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
 
@@ -62,5 +62,3 @@ function bytesOf(encoded: string): Uint8Array {
     return new Uint8Array(0);
   }
 }
-
-const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);

@@ -6,7 +6,7 @@ import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { refused } from "../../server/consensus/proposal-errors.ts";
 import { isRefusal } from "../../state/command-descriptor.ts";
 import { admission } from "../../state/invitation.ts";
-import { OperationalError } from "../../types/error.ts";
+import { invalid, OperationalError } from "../../types/error.ts";
 import type { Invitation } from "../../types/invitation.ts";
 import { utf8, uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
@@ -34,7 +34,6 @@ const requestForm = record<InvitationRequest>({
   Uses: integer,
   ttlMs: integer,
 });
-const invalid = (message: string): OperationalError => new OperationalError("invalid-request", message);
 
 /** Parses a signing request and checks its signature. @throws OperationalError */
 export async function subjectOf(csr: unknown): Promise<Subject> {

@@ -1,11 +1,11 @@
 // Verifies the bearer token of a login with an auth method. binding-rules.ts turns the result into a token's grants.
-import { OperationalError } from "../../../types/error.ts";
+import { OperationalError, refused } from "../../../types/error.ts";
 import { TwoGenerationCache } from "../../../util/two-generation-cache.ts";
 import { hasJwtForm, invalidMethod, type MethodDefinition, parseMethodConfig } from "../auth-method.ts";
 import type { LoginIdentity } from "../binding-rules.ts";
 import { jwtVerifier } from "./jwt.ts";
 import { kubernetesVerifier } from "./kubernetes.ts";
-import { type LoginHost, refused, type Verifier } from "./verifier.ts";
+import type { LoginHost, Verifier } from "./verifier.ts";
 
 const METHODS_MAX = 256;
 const JWT_LENGTH_MAX = 64 * 1024;

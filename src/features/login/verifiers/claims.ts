@@ -1,11 +1,12 @@
 // Checks the claims of a JWT (RFC 7519) and maps them for binding rules. Consul derives a missing time claim from the
 // other time claims. JWT libraries do not, so we implement these checks ourselves.
+import { refused } from "../../../types/error.ts";
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { userMap } from "../../../util/user-map.ts";
 import type { JwtConfig } from "../auth-method.ts";
 import type { LoginIdentity } from "../binding-rules.ts";
-import { refused, valueAt } from "./verifier.ts";
+import { valueAt } from "./verifier.ts";
 
 /** Checks times, issuer and audience. @param now milliseconds since the epoch. @throws OperationalError `refused` */
 export function checkClaims(claims: unknown, config: JwtConfig, now: number): void {

@@ -1,12 +1,13 @@
 // The `jwt` auth method: https://developer.hashicorp.com/consul/docs/secure/acl/auth-method/jwt
 // The errors of `jose` can carry parts of the JWT, so none is passed on.
 import { compactVerify, decodeProtectedHeader } from "jose";
+import { refused } from "../../../types/error.ts";
 import { text } from "../../../util/bytes.ts";
 import { parseJson } from "../../../util/json.ts";
 import type { JwtConfig } from "../auth-method.ts";
 import { checkClaims, mapClaims } from "./claims.ts";
 import { RemoteKeys, type SigningKeys, StaticKeys } from "./signing-keys.ts";
-import { type LoginHost, refused, type Verifier } from "./verifier.ts";
+import type { LoginHost, Verifier } from "./verifier.ts";
 
 /** Creates the verifier of a `jwt` method. It caches the method's keys. */
 export function jwtVerifier(host: LoginHost, config: JwtConfig): Verifier {

@@ -1,8 +1,9 @@
 // The `kubernetes` auth method: https://developer.hashicorp.com/consul/docs/secure/acl/auth-method/k8s
 // The cluster's API server reviews the token of a service account.
+import { refused } from "../../../types/error.ts";
 import type { KubernetesConfig } from "../auth-method.ts";
 import { requestJson, requireCaSupport } from "./remote-json.ts";
-import { type LoginHost, refused, valueAt, type Verifier } from "./verifier.ts";
+import { type LoginHost, valueAt, type Verifier } from "./verifier.ts";
 
 /** On a service account, this annotation replaces the name that binding rules see. */
 const NAME_ANNOTATION = "consul.hashicorp.com/service-name";

@@ -1,10 +1,11 @@
 // Requests JSON from an identity provider or from Kubernetes, within a time limit and a size limit.
 import { inTime, unlessAborted } from "../../../host/unless-aborted.ts";
 import type { HttpProbeAnswer } from "../../../platform.ts";
+import { refused } from "../../../types/error.ts";
 import { concat, text } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
 import { isHttpUrl, type Remote } from "../auth-method.ts";
-import { type LoginHost, refused } from "./verifier.ts";
+import type { LoginHost } from "./verifier.ts";
 
 const TIMEOUT_MS = 5000;
 /** As in Go's client. */

@@ -1,9 +1,10 @@
 // The public keys of a `jwt` method: given in PEM, fetched as a JWK Set (RFC 7517), or found by OpenID Connect
 // Discovery 1.0.
 import { createLocalJWKSet, errors, importSPKI, importX509, type JSONWebKeySet } from "jose";
+import { refused } from "../../../types/error.ts";
 import { isHttpUrl, type Remote } from "../auth-method.ts";
 import { dropsTls, requestJson, requireCaSupport } from "./remote-json.ts";
-import { type LoginHost, refused, valueAt } from "./verifier.ts";
+import { type LoginHost, valueAt } from "./verifier.ts";
 
 /** After this time keys are fetched again, so that a withdrawn key stops working. */
 const FRESH_MS = 10 * 60_000;

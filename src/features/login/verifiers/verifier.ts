@@ -1,7 +1,6 @@
 // What the kinds of auth methods have in common.
 import type { Timers } from "../../../host/timers.ts";
 import type { Platform } from "../../../platform.ts";
-import { OperationalError } from "../../../types/error.ts";
 import type { LoginIdentity } from "../binding-rules.ts";
 
 /** How auth methods reach the network and the clocks. */
@@ -12,15 +11,15 @@ export interface LoginHost {
   readonly signal?: AbortSignal;
 }
 
-/** One configured auth method. Both functions reject with an OperationalError `refused`. */
+/**
+ * One configured auth method. Both functions reject with an OperationalError `refused`. Its reason must not quote the
+ * JWT or a remote reply, which might repeat the JWT.
+ */
 export interface Verifier {
   /** Finds the configuration mistakes that can be detected only with cryptography or a network request. */
   check(): Promise<void>;
   verify(jwt: string): Promise<LoginIdentity>;
 }
-
-/** The error of a failed login. The reason must not quote the JWT or a remote reply, which might repeat the JWT. */
-export const refused = (reason: string): OperationalError => new OperationalError("refused", reason);
 
 /** Follows a path through parsed JSON. Returns undefined if the value is missing or null. */
 export function valueAt(json: unknown, ...path: readonly string[]): unknown {
