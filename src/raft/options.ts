@@ -1,14 +1,13 @@
 // Raft's boot options: defaults, validation, and reconciling the stored log with a snapshot.
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
-import type { Entry, HardState, RaftLimits, RaftOptions, RaftTimings, SnapshotPoint } from "./types.ts";
+import type { Entry, HardState, RaftLimits, RaftOptions, SnapshotPoint } from "./types.ts";
 
 /** The longest lease, as a fraction of the election timeout. The rest is the margin for clock drift. */
 export const LEASE_SHARE = 0.9;
 
-/** Timings for servers of one datacenter, limits for a store of Consul's size. */
-export const RAFT_DEFAULTS: { readonly timings: RaftTimings; readonly limits: RaftLimits } = {
-  timings: { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 350, commitNotifyMs: 10 },
+/** Limits for a store of Consul's size. Timings have no default: each host gives its own. */
+export const RAFT_DEFAULTS: { readonly limits: RaftLimits } = {
   limits: {
     maxEntriesPerMessage: 1024,
     maxBytesPerMessage: 1024 * 1024,

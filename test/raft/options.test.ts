@@ -61,7 +61,8 @@ const good: RaftOptions = {
   entries,
   snapshot: snapshotAt(2, 1),
   applied: 2,
-  ...RAFT_DEFAULTS,
+  timings: { heartbeatMs: 100, electionTimeoutMs: 500, leaseMs: 350, commitNotifyMs: 10 },
+  limits: RAFT_DEFAULTS.limits,
 };
 
 test("a new Raft instance starts from the state given in its options", () => {
@@ -70,7 +71,7 @@ test("a new Raft instance starts from the state given in its options", () => {
   assert.deepEqual(raft.configuration, configuration);
 });
 
-const { timings, limits } = RAFT_DEFAULTS;
+const { timings, limits } = good;
 for (const [what, why, changed] of [
   ["an empty id", "a server needs an id", { id: "" }],
   ["no heartbeat", "heartbeatMs must be positive", { timings: { ...timings, heartbeatMs: 0 } }],

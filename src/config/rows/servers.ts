@@ -34,6 +34,7 @@ class PerformanceRows {
 class RaftRows {
   /** The election timeout in units of 100 ms, up to 10. Values below 5 act as 5. */
   multiplier: Row<number> = int("performance.raft_multiplier", { default: 5, dev: 1, map: multiplier });
+  // These three are only shown, as Consul's. The real ones are in server/consensus/election-timeout.ts.
   heartbeatTimeoutMs: Row<number> = scaled("ConsulRaftHeartbeatTimeout", 1000, 35);
   electionTimeoutMs: Row<number> = scaled("ConsulRaftElectionTimeout", 1000, 52);
   leaderLeaseTimeoutMs: Row<number> = scaled("ConsulRaftLeaderLeaseTimeout", 500, 20);
