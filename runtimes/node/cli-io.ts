@@ -5,8 +5,8 @@ import { mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from "nod
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import type { ConnectionIo, ConnectionSettings } from "../../src/cli/agent-address.ts";
-import { resolveConnection } from "../../src/cli/agent-address.ts";
+import type { ConnectionIo, ConnectionSettings } from "../../src/cli/agent-address-and-token.ts";
+import { resolveConnection } from "../../src/cli/agent-address-and-token.ts";
 import { systemClock } from "../../src/client/clock.ts";
 import type { ClientOptions } from "../../src/client/app-client.ts";
 import { checkedFetch, cliFetch } from "./cli-fetch.ts";

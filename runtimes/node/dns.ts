@@ -8,7 +8,7 @@ import { plainAddress } from "../../src/util/ip-address.ts";
 import { type DnsHandle, type DnsListener, type DnsListenOptions, listenDnsTcp } from "./dns-tcp.ts";
 import { listenError } from "./open-port.ts";
 
-export { recurse } from "./dns-recurse.ts";
+export { recurse } from "./recursor-sockets.ts";
 
 /** The requested receive buffer size. The kernel may cap it. */
 const RECEIVE_BYTES = 4 * 1024 * 1024;

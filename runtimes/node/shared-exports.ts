@@ -3,7 +3,7 @@ export type { EmbeddedAgent, EmbedOptions } from "./embed.ts";
 export { parseAgentFlags } from "../../src/config/agent-flags.ts";
 export type { AgentFlags } from "../../src/config/agent-flags.ts";
 export { openBlobs } from "./storage/blobs.ts";
-export type { ConnectionSettings } from "../../src/cli/agent-address.ts";
+export type { ConnectionSettings } from "../../src/cli/agent-address-and-token.ts";
 export { loadClientOptions } from "./cli-io.ts";
 export { readConfig } from "./config-files.ts";
 export { acquireDataDir } from "./storage/data-dir-lock.ts";

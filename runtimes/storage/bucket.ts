@@ -5,7 +5,7 @@ import { bytesToHex } from "@noble/hashes/utils.js";
 import { encodeBase64 } from "../../src/util/base64.ts";
 import { awsEndpoint } from "../cloud/aws-endpoints.ts";
 import { escapePath, signedHeaders, type SigningKeys } from "../cloud/signature-v4.ts";
-import { send, type Sender, type StoreReply, type StoreRequest } from "./requests.ts";
+import { send, type Sender, type StoreReply, type StoreRequest } from "./request-retries.ts";
 
 type Env = Readonly<Record<string, string | undefined>>;
 

@@ -6,7 +6,7 @@
 import type { ClientStorage } from "../../src/client/index.ts";
 import { openBucket } from "./bucket.ts";
 import { escapeName, withEscaped } from "./escaped-names.ts";
-import type { StoreFetch } from "./requests.ts";
+import type { StoreFetch } from "./request-retries.ts";
 import { bucketStore, webStore } from "./web-store.ts";
 
 /** The part of an unstorage `Storage` that is used here. */

@@ -2,7 +2,7 @@
 import type { ClientStorage } from "../../src/client/index.ts";
 import { type Bucket, checksumOf } from "./bucket.ts";
 import { withEscaped } from "./escaped-names.ts";
-import { send, type Sender, type StoreReply, type StoreRequest } from "./requests.ts";
+import { send, type Sender, type StoreReply, type StoreRequest } from "./request-retries.ts";
 
 function storeOf(call: (name: string, request: StoreRequest) => Promise<StoreReply>): ClientStorage {
   return {

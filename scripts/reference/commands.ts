@@ -2,7 +2,7 @@
 import { loadCommands } from "../../src/cli/command-table.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
 import { type Command, program } from "../../src/cli/command.ts";
-import { connectionFlags } from "../../src/cli/agent-address.ts";
+import { connectionFlags } from "../../src/cli/agent-address-and-token.ts";
 import type { FlagSpec } from "../../src/config/flag-parser.ts";
 import { code, page, plain, table } from "./markdown.ts";
 

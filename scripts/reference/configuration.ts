@@ -44,7 +44,9 @@ export function configurationPage(): string {
   const supported = paths("supported");
   const lacking = supported.filter((path) => !SECTIONS.includes(docs.get(path)?.section ?? ""));
   if (lacking.length > 0)
-    throw new Error(`In src/config/rows, give a doc comment and one of the known sections to ${lacking.join(", ")}`);
+    throw new Error(
+      `In src/config/settings, give a doc comment and one of the known sections to ${lacking.join(", ")}`,
+    );
   return page(
     "Configuration",
     INTRODUCTION,

@@ -1,8 +1,8 @@
 // Reads what each configuration key does from the doc comment of its row. Comments reach no bundle.
 import { readdirSync, readFileSync } from "node:fs";
-import { expand } from "../../src/config/rows/row.ts";
+import { expand } from "../../src/config/settings/row.ts";
 
-const ROWS = new URL("../../src/config/rows/", import.meta.url);
+const ROWS = new URL("../../src/config/settings/", import.meta.url);
 /** A doc comment, an optional field, and a call whose first argument is a key. */
 const ROW = /\/\*\*((?:(?!\*\/)[^])*)\*\/\s*(?:\w+: Row<[^=]+= )?\w+\(\s*"([a-z{][^"]*)"/g;
 

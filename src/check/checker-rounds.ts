@@ -1,12 +1,12 @@
 // The state machine of a checker, which runs checks in rounds on the agent's behalf. Checks with the same interval are
 // due at the same wall-clock multiples of it. The checker can therefore sleep between short bursts of work. It stores
 // no run times, since it can derive them from the alarm that wakes it. A late or duplicate alarm runs each due check
-// only once. Thresholds work as in the scheduler (check/status.ts).
+// only once. Thresholds work as in the scheduler (check/status-and-thresholds.ts).
 import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import type { CheckerTask } from "./checker-orders.ts";
 import type { CheckSpec } from "./spec.ts";
-import { ResultCounter, type ResultCounts } from "./status.ts";
+import { ResultCounter, type ResultCounts } from "./status-and-thresholds.ts";
 
 /** The per-check state that must survive the checker's sleep. */
 export interface KeptResult extends ResultCounts {

@@ -12,7 +12,7 @@ import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
 import { expiredOutput, pushedOutput } from "./output.ts";
 import { type CheckSpec, isSameSpec } from "./spec.ts";
-import { ResultCounter } from "./status.ts";
+import { ResultCounter } from "./status-and-thresholds.ts";
 
 /** Time between sweeps for `deregister_critical_service_after`. */
 const reapIntervalMs = 30_000;

@@ -9,7 +9,7 @@ import type { LeftOut } from "../types/left-out.ts";
 import { utf8 } from "../util/bytes.ts";
 import { formatMoment, parseAgeMs } from "../util/moment.ts";
 import { CliError, UsageError } from "./cli-error.ts";
-import { connect } from "./agent-address.ts";
+import { connect } from "./agent-address-and-token.ts";
 import type { CliIo } from "./io.ts";
 import { parseLocalMoment } from "./moment.ts";
 import { printable, printableLine } from "./escape-control-characters.ts";

@@ -1,7 +1,7 @@
 // Generates the `-help` output from the command table.
 import { type FlagSpec, usageText } from "../config/flag-parser.ts";
 import { type Command, program } from "./command.ts";
-import { connectionFlags } from "./agent-address.ts";
+import { connectionFlags } from "./agent-address-and-token.ts";
 import { atFlag } from "./moment.ts";
 
 /** All flags a command takes. */

@@ -4,7 +4,7 @@ import type { Uint64 } from "../types/records.ts";
 import type { Sleep } from "./clock.ts";
 import { systemClock } from "./clock.ts";
 import { stringifyJson } from "./json.ts";
-import { HELD_MS, WATCH_RETRY_MAX_MS, WATCH_RETRY_MS } from "./limits.ts";
+import { HELD_MS, WATCH_RETRY_MAX_MS, WATCH_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { Read, ReadOptions } from "./transport.ts";
 
 /** Timing and callbacks for a watch. */

@@ -6,7 +6,7 @@ import type { Clock } from "./clock.ts";
 import { either, within } from "./clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf, rooted } from "./instance.ts";
-import { BUDGET_MAX, BUDGET_SHARE, CALL_MS, PAUSE_MS, RETRIES } from "./limits.ts";
+import { BUDGET_MAX, BUDGET_SHARE, CALL_MS, PAUSE_MS, RETRIES } from "./retries-and-timeouts.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";

@@ -1,7 +1,7 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
 import { within } from "./clock.ts";
-import { RENEW_RETRY_MS } from "./limits.ts";
+import { RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { SessionArea } from "./session.ts";
 import type { ClientError } from "./transport.ts";
 import type { SessionRequest } from "./types.ts";

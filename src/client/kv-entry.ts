@@ -3,7 +3,7 @@ import type { Indexed, Uint64 } from "../types/records.ts";
 import type { Codec } from "./kv-codec.ts";
 import { decodeBase64, serializable } from "./json.ts";
 import type { DeleteOptions, KvArea, PutOptions } from "./kv.ts";
-import { UPDATE_ATTEMPTS } from "./limits.ts";
+import { UPDATE_ATTEMPTS } from "./retries-and-timeouts.ts";
 import type { Read, ReadOptions, RequestOptions } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 import type { WatchOptions } from "./blocking-watch.ts";

@@ -6,7 +6,7 @@ import type { Uint64 } from "../types/records.ts";
 import { asyncDispose, either, systemClock, within } from "./clock.ts";
 import type { Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
-import { LOCK_DELAY_RETRY_MS, LOCK_WAIT_MS } from "./limits.ts";
+import { LOCK_DELAY_RETRY_MS, LOCK_WAIT_MS } from "./retries-and-timeouts.ts";
 import type { Read } from "./transport.ts";
 import type { ClientError } from "./transport.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";

@@ -4,7 +4,7 @@ import type { AgentArea } from "./agent.ts";
 import type { CatalogArea } from "./catalog.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, isEdgeRuntime, onAbort, within } from "./clock.ts";
-import { RENEW_RETRY_MS } from "./limits.ts";
+import { RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { ClientError } from "./transport.ts";
 import type { CheckStatus, ServiceRegistration } from "./types.ts";
 

@@ -9,7 +9,7 @@ import type { Uint64 } from "../types/records.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, systemClock, within } from "./clock.ts";
 import { stringifyJson } from "./json.ts";
-import { INTERVAL_MS, JOIN_MS, KEEP_MS, WAIT_GRACE_MS, WAIT_MAX_MS, WAIT_MS } from "./limits.ts";
+import { INTERVAL_MS, JOIN_MS, KEEP_MS, WAIT_GRACE_MS, WAIT_MAX_MS, WAIT_MS } from "./retries-and-timeouts.ts";
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import type { Kept } from "./replica-storage.ts";
 import type { Read } from "./transport.ts";

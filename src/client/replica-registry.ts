@@ -3,7 +3,7 @@ import type { Clock } from "./clock.ts";
 import { isEdgeRuntime } from "./clock.ts";
 import type { Feed } from "./replica-feed.ts";
 import { openFeed } from "./replica-feed.ts";
-import { FEEDS_MAX, WATCHES_MAX } from "./limits.ts";
+import { FEEDS_MAX, WATCHES_MAX } from "./retries-and-timeouts.ts";
 import type { ReplicaOptions } from "./replica.ts";
 import type { ClientStorage } from "./replica-storage.ts";
 import { kept } from "./replica-storage.ts";

@@ -3,7 +3,7 @@
 import type { Uint64 } from "../types/records.ts";
 import { backoffMs, systemClock, TimeoutError, within } from "./clock.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import { FIRST_MS, REFUSALS_MAX, SILENT_MS } from "./limits.ts";
+import { FIRST_MS, REFUSALS_MAX, SILENT_MS } from "./retries-and-timeouts.ts";
 import { type Read, readMeta } from "./transport.ts";
 import { watch, type WatchOptions, type WatchSource, type WatchTarget } from "./blocking-watch.ts";
 

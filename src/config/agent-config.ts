@@ -8,7 +8,7 @@ import type { AgentFlags } from "./agent-flags.ts";
 import { anchorOf, withAnchor } from "./join-by-url.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { type ConfigSource, mergeSources } from "./merge.ts";
-import { readFields, type RowContext } from "./rows/row.ts";
+import { readFields, type RowContext } from "./settings/row.ts";
 import { agentFields, configKeys } from "./schema.ts";
 import { SettingReader } from "./setting-reader.ts";
 import { validateConfig } from "./validate-config.ts";

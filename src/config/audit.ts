@@ -5,7 +5,7 @@ import { nsPerMs, parseDuration } from "../util/duration.ts";
 import { quote } from "../util/quote.ts";
 import { reasonOf } from "../util/error-reason.ts";
 import { blocks } from "./definitions/definition-decoder.ts";
-import type { RowContext } from "./rows/row.ts";
+import type { RowContext } from "./settings/row.ts";
 
 /** Where a log file is, and when it is rotated. */
 export interface RotatedFileOptions {

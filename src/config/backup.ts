@@ -1,7 +1,7 @@
 // The `backup` block: continuous backups to an archive. Not in Consul.
 import { parseAgeMs } from "../util/moment.ts";
 import { quote } from "../util/quote.ts";
-import type { RowContext } from "./rows/row.ts";
+import type { RowContext } from "./settings/row.ts";
 
 /** The settings of continuous backups. */
 export interface BackupConfig {

@@ -1,12 +1,12 @@
 // The types of an agent's runtime configuration. They come from the rows, where each field is described.
 import type { Settings } from "./key-spec.ts";
-import type { ValuesOf } from "./rows/row.ts";
+import type { ValuesOf } from "./settings/row.ts";
 import type { AgentRows } from "./schema.ts";
 
 export type { ListenAddress } from "./agent-addresses.ts";
 export type { RemoteDatacenter } from "./remote-datacenters.ts";
-export type { FetchLimit } from "./rows/limits.ts";
-export type { TlsListener } from "./rows/tls.ts";
+export type { FetchLimit } from "./settings/limits.ts";
+export type { TlsListener } from "./settings/tls.ts";
 export type { StatsdAddress, StatsdSink } from "./telemetry.ts";
 
 /** An agent's configuration, with every setting resolved, typed and validated. Durations are in milliseconds. */

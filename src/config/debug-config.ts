@@ -7,8 +7,8 @@ import { hideJoinSecrets } from "./cloud-join.ts";
 import { shownUrl } from "./backup.ts";
 import type { AgentConfig, GossipPoolConfig, ListenAddress, TlsListener } from "./config-types.ts";
 import { checkDisplay, hidden, hideSecrets, serviceDisplay } from "./definitions/definition-display.ts";
-import { ignoredRows } from "./rows/ignored.ts";
-import type { Fields, Form, Row } from "./rows/row.ts";
+import { ignoredRows } from "./settings/ignored.ts";
+import type { Fields, Form, Row } from "./settings/row.ts";
 import { agentFields, configKeys } from "./schema.ts";
 import { SettingReader } from "./setting-reader.ts";
 

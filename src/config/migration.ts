@@ -1,5 +1,5 @@
 // The `migration` block: the Consul datacenter that this one replaces. Not in Consul.
-import type { RowContext } from "./rows/row.ts";
+import type { RowContext } from "./settings/row.ts";
 
 /** How a server reaches Consul. */
 export interface MigrationConfig {

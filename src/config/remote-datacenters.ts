@@ -2,7 +2,7 @@
 // datacenter's own gateway (`ports.gateway`, `gateway_token`). Not in Consul.
 import { quote } from "../util/quote.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
-import type { RowContext } from "./rows/row.ts";
+import type { RowContext } from "./settings/row.ts";
 
 /** A datacenter that is reached only through its gateway. Not in Consul. */
 export interface RemoteDatacenter {

@@ -1,20 +1,20 @@
 // The table of all settings, and the keys that it declares. DESIGN.md says how to add a setting.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file
 import type { KeySpec } from "./key-spec.ts";
-import { AccessRows } from "./rows/acl.ts";
-import { ClusterRows } from "./rows/cluster.ts";
-import { DnsRows } from "./rows/dns.ts";
-import { GossipRows } from "./rows/gossip.ts";
-import { HttpRows } from "./rows/http.ts";
-import { ignoredRows } from "./rows/ignored.ts";
-import { LimitRows } from "./rows/limits.ts";
-import { LogRows } from "./rows/logs.ts";
-import { MeshRows } from "./rows/mesh.ts";
-import { NodeRows } from "./rows/node.ts";
-import { ServerRows } from "./rows/servers.ts";
-import { ServiceRows } from "./rows/services.ts";
-import { TlsRows } from "./rows/tls.ts";
-import { type Fields, keysOf } from "./rows/row.ts";
+import { AccessRows } from "./settings/acl-history-audit.ts";
+import { ClusterRows } from "./settings/backup-witness-gateways.ts";
+import { DnsRows } from "./settings/dns.ts";
+import { GossipRows } from "./settings/gossip-and-join.ts";
+import { HttpRows } from "./settings/http-and-ui.ts";
+import { ignoredRows } from "./settings/ignored.ts";
+import { LimitRows } from "./settings/limits.ts";
+import { LogRows } from "./settings/logs-and-metrics.ts";
+import { MeshRows } from "./settings/mesh-and-ca.ts";
+import { NodeRows } from "./settings/node-and-ports.ts";
+import { ServerRows } from "./settings/raft-autopilot-timings.ts";
+import { ServiceRows } from "./settings/services-and-checks.ts";
+import { TlsRows } from "./settings/tls.ts";
+import { type Fields, keysOf } from "./settings/row.ts";
 
 export type { KeySpec, KeyType, Support } from "./key-spec.ts";
 

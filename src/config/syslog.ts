@@ -1,6 +1,6 @@
 // `enable_syslog`, `syslog_facility`, and `syslog_address`, which Consul does not have.
 import { quote } from "../util/quote.ts";
-import type { RowContext } from "./rows/row.ts";
+import type { RowContext } from "./settings/row.ts";
 
 /** Where syslog messages go. */
 export interface SyslogConfig {

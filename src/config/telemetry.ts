@@ -1,7 +1,7 @@
 // Reads where the `telemetry` block sends metrics.
 import type { UserMap } from "../types/records.ts";
 import { quote } from "../util/quote.ts";
-import type { RowContext } from "./rows/row.ts";
+import type { RowContext } from "./settings/row.ts";
 
 /** A server that takes statsd lines. */
 export interface StatsdSink {

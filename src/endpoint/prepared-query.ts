@@ -178,7 +178,7 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
     const topics = [...resolved.topics, ...read.topics];
     let from = near === "" ? query.Service.Near : near;
     if (from === "_agent") from = agent;
-    // The client's address is not known here. `agent/serving/prepared-queries.ts` finds its node and queries again.
+    // The client's address is not known here. `serving/prepared-query-failover.ts` finds its node and queries again.
     if (from === "_ip") from = "";
     if (from !== "") {
       nodes = byDistance(state, nodes, from, (row) => row.Node.Node);

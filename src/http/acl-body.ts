@@ -1,6 +1,6 @@
 // The request bodies of /v1/acl. Read-only fields are accepted, so that a client can write back what it read.
 import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies-and-roles.ts";
-import type { aclTokenCreate } from "../endpoint/acl/token-writes.ts";
+import type { aclTokenCreate } from "../endpoint/acl/token-writes-and-bootstrap.ts";
 import type { CommandEndpoint } from "../endpoint/endpoint.ts";
 import type { AclTemplateVariables } from "../types/acl.ts";
 import { bool, DecodeError, type Decoder, duration, list, mapped, nullable, raw, string } from "../util/decode-json.ts";

@@ -1,5 +1,5 @@
 // What the routes of /v1/acl share: the reply while ACLs are off, and Consul's headers and errors.
-import { NO_SUCH_TOKEN } from "../endpoint/acl/token-writes.ts";
+import { NO_SUCH_TOKEN } from "../endpoint/acl/token-writes-and-bootstrap.ts";
 import { aclsDisabled } from "../endpoint/acl/server-view.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import { OperationalError } from "../types/error.ts";

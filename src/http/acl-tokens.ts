@@ -7,7 +7,7 @@ import {
   aclTokenDelete,
   aclTokenUpdate,
   NO_SUCH_TOKEN,
-} from "../endpoint/acl/token-writes.ts";
+} from "../endpoint/acl/token-writes-and-bootstrap.ts";
 import type { AclToken } from "../types/acl.ts";
 import { OperationalError } from "../types/error.ts";
 import { uuid } from "../util/bytes.ts";

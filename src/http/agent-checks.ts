@@ -1,6 +1,6 @@
 // /v1/agent/check…: https://developer.hashicorp.com/consul/api-docs/agent/check. The agent's own checks.
 import { localCheckDeregister, localCheckList, localCheckRegister, localCheckUpdate } from "../agent/actions/checks.ts";
-import { isCheckStatus } from "../check/status.ts";
+import { isCheckStatus } from "../check/status-and-thresholds.ts";
 import { decodeCheckDefinition } from "../config/definitions/service-definition.ts";
 import { checkFields } from "../filter/record-fields.ts";
 import { OperationalError } from "../types/error.ts";

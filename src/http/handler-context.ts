@@ -26,7 +26,7 @@ import type { Decoder } from "../util/decode-json.ts";
 import { stringifyJson } from "../util/json.ts";
 import { inSteps } from "../util/resumable.ts";
 import type { Work } from "../util/interruptible-work.ts";
-import { BODY_BYTES_MAX } from "./body-item-limit.ts";
+import { BODY_BYTES_MAX } from "./body-limits.ts";
 import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";

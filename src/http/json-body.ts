@@ -7,7 +7,7 @@ import { decode, type Decoder } from "../util/decode-json.ts";
 import { parseJsonBody, parseJsonBodyInSteps } from "../util/json.ts";
 import { inSteps } from "../util/resumable.ts";
 import type { Work } from "../util/interruptible-work.ts";
-import { checkItems } from "./body-item-limit.ts";
+import { checkItems } from "./body-limits.ts";
 
 /** A text this short is not worth counting. */
 const SHORT_CHARS = 4096;

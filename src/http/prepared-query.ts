@@ -1,5 +1,5 @@
 // /v1/query: https://developer.hashicorp.com/consul/api-docs/query.
-import { executeQuery } from "../agent/serving/prepared-queries.ts";
+import { executeQuery } from "../agent/serving/prepared-query-failover.ts";
 import { healthShape } from "../endpoint/health.ts";
 import {
   queryCreate,

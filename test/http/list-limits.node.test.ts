@@ -1,7 +1,7 @@
 // Tries the limits on lists against every route and every list of the OpenAPI document, so a new one is in by itself.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { checkItems } from "../../src/http/body-item-limit.ts";
+import { checkItems } from "../../src/http/body-limits.ts";
 import { startTestAgent } from "../support/agent.ts";
 import { bodyLists, operations } from "../support/body-lists.ts";
 

@@ -1,7 +1,7 @@
 // A datacenter object's backup archive, in the R2 bucket that is bound as BACKUP. It is loaded on first use.
 // https://developers.cloudflare.com/r2/api/workers/workers-api-reference/
 import type { BackupConfig } from "../../../src/config/backup.ts";
-import { parseKeys } from "../../../src/features/backup/archive/encryption-keys.ts";
+import { parseKeys } from "../../../src/features/backup/archive/key-file.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { webCipher } from "../../browser/cipher.ts";

@@ -2,7 +2,7 @@
 // with the previous secret can be found after a rotation, or after a restore has brought that token back.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
 import { ACL_LEVEL } from "../../../src/acl/rights.ts";
-import { managementToken } from "../../../src/endpoint/acl/token-writes.ts";
+import { managementToken } from "../../../src/endpoint/acl/token-writes-and-bootstrap.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { datacentersOf, type Environment } from "../worker-variables.ts";

@@ -5,7 +5,7 @@ import { equal } from "../../../src/util/bytes.ts";
 import { escapePath } from "../../cloud/signature-v4.ts";
 import { elementsAt, parseXml, textAt } from "../../cloud/xml.ts";
 import type { Bucket } from "../../storage/bucket.ts";
-import { send, type Sender, type StoreReply, type StoreRequest } from "../../storage/requests.ts";
+import { send, type Sender, type StoreReply, type StoreRequest } from "../../storage/request-retries.ts";
 
 /** The objects under a URL. Its user and password become basic authentication, and its query goes with each request. */
 export function webObjects({ origin, pathname, search, username, password }: URL, sender: Sender): ObjectStorage {

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 import { archiveUrlFlaw, type BackupConfig, shownUrl } from "../../../src/config/backup.ts";
 import { hidePasswords } from "../../../src/config/definitions/definition-display.ts";
 import { asciiFileText } from "../../../src/config/file-text.ts";
-import { parseKeys } from "../../../src/features/backup/archive/encryption-keys.ts";
+import { parseKeys } from "../../../src/features/backup/archive/key-file.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import type { ArchiveAccess, ArchiveKey, ObjectStorage } from "../../../src/types/object-storage.ts";

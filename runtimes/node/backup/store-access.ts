@@ -5,7 +5,7 @@ import { awsCredentials, configuredRegion } from "../../cloud/aws-credentials.ts
 import { readRequired } from "../../cloud/cloud-host.ts";
 import { processHost } from "../../cloud/process-host.ts";
 import { type Bucket, openBucket } from "../../storage/bucket.ts";
-import type { Sender } from "../../storage/requests.ts";
+import type { Sender } from "../../storage/request-retries.ts";
 import type { Environment } from "../checks/proxy-environment.ts";
 import { httpsFetch, needsOwnFetch, withRedirects } from "../tls/outside-fetch.ts";
 import { machineRoots } from "../tls/machine-authorities.ts";

@@ -16,7 +16,7 @@ import type { Counter, Meter, Sample } from "../../util/metric-instruments.ts";
 import { seedOf } from "../../util/random.ts";
 import type { Logs } from "../telemetry/logger.ts";
 import type { AgentTokens } from "../agent-tokens.ts";
-import { INACTIVE_ACCESSOR, RemoteRights } from "./remote-rights.ts";
+import { INACTIVE_ACCESSOR, RemoteRights } from "./remote-rights-and-down-policy.ts";
 import { isSameSecret } from "./secret-cache.ts";
 import { StoreRights } from "./store-rights.ts";
 import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";

@@ -2,12 +2,12 @@
 import * as aclPolicies from "../../endpoint/acl/policies-and-roles.ts";
 import * as aclReplication from "../../endpoint/acl/replication.ts";
 import * as aclTokenReads from "../../endpoint/acl/token-reads.ts";
-import * as aclTokenWrites from "../../endpoint/acl/token-writes.ts";
+import * as aclTokenWrites from "../../endpoint/acl/token-writes-and-bootstrap.ts";
 import * as configEntry from "../../endpoint/config-entries.ts";
 import * as federation from "../../endpoint/federation.ts";
 import * as operator from "../../endpoint/operator.ts";
 import * as query from "../../endpoint/prepared-query.ts";
-import * as failover from "../../endpoint/prepared-query-failover.ts";
+import * as failover from "../../endpoint/prepared-query-failover-order.ts";
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { AnyEndpoint } from "../../rpc/request.ts";
 import { tokenResolve } from "../acl/token-calls.ts";

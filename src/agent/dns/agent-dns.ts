@@ -3,8 +3,8 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import { DnsService } from "../../dns/dns-service.ts";
 import type { QueryOptions } from "../../rpc/answer.ts";
 import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
-import { type DnsAgent, dnsSource, type ExtraLookups } from "./dns-source.ts";
-import { DnsTiming } from "./dns-timing.ts";
+import { type DnsAgent, dnsSource, type ExtraLookups } from "./dns-lookups.ts";
+import { DnsTiming } from "./dns-metrics.ts";
 
 /** The DNS interface of one agent. */
 export class AgentDns {

@@ -1,7 +1,7 @@
 // Builds the replies of `/v1/agent/services`, `/service/:id`, `/checks` and `/health/service/*` from the local state,
 // without modifying its records.
 import { sha256 } from "@noble/hashes/sha2.js";
-import { type AggregateStatus, aggregateStatus } from "../../check/status.ts";
+import { type AggregateStatus, aggregateStatus } from "../../check/status-and-thresholds.ts";
 import { defaultPort } from "../../types/default-port.ts";
 import type { HealthCheck, NodeService, ServiceAddress, ServicePort, UserMap, Weights } from "../../types/records.ts";
 import { hex, utf8 } from "../../util/bytes.ts";

@@ -10,7 +10,7 @@ import {
   nodeMaintenanceReason,
   serviceMaintenanceId,
   serviceMaintenanceReason,
-} from "../../check/status.ts";
+} from "../../check/status-and-thresholds.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus, HealthCheck, NodeService } from "../../types/records.ts";
 import {

@@ -3,7 +3,7 @@
 // holds JSON and a SHA-256 checksum line. Corrupt blobs are logged and skipped.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckOutcome } from "../../check/alias.ts";
-import { isCheckStatus } from "../../check/status.ts";
+import { isCheckStatus } from "../../check/status-and-thresholds.ts";
 import type { Blobs, Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";

@@ -30,7 +30,7 @@ import type { Failover } from "./failover-call.ts";
 import { writeFirstAutopilot } from "./initial-autopilot-settings.ts";
 import { type CalledAgent, serveForwarded } from "./forwarded-calls.ts";
 import { GroupForming } from "./group-forming.ts";
-import { failoverOf } from "./prepared-queries.ts";
+import { failoverOf } from "./prepared-query-failover.ts";
 import { serverSettings } from "./server-settings.ts";
 import { SnapshotDownloads } from "./snapshot-downloads.ts";
 

@@ -4,7 +4,7 @@ import type { UserMap } from "../../types/records.ts";
 import { assert } from "../../util/assert.ts";
 import type { Figures, Labels, Sample } from "../../util/metric-instruments.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import type { Series } from "./counter-family.ts";
+import type { Series } from "./label-limit.ts";
 import type { GaugeReading, Interval, Metrics } from "./metrics.ts";
 
 /** The interval length, used to compute rates. */

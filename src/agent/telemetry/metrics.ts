@@ -14,7 +14,7 @@ import {
   type Meter,
   Sample,
 } from "../../util/metric-instruments.ts";
-import { BoundedFamily, type Series } from "./counter-family.ts";
+import { BoundedFamily, type Series } from "./label-limit.ts";
 
 /** The length of an aggregation interval. */
 const INTERVAL_MS = 10_000;

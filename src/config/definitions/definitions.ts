@@ -1,7 +1,7 @@
 // Reads services, checks and watches from configuration files. Errors give the file and line.
 import { quote } from "../../util/quote.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { RowContext } from "../rows/row.ts";
+import type { RowContext } from "../settings/row.ts";
 import { type CheckDefinition, checkError, decodeCheckDefinition } from "./check-definition.ts";
 import { DefinitionError } from "./definition-decoder.ts";
 import type { RawObject } from "../syntax/raw-value.ts";

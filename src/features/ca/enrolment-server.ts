@@ -15,7 +15,7 @@ import type { UserMap } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
 import { flag, record, text } from "../../util/shape-check.ts";
-import { type MethodDefinition, parseMethodConfig } from "../login/auth-method.ts";
+import { type MethodDefinition, parseMethodConfig } from "../login/config-and-algorithms.ts";
 import { bind, type Binding, validateBindingRule } from "../login/binding-rules.ts";
 import type { Authenticator } from "../login/verifiers/authenticator.ts";
 import { caIntroduce, caSign } from "./actions.ts";

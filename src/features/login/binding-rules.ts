@@ -12,7 +12,7 @@ import { OperationalError, refused } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { type MethodConfig, type MethodDefinition, parseMethodConfig } from "./auth-method.ts";
+import { type MethodConfig, type MethodDefinition, parseMethodConfig } from "./config-and-algorithms.ts";
 
 /** What an auth method found out about a bearer, as selectors see it. It is plain data without secrets. */
 export interface LoginIdentity {

@@ -4,7 +4,12 @@ import { validateAuthMethodName } from "../../acl/name-rules.ts";
 import { aclNotFound } from "../../acl/permission-denied.ts";
 import { aclCommand, aclQuery, requireAclId } from "../../endpoint/acl/endpoint.ts";
 import { isInReach } from "../../endpoint/acl/token-reads.ts";
-import { expiryAfter, hashedToken, TOKEN_TTL_MIN_MS, writtenToken } from "../../endpoint/acl/token-writes.ts";
+import {
+  expiryAfter,
+  hashedToken,
+  TOKEN_TTL_MIN_MS,
+  writtenToken,
+} from "../../endpoint/acl/token-writes-and-bootstrap.ts";
 import { requireLocalTokens } from "../../endpoint/acl/server-view.ts";
 import { type CommandEndpoint, noToken, type PrepareContext, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";
@@ -15,7 +20,7 @@ import type { Unindexed, UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { invalidMethod } from "./auth-method.ts";
+import { invalidMethod } from "./config-and-algorithms.ts";
 import { authenticatorOf } from "./load-authenticator.ts";
 import { bind, validateBindingRule } from "./binding-rules.ts";
 

@@ -2,7 +2,7 @@
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
 import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
-import { parseKeys } from "../../../src/features/backup/archive/encryption-keys.ts";
+import { parseKeys } from "../../../src/features/backup/archive/key-file.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { runsOf, survey } from "../../../src/features/backup/archive/list-contents.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseMethodConfig } from "../../../src/features/login/auth-method.ts";
+import { parseMethodConfig } from "../../../src/features/login/config-and-algorithms.ts";
 import {
   bind,
   type BindContext,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { importPKCS8, SignJWT, UnsecuredJWT } from "jose";
-import type { MethodDefinition } from "../../../src/features/login/auth-method.ts";
+import type { MethodDefinition } from "../../../src/features/login/config-and-algorithms.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 import { certificate } from "../../support/certificate.ts";
 import { NOW, signer, World } from "./support.ts";

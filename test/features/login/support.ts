@@ -2,7 +2,7 @@
 import { exportJWK, exportSPKI, generateKeyPair, SignJWT } from "jose";
 import assert from "node:assert/strict";
 import { inspect } from "node:util";
-import type { MethodDefinition } from "../../../src/features/login/auth-method.ts";
+import type { MethodDefinition } from "../../../src/features/login/config-and-algorithms.ts";
 import { Authenticator } from "../../../src/features/login/verifiers/authenticator.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import type { HttpProbe } from "../../../src/platform.ts";

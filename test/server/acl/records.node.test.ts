@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { aclPolicySet } from "../../../src/endpoint/acl/policies-and-roles.ts";
-import { aclTokenBootstrap, aclTokenClone } from "../../../src/endpoint/acl/token-writes.ts";
+import { aclTokenBootstrap, aclTokenClone } from "../../../src/endpoint/acl/token-writes-and-bootstrap.ts";
 import type { CommandEndpoint } from "../../../src/endpoint/endpoint.ts";
 import { askedBy, newRequest } from "../../../src/rpc/request.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";

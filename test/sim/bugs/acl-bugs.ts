@@ -13,6 +13,12 @@ export const ACL_BUGS: readonly Bug[] = [
     name: "refusal-taken-for-outage",
     what: "a client agent extends its cache when a server says that the token is gone",
     acl: true,
-    edits: [{ file: "src/agent/acl/remote-rights.ts", find: "if (isSilence(error)) {", replace: "if (true) {" }],
+    edits: [
+      {
+        file: "src/agent/acl/remote-rights-and-down-policy.ts",
+        find: "if (isSilence(error)) {",
+        replace: "if (true) {",
+      },
+    ],
   },
 ];

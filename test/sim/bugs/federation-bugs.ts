@@ -97,12 +97,12 @@ export const FEDERATION_BUGS: readonly Bug[] = [
     "failover-old-answer",
     "a prepared query takes what another datacenter had when it was last asked",
     edit(
-      "agent/serving/prepared-queries.ts",
+      "agent/serving/prepared-query-failover.ts",
       "  return ({ query, connect, stale }, asker) => {\n",
       "  const kept = new Map<string, readonly InstanceHealth[]>();\n  return ({ query, connect, stale }, asker) => {\n",
     ),
     edit(
-      "agent/serving/prepared-queries.ts",
+      "agent/serving/prepared-query-failover.ts",
       "        return answer.shared.read.value;\n",
       `        const key = \`\${datacenter} \${query.Name}\`;
         const known = kept.get(key);
@@ -115,13 +115,17 @@ export const FEDERATION_BUGS: readonly Bug[] = [
   bug(
     "failover-once",
     "a prepared query looks in one other datacenter only",
-    edit("agent/serving/prepared-queries.ts", "        else next();\n", "        else if (open === 0) end(own, []);\n"),
+    edit(
+      "agent/serving/prepared-query-failover.ts",
+      "        else next();\n",
+      "        else if (open === 0) end(own, []);\n",
+    ),
   ),
   bug(
     "failover-under-own-name",
     "a prepared query says that what another datacenter has is its own's",
     edit(
-      "agent/serving/prepared-queries.ts",
+      "agent/serving/prepared-query-failover.ts",
       "resolve({ datacenter, failovers: asked, nodes });",
       "resolve({ datacenter: own, failovers: asked, nodes });",
     ),

@@ -5,7 +5,7 @@ import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { packTar } from "../../../util/tar.ts";
 import { CliError, type Command, type Invocation } from "../../command.ts";
-import { connectionOf } from "../../agent-address.ts";
+import { connectionOf } from "../../agent-address-and-token.ts";
 import { failed } from "../../error-text.ts";
 import { Capture, type Plan, timeName } from "./capture.ts";
 

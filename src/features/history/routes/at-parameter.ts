@@ -1,6 +1,6 @@
 // `?at=`: runs a route for an earlier moment. A reply must never pass off the present as the past, so a route that did
 // not read the past is refused.
-import { hasFailover } from "../../../endpoint/prepared-query-failover.ts";
+import { hasFailover } from "../../../endpoint/prepared-query-failover-order.ts";
 import { type ExecuteArgs, queryExecute, type QueryExecution } from "../../../endpoint/prepared-query.ts";
 import type { Context } from "../../../http/handler-context.ts";
 import { explainOldServer, HttpError } from "../../../http/error-replies.ts";

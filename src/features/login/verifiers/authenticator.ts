@@ -1,7 +1,7 @@
 // Verifies the bearer token of a login with an auth method. binding-rules.ts turns the result into a token's grants.
 import { OperationalError, refused } from "../../../types/error.ts";
 import { TwoGenerationCache } from "../../../util/two-generation-cache.ts";
-import { hasJwtForm, invalidMethod, type MethodDefinition, parseMethodConfig } from "../auth-method.ts";
+import { hasJwtForm, invalidMethod, type MethodDefinition, parseMethodConfig } from "../config-and-algorithms.ts";
 import type { LoginIdentity } from "../binding-rules.ts";
 import { jwtVerifier } from "./jwt.ts";
 import { kubernetesVerifier } from "./kubernetes.ts";

@@ -4,7 +4,7 @@ import { refused } from "../../../types/error.ts";
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { userMap } from "../../../util/user-map.ts";
-import type { JwtConfig } from "../auth-method.ts";
+import type { JwtConfig } from "../config-and-algorithms.ts";
 import type { LoginIdentity } from "../binding-rules.ts";
 import { valueAt } from "./verifier.ts";
 

@@ -4,7 +4,7 @@ import { compactVerify, decodeProtectedHeader } from "jose";
 import { refused } from "../../../types/error.ts";
 import { text } from "../../../util/bytes.ts";
 import { parseJson } from "../../../util/json.ts";
-import type { JwtConfig } from "../auth-method.ts";
+import type { JwtConfig } from "../config-and-algorithms.ts";
 import { checkClaims, mapClaims } from "./claims.ts";
 import { RemoteKeys, type SigningKeys, StaticKeys } from "./signing-keys.ts";
 import type { LoginHost, Verifier } from "./verifier.ts";

@@ -1,7 +1,7 @@
 // The `kubernetes` auth method: https://developer.hashicorp.com/consul/docs/secure/acl/auth-method/k8s
 // The cluster's API server reviews the token of a service account.
 import { refused } from "../../../types/error.ts";
-import type { KubernetesConfig } from "../auth-method.ts";
+import type { KubernetesConfig } from "../config-and-algorithms.ts";
 import { requestJson, requireCaSupport } from "./remote-json.ts";
 import { type LoginHost, valueAt, type Verifier } from "./verifier.ts";
 

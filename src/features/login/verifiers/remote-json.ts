@@ -4,7 +4,7 @@ import type { HttpProbeAnswer } from "../../../platform.ts";
 import { refused } from "../../../types/error.ts";
 import { concat, text } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
-import { isHttpUrl, type Remote } from "../auth-method.ts";
+import { isHttpUrl, type Remote } from "../config-and-algorithms.ts";
 import type { LoginHost } from "./verifier.ts";
 
 const TIMEOUT_MS = 5000;

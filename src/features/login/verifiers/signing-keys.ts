@@ -2,7 +2,7 @@
 // Discovery 1.0.
 import { createLocalJWKSet, errors, importSPKI, importX509, type JSONWebKeySet } from "jose";
 import { refused } from "../../../types/error.ts";
-import { isHttpUrl, type Remote } from "../auth-method.ts";
+import { isHttpUrl, type Remote } from "../config-and-algorithms.ts";
 import { dropsTls, requestJson, requireCaSupport } from "./remote-json.ts";
 import { type LoginHost, valueAt } from "./verifier.ts";
 

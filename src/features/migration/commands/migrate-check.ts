@@ -1,7 +1,7 @@
 // `migrate check`: reports what would move from a Consul, what would not, and which settings differ.
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { readConfigFiles } from "../../../cli/config-files.ts";
-import { connectionOf } from "../../../cli/agent-address.ts";
+import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot } from "../../../cli/snapshot-file.ts";
 import { createClient } from "../../../client/client.ts";

@@ -6,7 +6,7 @@ import { fold, keyOf } from "../../../state/row-key.ts";
 import { isTemplate } from "../../../state/tables/queries.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { PreparedQuery } from "../../../types/records.ts";
-import { parseMethodConfig } from "../../login/auth-method.ts";
+import { parseMethodConfig } from "../../login/config-and-algorithms.ts";
 import type { Losses } from "./left-out.ts";
 import type { RowSet } from "./row-set.ts";
 

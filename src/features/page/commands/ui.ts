@@ -1,7 +1,7 @@
 // `ui`: opens the web page, signed in, for any Proconsul or Consul agent.
 import type { Command } from "../../../cli/command.ts";
 import { CliError, UsageError } from "../../../cli/command.ts";
-import { connectionOf } from "../../../cli/agent-address.ts";
+import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { failed } from "../../../cli/error-text.ts";
 
 /** The `ui` command. */

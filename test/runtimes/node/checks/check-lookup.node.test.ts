@@ -5,7 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { mock, test } from "node:test";
 import { checkLookup } from "../../../../runtimes/node/checks/check-lookup.ts";
-import { httpProbeBy } from "../../../../runtimes/node/checks/http-probe.ts";
+import { httpProbeBy } from "../../../../runtimes/node/checks/http-transport.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 

@@ -8,7 +8,7 @@ import { type AddressInfo, connect, createServer as createTcpServer, type Server
 import { join } from "node:path";
 import { test } from "node:test";
 import { createServer } from "node:tls";
-import { httpProbeBy } from "../../../../runtimes/node/checks/http-probe.ts";
+import { httpProbeBy } from "../../../../runtimes/node/checks/http-transport.ts";
 import { cliFetch } from "../../../../runtimes/node/cli-fetch.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import { httpsFetch, verifiedFetchWithRedirects } from "../../../../runtimes/node/tls/outside-fetch.ts";

@@ -4,7 +4,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createServer as createTlsServer } from "node:https";
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from "node:net";
 import { after, before, test } from "node:test";
-import { httpProbeBy } from "../../../../runtimes/node/checks/http-probe.ts";
+import { httpProbeBy } from "../../../../runtimes/node/checks/http-transport.ts";
 import { proxyFor } from "../../../../runtimes/node/checks/proxy-environment.ts";
 import type { HttpProbeRequest } from "../../../../src/platform.ts";
 import { certificate } from "../../../support/certificate.ts";

@@ -1,7 +1,7 @@
 // Failover for a prepared query that has no matching instance in its own datacenter:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/failover/prepared-query. A server tries the query's
 // datacenters in turn, and each returns only its own instances. The loop and its timeouts are in
-// `agent/serving/prepared-queries.ts`.
+// `agent/serving/prepared-query-failover.ts`.
 import type { InstanceHealth } from "../state/read-results.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { anyToken, type QueryEndpoint } from "./endpoint.ts";

@@ -4,7 +4,7 @@ import { type BackupConfig, backupOf } from "../backup.ts";
 import { type MigrationConfig, migrationOf } from "../migration.ts";
 import { type RemoteDatacenter, remoteDatacenters } from "../remote-datacenters.ts";
 import { type WitnessConfig, witnessOf } from "../witness.ts";
-import { datacenterOf } from "./node.ts";
+import { datacenterOf } from "./node-and-ports.ts";
 import type { Row, RowContext } from "./row.ts";
 import { atLeast, bool, computed, duration, objects, reload, secret, shown, string } from "./row.ts";
 

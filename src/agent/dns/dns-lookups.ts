@@ -19,7 +19,7 @@ import { nsPerMs, parseDuration } from "../../util/duration.ts";
 import type { Meter } from "../../util/metric-instruments.ts";
 import type { Random } from "../../util/random.ts";
 import type { AgentBasics } from "../agent-options.ts";
-import { executeQuery } from "../serving/prepared-queries.ts";
+import { executeQuery } from "../serving/prepared-query-failover.ts";
 import type { AgentTokens } from "../agent-tokens.ts";
 
 const MS_PER_SECOND = 1000;

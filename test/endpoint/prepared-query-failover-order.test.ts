@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { failoverOrder, hasFailover } from "../../src/endpoint/prepared-query-failover.ts";
+import { failoverOrder, hasFailover } from "../../src/endpoint/prepared-query-failover-order.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
 
 type Rule = PreparedQuery["Service"]["Failover"];

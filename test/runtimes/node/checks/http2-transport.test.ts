@@ -6,7 +6,7 @@ import { type AddressInfo, createServer as createTcpServer, type Server } from "
 import { after, before, test } from "node:test";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
-import { http2ProbeBy } from "../../../../runtimes/node/checks/http2-probe.ts";
+import { http2ProbeBy } from "../../../../runtimes/node/checks/http2-transport.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import type { Http2Place } from "../../../../src/platform.ts";

@@ -3,7 +3,7 @@
 import { catalogNodeByAddress } from "../../endpoint/catalog.ts";
 import { keyOf } from "../../endpoint/endpoint.ts";
 import type { FailoverResult } from "../../endpoint/failover-messages.ts";
-import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoint/prepared-query-failover.ts";
+import { failoverOrder, hasFailover, queryExecuteElsewhere } from "../../endpoint/prepared-query-failover-order.ts";
 import type { ExecuteArgs, QueryExecution } from "../../endpoint/prepared-query.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { type Answer, unshared } from "../../rpc/answer.ts";

@@ -1,7 +1,12 @@
 // Table-driven tests of thresholds and aggregation.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { aggregateStatus, isMaintenanceId, ResultCounter, serviceMaintenanceId } from "../../src/check/status.ts";
+import {
+  aggregateStatus,
+  isMaintenanceId,
+  ResultCounter,
+  serviceMaintenanceId,
+} from "../../src/check/status-and-thresholds.ts";
 import type { CheckStatus } from "../../src/types/records.ts";
 import { noTiming } from "../support/check-timing.ts";
 

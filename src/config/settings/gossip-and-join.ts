@@ -1,6 +1,6 @@
 // The rows of the two gossip pools, and of joining them.
 import type { IpNetwork } from "../../util/ip-address.ts";
-import { resolved } from "./node.ts";
+import { resolved } from "./node-and-ports.ts";
 import type { Block, Row, RowContext, ValuesOf } from "./row.ts";
 import { block, bool, cidrs, computed, duration, int, onlyIf, shown, strings } from "./row.ts";
 

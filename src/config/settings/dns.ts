@@ -2,7 +2,7 @@
 import type { UserMap } from "../../types/records.ts";
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";
-import { resolved } from "./node.ts";
+import { resolved } from "./node-and-ports.ts";
 import type { Block, Row, RowContext } from "./row.ts";
 import { block, bool, duration, int, oneOf, reload, shown, string, stringMap, strings } from "./row.ts";
 

@@ -4,7 +4,7 @@
 import type { KVRuleInput, UserMap } from "../../types/records.ts";
 import { kvReplicationOf } from "../kv-replication.ts";
 import { plainObject, type RawObject } from "../syntax/raw-value.ts";
-import { datacenterOf } from "./node.ts";
+import { datacenterOf } from "./node-and-ports.ts";
 import type { Block, Row, RowContext } from "./row.ts";
 import {
   block,

@@ -1,7 +1,7 @@
 // Failover of prepared queries between datacenters that answer, hang and fail, on virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { executeQuery, failoverOf } from "../../../src/agent/serving/prepared-queries.ts";
+import { executeQuery, failoverOf } from "../../../src/agent/serving/prepared-query-failover.ts";
 import type { FailoverResult } from "../../../src/endpoint/failover-messages.ts";
 import { queryExecute, type QueryExecution } from "../../../src/endpoint/prepared-query.ts";
 import type { Answer, QueryOptions } from "../../../src/rpc/answer.ts";
