@@ -46,3 +46,21 @@ export const meshGatewayMode: Field = oneOf(text, "none", "local", "remote");
 export const TLS_VERSIONS: readonly string[] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
 /** One of `TLS_VERSIONS`. */
 export const tlsVersion: Field = oneOf(text, ...TLS_VERSIONS);
+
+/** The range of allowed TLS versions. */
+export interface TlsVersions {
+  TLSMinVersion?: string;
+  TLSMaxVersion?: string;
+}
+
+/** Checks that the minimum is not above the maximum. */
+export function checkTlsVersions(
+  min: string | undefined,
+  max: string | undefined,
+  where: string,
+  faults: string[],
+): void {
+  const [from, to] = [TLS_VERSIONS.indexOf(min ?? ""), TLS_VERSIONS.indexOf(max ?? "")];
+  // Index 0 is TLS_AUTO, which sets no limit.
+  if (from > 0 && to > 0 && from > to) faults.push(`${where}: TLSMinVersion ${min} is above TLSMaxVersion ${max}`);
+}

@@ -1,8 +1,8 @@
 // Validation for gateways, and for the routes and certificates of API gateways.
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
-import { PROTOCOLS } from "./field-rules.ts";
-import { checkTlsVersions, type EntryFields, items, type TlsVersions, WILDCARD } from "./rule-helpers.ts";
+import { checkTlsVersions, PROTOCOLS, type TlsVersions } from "./field-rules.ts";
+import { type EntryFields, items, WILDCARD } from "./rule-helpers.ts";
 
 /** A listener of an `ingress-gateway`. */
 export interface IngressListener {

@@ -1,6 +1,7 @@
 // Validation for the `mesh`, `exported-services` and `jwt-provider` entries.
 import type { UserMap } from "../../../types/records.ts";
-import { checkTlsVersions, type EntryFields, items, WILDCARD } from "./rule-helpers.ts";
+import { checkTlsVersions } from "./field-rules.ts";
+import { type EntryFields, items, WILDCARD } from "./rule-helpers.ts";
 
 /** Validates a `mesh` entry. */
 export function checkMesh(entry: EntryFields, faults: string[]): void {

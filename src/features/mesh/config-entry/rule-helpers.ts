@@ -1,7 +1,6 @@
 // Validation helpers shared by several kinds of configuration entries.
 import type { UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
-import { TLS_VERSIONS } from "./field-rules.ts";
 
 /** An entry's decoded fields, as defined in kind-fields.ts. */
 export type EntryFields = UserMap<unknown> & { Kind: string; Name: string };
@@ -46,22 +45,4 @@ export function checkHttpMatch(
       );
   }
   if (new Set(Methods).size < Methods.length) faults.push(`${where}.Methods contains a method more than once`);
-}
-
-/** The range of allowed TLS versions. */
-export interface TlsVersions {
-  TLSMinVersion?: string;
-  TLSMaxVersion?: string;
-}
-
-/** Checks that the minimum is not above the maximum. */
-export function checkTlsVersions(
-  min: string | undefined,
-  max: string | undefined,
-  where: string,
-  faults: string[],
-): void {
-  const [from, to] = [TLS_VERSIONS.indexOf(min ?? ""), TLS_VERSIONS.indexOf(max ?? "")];
-  // Index 0 is TLS_AUTO, which sets no limit.
-  if (from > 0 && to > 0 && from > to) faults.push(`${where}: TLSMinVersion ${min} is above TLSMaxVersion ${max}`);
 }
