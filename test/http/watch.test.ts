@@ -266,6 +266,8 @@ test("a watched list is compared with its previous version once, however many wa
   const watchers = await Promise.all(Array.from({ length: 20 }, () => Events.open("health/service/web")));
   for (const events of watchers) assert.equal((await events.next()).Changes.length, 200);
   const lookUps = t.mock.method(Map.prototype, "get").mock;
+  // Deno does not restore mocks by itself, and this one would record every lookup of all later tests.
+  t.after(() => lookUps.restore());
   const changes = watchers.map((events) => events.next());
   await agent.settle();
   await register(1, 2);
