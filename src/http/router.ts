@@ -6,17 +6,25 @@ const isWildcard = (path: string): boolean => path.endsWith("/*");
 /** Strips a trailing wildcard but keeps the slash before it. */
 const stem = (path: string): string => (isWildcard(path) ? path.slice(0, -1) : path);
 
-const covers = (wildcard: string, path: string): boolean => isWildcard(wildcard) && path.startsWith(stem(wildcard));
+/** Finds the wildcards that cover another route, and the routes that they cover. */
+function overlapsOf(routes: ReadonlyMap<string, unknown>): Set<string> {
+  const found = new Set<string>();
+  for (const path of routes.keys())
+    for (let slash = path.indexOf("/"); slash !== -1; slash = path.indexOf("/", slash + 1)) {
+      const wildcard = `${path.slice(0, slash)}/*`;
+      if (wildcard !== path && routes.has(wildcard)) found.add(wildcard).add(path);
+    }
+  return found;
+}
 
 /** Returns a function that looks a request's path up in `routes`. */
 export function routerOf<T>(routes: ReadonlyMap<string, T>): (path: string) => T | undefined {
   const router = new RegExpRouter<{ prefix: string; value: T }>();
   const paths = [...routes.keys()].sort((a, b) => Number(isWildcard(a)) - Number(isWildcard(b)) || b.length - a.length);
-  for (const path of paths) {
-    // `/v1/kv/*` also serves `/v1/kv`. A wildcard that overlaps with another route needs its slash.
-    const overlaps = paths.some((other) => other !== path && (covers(other, path) || covers(path, other)));
-    router.add("ALL", path, { prefix: overlaps ? stem(path) : "", value: routes.get(path) as T });
-  }
+  // `/v1/kv/*` also serves `/v1/kv`. A wildcard that overlaps with another route needs its slash.
+  const overlaps = overlapsOf(routes);
+  for (const path of paths)
+    router.add("ALL", path, { prefix: overlaps.has(path) ? stem(path) : "", value: routes.get(path) as T });
   return (path) => {
     for (const [{ prefix, value }] of router.match("ALL", path)[0]) if (path.startsWith(prefix)) return value;
     return undefined;
