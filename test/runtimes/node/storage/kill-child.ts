@@ -1,6 +1,7 @@
 // The process that `kill-rounds.ts` kills. It makes random calls on a log, starting at a given call number, and prints
 // each call's number once it is durable.
 import fs from "node:fs";
+import module from "node:module";
 import { openLogStore } from "../../../../runtimes/node/storage/log-store.ts";
 import { KILL_CALLS, KILL_OPTIONS } from "./kill-rounds.ts";
 import { callStore, RandomCalls, seeded } from "./log-model.ts";
@@ -16,6 +17,8 @@ function acknowledge(call: number): void {
   }
 }
 
+// Node would write its compile cache at the exit, which a killed process never reaches.
+if (!("Deno" in globalThis || "Bun" in globalThis)) module.flushCompileCache();
 const [dir = "", seed = "", done = ""] = process.argv.slice(2);
 const calls = new RandomCalls(Number(seed), KILL_CALLS);
 let made = 0;

@@ -82,7 +82,7 @@ async function killAfter(dir: string, seed: number, done: number, count: number)
   const child = spawn(process.execPath, [...runtime, file, dir, String(seed), String(done)], {
     stdio: ["ignore", "pipe", "inherit"],
     // The compile cache makes Node start four times as fast.
-    env: { ...process.env, NODE_COMPILE_CACHE: join(dir, "..", "compiled") },
+    env: { NODE_COMPILE_CACHE: join(dir, "..", "compiled"), ...process.env },
   });
   let output = "";
   let lines = 0;
