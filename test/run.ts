@@ -6,21 +6,22 @@
 // *.test.ts runs on all three runtimes. A test that ran on Node but not on the others counts as failed, so a file that ends
 // early cannot pass. With --slow, the files named *.slow.ts run instead, on Node.
 //
-// Each processor takes one job after the other. Files that mostly wait run beside them. No test gets a second attempt.
+// Each processor takes one job after the other. Jobs that mostly wait run beside them. No test gets a second attempt.
 import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { alone, type Batch, batchesOf, foldersOf, groupsOf, needsOwnProcess } from "./support/batches.ts";
+import { alone, type Batch, batchesOf, groupsOf, needsOwnProcess } from "./support/batches.ts";
 import { buildForAll } from "./support/built.ts";
 import type { FileReport } from "./support/junit.ts";
 import { OTHERS, root, type Run, runUnder, runUnderNode } from "./support/runs.ts";
 
 const ONLY_NODE = /\.(?:node\.test|slow)\.ts$/;
-const MOSTLY_WAITS =
-  /\/(?:cloudflare\/.*|package\/readme|wire-format\/watch-stream)\.node\.test\.ts$|\/(?:cloudflare\/acl|acl-all-runtimes)\.slow\.ts$/;
+/** Quick tests that start programs wait for them about half of the time. Of the slow tests, only these do. */
+const MOSTLY_WAITS = /\.node\.test\.ts$|\/(?:cloudflare\/acl|acl-all-runtimes)\.slow\.ts$/;
 /** These start first, so that no processor sits idle at the end. */
-const LONGEST = /\/conformance\.node\.test\.ts$|\/(?:package|fresh-clone|sim\/runs)\.slow\.ts$/;
+const LONGEST =
+  /\/(?:conformance|leaves|sleep|checkers|readme)\.node\.test\.ts$|\/(?:package|fresh-clone|sim\/runs)\.slow\.ts$/;
 /** These allow no failed request, which servers cannot promise while other tests starve them. They run last, alone. */
 const NEEDS_QUIET = /\/(?:replacement|rollout|auto-certificates)\.slow\.ts$/;
 const LOG_LINES = 60;
@@ -58,9 +59,8 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), "proconsul-test-compile-cache"
 if (!flags.slow) delete process.env.NODE_EXTRA_CA_CERTS;
 process.chdir(root);
 
-const batches = batchesOf(groupsOf(shared), scratch, "portable");
-// In one process with all other folders, the test of Raft under faults does not end on Deno.
-const forDeno = batchesOf(foldersOf(shared), mkdtempSync(join(scratch, "folders")), "portable");
+const groups = groupsOf(shared);
+const batches = batchesOf(groups, scratch, "portable");
 const startMs = performance.now();
 await buildForAll(join(scratch, "built"));
 /** The reports by runtime, in display order. A file filter may leave Bun and Deno with nothing to run. */
@@ -80,25 +80,34 @@ const under = (name: string, title: string, paths: readonly string[]): Job[] =>
   runtimes.includes(name) && paths.length > 0
     ? [async () => note(name, title, await runUnder(name, paths, join(mkdtempSync(join(scratch, name)), "junit.xml")))]
     : [];
-const waiting = underNode(files.filter((name) => MOSTLY_WAITS.test(name)).map(alone));
-const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !MOSTLY_WAITS.test(name) && !NEEDS_QUIET.test(name));
-const joinable = onlyNode.filter((name) => !flags.slow && !needsOwnProcess(name));
-const single = onlyNode.filter((name) => !joinable.includes(name));
-const busy = [
-  ...underNode(single.filter((name) => LONGEST.test(name)).map(alone)),
+/** The jobs that run a group of portable files, one for each runtime. */
+const everywhere = ([folder, paths]: [string, string[]], at: number): Job[] => [
+  ...under("deno", batches[at]!.title, [batches[at]!.path]),
+  ...underNode([batches[at]!]),
   // Bun shares modules between files by itself.
-  ...[...groupsOf(shared)].flatMap(([title, paths]) => under("bun", title, paths)),
+  ...under("bun", folder, paths),
+];
+const portable = new Map([...groups].map((group, at) => [group[0], everywhere(group, at)]));
+const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !NEEDS_QUIET.test(name));
+const joinable = onlyNode.filter((name) => !flags.slow && !needsOwnProcess(name));
+const single = onlyNode
+  .filter((name) => !joinable.includes(name))
+  .sort((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)));
+const busy = [
   ...underNode(batchesOf(groupsOf(joinable), scratch, "Node-only")),
-  ...underNode(batches),
-  ...forDeno.flatMap(({ title, path }) => under("deno", title, [path])),
-  ...underNode(single.filter((name) => !LONGEST.test(name)).map(alone)),
+  ...(portable.get("test") ?? []),
+  ...underNode(single.filter((name) => !MOSTLY_WAITS.test(name)).map(alone)),
+];
+const waiting = [
+  ...(portable.get("test/runtimes") ?? []),
+  ...underNode(single.filter((name) => MOSTLY_WAITS.test(name)).map(alone)),
 ];
 const processors = Math.min(4, Math.max(2, availableParallelism()));
 await Promise.all([
   ...Array.from({ length: processors }, () => work(busy)),
   work(waiting),
   // Tests of whole programs leave the processors idle now and then.
-  work(waiting, busy),
+  ...Array.from({ length: flags.slow ? 1 : processors }, () => work(waiting, busy)),
 ]);
 await work(underNode(files.filter((name) => NEEDS_QUIET.test(name)).map(alone)));
 rmSync(scratch, { recursive: true, force: true });

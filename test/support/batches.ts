@@ -19,10 +19,6 @@ const APART = /^test\/(?:runtimes(?=\/)|features\/migration\/live(?=\/.*\.node\.
 export const groupsOf = (files: readonly string[]): Map<string, string[]> =>
   Map.groupBy(files, (file) => APART.exec(file)?.[0] ?? "test");
 
-/** Sorts files by the first folder below test/. */
-export const foldersOf = (files: readonly string[]): Map<string, string[]> =>
-  Map.groupBy(files, (file) => dirname(file).split("/").slice(0, 2).join("/"));
-
 /**
  * A file that cannot load fails as a test of its own. No test starts until all files have loaded, because Node runs the
  * `after` hooks as soon as it has no test left.
