@@ -68,7 +68,7 @@ test("the names of ACL records are validated for length and characters", () => {
   assert.ok(!["", "-a", "a_", "A", "a.b", "a".repeat(257)].some(isIdentityName));
 });
 
-test("duplicate ACL identities are merged, and invalid ones are refused", () => {
+test("duplicate ACL identities are merged, and invalid identities are refused", () => {
   const web = { ServiceName: "web", Datacenters: ["dc1"] };
   const dns = { TemplateName: "builtin/dns" };
   const given = { ServiceIdentities: [{ ServiceName: "web" }, web], NodeIdentities: [], TemplatedPolicies: [dns, dns] };

@@ -98,7 +98,7 @@ test("a help flag after operands shows help, unless it follows -- or belongs to 
   assert.match(io.out, /^Usage: proconsul exec/);
 });
 
-test("an unknown flag or a bad value is an error, with a suggestion and a pointer to the help", async () => {
+test("the error for an unknown flag or invalid value includes a suggestion and points to -help", async () => {
   const rows: [string, string][] = [
     [
       "kv get -recurs a",

@@ -385,7 +385,7 @@ test("service definition: `Check` is numbered before `Checks` in a request, but 
   assert.deepEqual(names(file), ["two", "one"]);
 });
 
-test("a service definition in a file treats an unknown kind as a plain service, and defaults weights to 1", () => {
+test("a file's service definition treats an unknown kind as a plain service, and defaults weights to 1", () => {
   const decoded = decodeServiceDefinition({ name: "x", kind: "odd", weights: { warning: 3 } }, file);
   assert.deepEqual([decoded.kind, decoded.weights], ["", { Passing: 1, Warning: 3 }]);
   assert.equal(decodeServiceDefinition({ Name: "x", Kind: "odd" }, http).kind, "odd");
@@ -553,7 +553,7 @@ test("a check definition gets defaults for omitted fields", () => {
   assert.equal(of({ TTL: "1s", FailuresBeforeCritical: 3, FailuresBeforeWarning: 1 }).failuresBeforeWarning, 1);
 });
 
-test("a check definition in a file may have an ID instead of a name, and its errors have no prefix", () => {
+test("a file's check definition may use an ID instead of a name, and has unprefixed errors", () => {
   assert.equal(decodeCheckDefinition({ id: "i", ttl: "1s" }, file).id, "i");
   assert.equal(
     refused(() => decodeCheckDefinition({ name: "c" }, file)),

@@ -324,7 +324,7 @@ test("DNS: the client subnet is echoed, with scope 0 unless the answer comes fro
   assert.deepEqual(scope("none.query.consul", "198.51.100.0/24"), ["198.51.100.0", 24, 0]);
 });
 
-test("DNS: NS answers list at most three random servers, and only those with valid host names", () => {
+test("DNS: NS answers list at most three random servers, all with valid host names", () => {
   const source = new MemorySource();
   for (const node of ["s1", "s2", "s3", "s4", "under_score"]) {
     source.register({ Node: node, Address: "10.0.0.1", Service: { Service: "consul", Port: 8300 } });

@@ -119,7 +119,7 @@ test("DNS: questions in our own domain are never forwarded, and their answers se
   assert.equal(asked.length, 0);
 });
 
-test("DNS: a reverse lookup of an unknown address goes to the recursors", async () => {
+test("DNS: a reverse lookup of an unknown address is forwarded to the recursors", async () => {
   const { source, asked } = recursing({
     [FIRST]: (query) => ({
       answers: [{ type: "PTR", name: query.questions[0]!.name, ttl: 1, target: "x.example.org" }],

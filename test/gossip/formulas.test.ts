@@ -101,7 +101,7 @@ test("gossip: a confirmation shortens a suspicion timeout measured from its star
   assert.equal(patient.deadlineMs, 1600, "no confirmation puts it off");
 });
 
-test("gossip: a member's health score stays in [0, max - 1], and scales its timeouts by score + 1", () => {
+test("gossip: a member's health score is bounded, and multiplies its timeouts by score + 1", () => {
   const awareness = new Awareness(8);
   assert.equal(awareness.scaleMs(1000), 1000);
   awareness.apply(10);

@@ -38,7 +38,7 @@ test("long work yields to the event loop early if its rows are slow", () => {
   assert.deepEqual(done, { a: 32 });
 });
 
-test("a caller with many requests gets the same share of the event loop as a caller with one", () => {
+test("long work shares the event loop equally between callers, regardless of their request counts", () => {
   const { turns, done, work, turn } = setUp();
   for (let each = 0; each < 8; each++) void turns.run(work("greedy", 10_000), { asker: "greedy" });
   void turns.run(work("modest", 10_000), { asker: "modest" });

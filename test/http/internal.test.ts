@@ -98,7 +98,7 @@ test("the UI's node route returns one node, or 404 without a body", async () => 
   assert.equal((await agent.fetch("GET", "/v1/internal/ui/node/")).text, "Missing node name");
 });
 
-test("the UI's service summary counts a proxy's checks with those of its service", async () => {
+test("the UI's service summary includes a proxy's checks in its service's counts", async () => {
   await fill();
   const services = (await ui("services")) as Record<string, unknown>[];
   assert.deepEqual(

@@ -144,7 +144,7 @@ for (const [name, damage, text] of damaged) {
   });
 }
 
-test("?stale applies to saving a snapshot, but not to restoring one", async () => {
+test("?stale applies to snapshot saves but not to restores", async () => {
   await save("?stale");
   const reply = await agent.fetch("PUT", "/v1/snapshot?stale", "x");
   assert.deepEqual([reply.status, reply.text], [500, "stale not allowed for restore"]);

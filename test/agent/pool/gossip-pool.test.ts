@@ -186,7 +186,7 @@ test("gossip: retry_join gives up after the maximum number of attempts, and repo
   assert.equal(lonely.exhausted, 1);
 });
 
-test("gossip: retry_join skips the agent's own address among those that a host name resolves to", async () => {
+test("gossip: retry_join skips the agent's own address when a host name resolves to several addresses", async () => {
   const network = new PoolNetwork();
   const retryJoin = { addresses: ["servers.example"], intervalMs: 5000, attemptsMax: 0 };
   network.names.set("servers.example", ["10.0.0.1", "10.0.0.2"]);

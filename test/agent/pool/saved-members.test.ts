@@ -27,7 +27,7 @@ async function waitMs(count: number): Promise<number> {
   return dueMs;
 }
 
-test("the member list is saved after a second in a small pool, and less often in a large pool", async () => {
+test("the member list is saved less often in a large pool than in a small pool", async () => {
   assert.equal(await waitMs(500), 1000);
   assert.equal(Math.round((await waitMs(5000)) / 1000), 4);
 });

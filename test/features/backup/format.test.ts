@@ -91,7 +91,7 @@ test("an encrypted backup rejects a moved or unencrypted object even if the chec
 });
 
 for (const isNoted of [true, false])
-  test(`a backup maps a timestamp to the right write, ${isNoted ? "by the notes" : "also in 0.2.0's pieces"}`, async () => {
+  test(`a backup maps a timestamp to the right write, ${isNoted ? "using its record of clock setbacks" : "also in archives from 0.2.0"}`, async () => {
     const archive = new MemoryObjects().archive();
     const store = new StateStore();
     const now = () => ({ logIndex: store.lastIndex, term: 1, index: store.lastIndex, hash: store.hash(), atMs: 100 });
