@@ -67,7 +67,7 @@ class World {
   }
 }
 
-test("a checker runs a new check at once, and then in rounds with checks whose intervals line up with it", () => {
+test("a checker runs a new check immediately, then batches it with checks that have aligned intervals", () => {
   const world = new World();
   world.set("a", spec(10_000));
   world.ring();
@@ -110,7 +110,7 @@ test("checker: at most five checks run at a time, and a slow check is not starte
   assert.equal(rounds.deadline, 6000);
 });
 
-test("a checker remembers consecutive results across sleeps, and writes nothing while they stay the same", () => {
+test("a checker keeps consecutive-result counts across hibernation, and writes nothing while results are unchanged", () => {
   const world = new World();
   world.set("a", spec(10_000, { failuresBeforeCritical: 3, successBeforePassing: 2 }));
   world.ring();
@@ -156,7 +156,7 @@ test("checker: a late alarm runs each due check once, and a repeated alarm runs 
   assert.equal(world.ran.length, 2);
 });
 
-test("the age of a check's last result is still known after its checker has slept", () => {
+test("a checker still knows the age of a check's last result after hibernation", () => {
   const world = new World();
   world.set("a", spec(10_000));
   assert.deepEqual([...world.rounds.ages(world.now)], [{ id: "a", revision: 1, agoMs: null }]);

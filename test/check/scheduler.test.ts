@@ -100,7 +100,7 @@ test("a check first runs within its interval, then an interval after each run en
   assert.deepEqual(clock.taken(), ["70000 run c #2"]);
 });
 
-test("the first runs of checks are spread over the interval, the same way for the same seed", () => {
+test("the first runs of checks are spread over the interval, deterministically for a given seed", () => {
   const offsets = (seed: number): number[] => {
     const clock = new Clock(0, seed);
     for (let i = 0; i < 1000; i += 1) clock.add(`c${i}`, tcp());
@@ -115,7 +115,7 @@ test("the first runs of checks are spread over the interval, the same way for th
   assert.notDeepEqual(offsets(8), found);
 });
 
-test("runs of one check never overlap, whatever happens to it", () => {
+test("two runs of the same check never overlap under random operations", () => {
   const random = new Random(99);
   const clock = new Clock(1000, 3);
   const running = new Map<string, number>();
@@ -194,7 +194,7 @@ test("a check result that arrives too late is dropped", () => {
   assert.equal(clock.machine.dropped, 4);
 });
 
-test("the result of a check's run is dropped if a newer run has replaced it", () => {
+test("a check run's result is dropped once a newer run has started", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   clock.advance(10_000);
@@ -207,7 +207,7 @@ test("the result of a check's run is dropped if a newer run has replaced it", ()
   assert.deepEqual(clock.taken(), ['20000 status c passing "new" now']);
 });
 
-test("adding an unchanged check again keeps its schedule, and adding a changed one restarts it", () => {
+test("re-adding a check restarts its schedule only if its definition changed", () => {
   const clock = new Clock();
   clock.add("c", tcp());
   const due = clock.machine.deadline as number;
@@ -239,7 +239,7 @@ test("removing a check clears its schedule and cancels its run", () => {
   assert.equal(clock.machine.size, 0);
 });
 
-test("an expired TTL check turns critical once, with the last output, and can recover", () => {
+test("a TTL check turns critical once on expiry, keeping its last output, and can recover", () => {
   const clock = new Clock();
   clock.add("t", ttl(15_000));
   clock.advance(15_000);
@@ -267,7 +267,7 @@ test("a TTL check's long output is truncated at the end", () => {
   ]);
 });
 
-test("adding a check again restarts its TTL and keeps its status", () => {
+test("re-adding a TTL check restarts the TTL and keeps the status", () => {
   const clock = new Clock();
   clock.add("t", ttl(1000));
   clock.advance(900);
@@ -278,7 +278,7 @@ test("adding a check again restarts its TTL and keeps its status", () => {
   assert.deepEqual(clock.taken(), ['1900 status t critical "TTL expired" now']);
 });
 
-test("a change of only a check's output is deferred by 0.5 to 1.5 update intervals", () => {
+test("an output-only check update is deferred by 0.5 to 1.5 update intervals", () => {
   for (let seed = 0; seed < 50; seed += 1) {
     const clock = new Clock(300_000, seed);
     clock.add("t", ttl(10_000_000), { status: "passing" });
@@ -323,7 +323,7 @@ test("a critical service is deregistered at the first 30-second sweep after its 
   ]);
 });
 
-test("a brief recovery restarts a service's deregistration timeout, and a node's check deregisters nothing", () => {
+test("a brief recovery restarts a critical service's deregistration timeout", () => {
   const clock = new Clock();
   clock.add("c", ttl(10_000_000, { deregisterCriticalServiceAfterMs: 60_000 }), {
     serviceId: "web",
@@ -400,7 +400,7 @@ test("the check scheduler produces the same effects for the same inputs", () => 
   assert.deepEqual(run(), first);
 });
 
-test("the check scheduler reports its deadlines for saving, and resumes a check from saved deadlines", () => {
+test("the check scheduler resumes a check from its saved deadlines", () => {
   const machine = new CheckScheduler({ random: new Random(1), updateIntervalMs: 0, tellsTimes: true });
   const times = (effects: CheckEffect[]): unknown[] => effects.flatMap((e) => (e.type === "times" ? [e.times] : []));
   const add = (id: string, given: CheckSpec, more: object = {}): CheckEffect[] =>

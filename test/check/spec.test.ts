@@ -58,7 +58,7 @@ test("a check's deregistration timeout is at least a minute", () => {
   assert.deepEqual([spec.deregisterCriticalServiceAfterMs, warnings.length], [60_000, 1]);
 });
 
-test("a check's output is limited by the smaller of its own limit and the agent's", () => {
+test("check output is capped by the smaller of the check's limit and the agent's limit", () => {
   assert.equal(boundedSpec({ ...ttl, outputBytesMax: 10 }, 100).spec.outputBytesMax, 10);
   assert.equal(boundedSpec({ ...ttl, outputBytesMax: 1000 }, 100).spec.outputBytesMax, 100);
   assert.equal(boundedSpec(ttl, 100).spec.outputBytesMax, 100);

@@ -86,7 +86,7 @@ test("a prefix watch sends the whole state, then puts and deletes under that pre
   await events.close();
 });
 
-test("a key watch reports a missing key, and shows an entry as a read does", async () => {
+test("a key watch reports a missing key, and formats an entry like a KV read", async () => {
   const events = await Events.open("kv/k");
   assert.deepEqual((await events.next()).Changes, []);
   await put("k", "v");
@@ -111,7 +111,7 @@ test("a slow watcher gets each key's latest value once, in the order of the chan
   await events.close();
 });
 
-test("a watch resumes from its last ID, given by the header or ?since, without resending the state", async () => {
+test("a watch resumes from Last-Event-ID or ?since without resending the state", async () => {
   const events = await Events.open("kv/?recurse");
   await put("a", "1");
   await put("b", "1");
@@ -150,7 +150,7 @@ test("a watch that resumes after its deletions were reaped gets `compacted`, the
   await again.close();
 });
 
-test("a watch of an unchanged prefix gets progress events, and never has to fetch the state again", async () => {
+test("a watch of an unchanged prefix gets progress events, so it never needs a full resync", async () => {
   const events = await Events.open("kv/quiet/?recurse");
   const first = await events.next();
   let last = first.Index;
@@ -251,7 +251,7 @@ test("a service watch sends its instances, then additions, failures and removals
   await late.close();
 });
 
-test("a watched list is compared with its previous version once, however many watchers it has", async (t) => {
+test("a watched list is diffed once per change, regardless of the number of watchers", async (t) => {
   const register = (count: number, Port: number): Promise<unknown[]> =>
     Promise.all(
       Array.from({ length: count }, (_, at) =>
@@ -351,7 +351,7 @@ async function keysAfterCompacted(events: Events): Promise<string[]> {
   return parts.flatMap(({ Changes }) => Changes.map(({ Key }) => Key));
 }
 
-test("a watch sends up to 8 MiB of changed keys as one change, and sends the whole state if there is more", async () => {
+test("a watch sends changed keys as one event up to 8 MiB, and the whole state above that size", async () => {
   const keys = [..."0123456789abcdef"].map((name) => `a/${name}`);
   await put("a/old", "unchanged");
   const events = await Events.open("kv/a/?recurse");
@@ -366,7 +366,7 @@ test("a watch sends up to 8 MiB of changed keys as one change, and sends the who
   await events.close();
 });
 
-test("a watched list that changes by over 8 MiB sends `compacted` and the state, then further changes", async () => {
+test("a watched list that changes by over 8 MiB sends `compacted`, the full state, then later changes", async () => {
   const register = async (CheckID: string, Notes: string): Promise<void> => {
     const body = { Node: "n2", Address: "10.0.0.2", Check: { CheckID, Name: "c", Status: "warning", Notes } };
     assert.equal((await agent.fetch("PUT", "/v1/catalog/register", body)).status, 200);

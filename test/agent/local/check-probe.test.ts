@@ -189,7 +189,7 @@ const lacking: [string, Record<string, unknown>, string][] = [
   ],
 ];
 for (const [what, more, why] of lacking) {
-  test(`HTTP check: ${what} needs the platform's HTTP probe, and is refused without one`, async () => {
+  test(`an HTTP check with ${what} is refused on a platform that has only fetch`, async () => {
     const refused = await run(http(more), {});
     assert.equal(refused.status, "critical");
     assert.ok(refused.output.endsWith(why), refused.output);
@@ -246,7 +246,7 @@ test("TCP check: a failed connection is critical, with the reason", async () => 
   );
 });
 
-test("TCP check: the timeout applies even if the platform ignores it", async () => {
+test("a TCP check times out even if the platform ignores the timeout", async () => {
   const bench = new Bench().start(tcp("a:1"), { tcp: { connect: () => never() } });
   await bench.time.advance(10_000);
   assert.equal(bench.outcome?.output, "dial tcp a:1: i/o timeout");
@@ -275,7 +275,7 @@ const scripts: [string, ExecResult, Partial<ProbeOutcome>][] = [
   ],
 ];
 for (const [what, result, wanted] of scripts) {
-  test(`a script check gets the right status and output in this case: ${what}`, async () => {
+  test(`a script check reports the right status and output (${what})`, async () => {
     let asked: [readonly string[], ExecOptions] | null = null;
     const exec = {
       run: async (args: readonly string[], options: ExecOptions): Promise<ExecResult> => {
@@ -290,7 +290,7 @@ for (const [what, result, wanted] of scripts) {
   });
 }
 
-test("script check: a script that cannot be started is critical at once, bypassing the thresholds", async () => {
+test("a script check that cannot start turns critical immediately, bypassing the thresholds", async () => {
   const exec = { run: () => Promise.reject(new Error("executable file not found in $PATH")) };
   assert.deepEqual(await run(script(), { exec }), {
     status: "critical",
@@ -381,7 +381,7 @@ test("HTTP check: a probe works against a real server", async () => {
   assert.ok(gone.output.startsWith(`Get "${base}/ok": `), gone.output);
 });
 
-test("no kind of check shows a password in its output", async () => {
+test("check output never shows a password, for any check type", async () => {
   const answers = { http: { request: async () => ({ status: 200, reason: "OK", body: null }) } };
   const outputOf = async (given: CheckSpec, platform = {}) => (await run(given, platform)).output;
   assert.equal(

@@ -117,7 +117,7 @@ class World {
   }
 }
 
-test("every region gets new, changed and removed checks, but not unchanged ones", async () => {
+test("each region's checker receives only new, changed and removed checks", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -139,7 +139,7 @@ test("every region gets new, changed and removed checks, but not unchanged ones"
   assert.equal(world.calls, last, "nothing is asked where there is nothing");
 });
 
-test("an update that a checker missed is retried until it arrives, even after a sleep", async () => {
+test("a check update is retried until the region's checker receives it, even across hibernation", async () => {
   const world = new World("weur");
   world.checker("weur").isReachable = false;
   world.set("a", http("http://a/"));
@@ -161,7 +161,7 @@ test("an update that a checker missed is retried until it arrives, even after a 
   assert.equal(spec?.kind === "http" && spec.url, "http://c/");
 });
 
-test("a region's report applies at once, unless its check was changed or removed", async () => {
+test("a region's check result applies immediately, unless the check was changed or removed", async () => {
   const world = new World("weur");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -180,7 +180,7 @@ test("a region's report applies at once, unless its check was changed or removed
   assert.equal(world.shown.get("a"), "critical o", "told again: the shown state may be older than the row");
 });
 
-test("when regions disagree about a check, their checkers are polled, and one that does not reply is ignored", async () => {
+test("checkers are polled when regions disagree about a check, and unresponsive checkers are ignored", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -209,7 +209,7 @@ test("when regions disagree about a check, their checkers are polled, and one th
   assert.match(world.shown.get("a") ?? "", /^passing/);
 });
 
-test("a checker's result is ignored if it has not run that check for three intervals", async () => {
+test("a checker's result is ignored once it is three intervals old", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/", 60_000));
   await world.time.advance(10);
@@ -223,7 +223,7 @@ test("a checker's result is ignored if it has not run that check for three inter
   assert.match(world.shown.get("a") ?? "", /^critical/);
 });
 
-test("healthy checkers are polled every ten minutes, regardless of sleeps", async () => {
+test("healthy checkers are polled every ten minutes, even across hibernation", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
@@ -242,7 +242,7 @@ test("healthy checkers are polled every ten minutes, regardless of sleeps", asyn
   assert.deepEqual([...world.checker("enam").tasks.keys()], ["a"]);
 });
 
-test("an added region's checker gets the checks, and a removed region's checker loses them", async () => {
+test("adding a region assigns the checks to its checker, and removing the region unassigns them", async () => {
   const world = new World("weur");
   world.set("a", http("http://a/"));
   await world.time.advance(10);
