@@ -16,6 +16,8 @@ import type { Alive, Dead, MemberRecord, Suspect, Tags, Versions } from "./types
 const OUTBOX_DEPTH = 1024;
 /** A few contradictions are normal: after a partition, the pool may hold several states from a previous run. */
 const CONTRADICTIONS_MAX = 4;
+/** Rumours of deaths are not checked while this many calls are in flight. */
+const CHECKS_MAX = 256;
 
 function sameTags(a: Tags, b: Tags): boolean {
   const names = Object.keys(a);
@@ -201,6 +203,33 @@ export function onSuspicionTimeout(core: GossipCore): void {
   for (const { record, incarnation } of due) {
     onDead(core, { type: "dead", name: record.name, incarnation, from: core.name });
   }
+}
+
+/**
+ * Handles a `dead` update from another member. A real death follows a suspicion that all have heard of. Without one,
+ * the rumour may come from across a partition that has just healed, so the accused first gets a call to refute it.
+ */
+export function onDeadRumour(core: GossipCore, update: Dead): void {
+  const { name, incarnation, from } = update;
+  const member = core.table.get(name);
+  if (member === undefined || !isSurprise(core, member, update)) return onDead(core, update);
+  if (member.suspicion === null) onSuspect(core, { type: "suspect", name, incarnation, from });
+  const suspicion = member.suspicion as Suspicion;
+  if (suspicion.isChecked) return core.drop("stale");
+  member.incarnation = incarnation;
+  suspicion.isChecked = core.calls.size < CHECKS_MAX && !member.isBeingTold;
+  if (suspicion.isChecked) tell(core, member);
+  const { probeIntervalMs } = core.timings;
+  suspicion.endBy(core.now + (suspicion.isChecked ? core.awareness.scaleMs(probeIntervalMs) : core.suspicionMinMs));
+  core.suspicionAtMs = Math.min(core.suspicionAtMs, suspicion.deadlineMs);
+}
+
+/** True if the update would fail a member that has not been suspect here for long, and that can be called. */
+function isSurprise(core: GossipCore, member: Member, { name, incarnation, from }: Dead): boolean {
+  if (member === core.self || !isReachable(member) || isBefore(incarnation, member.incarnation)) return false;
+  if (from === name || member.leaving || isLeaf(member.record) || core.anchoring !== null) return false;
+  const { suspicion } = member;
+  return suspicion === null || suspicion.isChecked || suspicion.ageMs(core.now) < core.suspicionMinMs / 2;
 }
 
 /** Handles a `dead` update. If it comes from the member itself, the member has left. */

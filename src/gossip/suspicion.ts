@@ -26,6 +26,8 @@ export class Suspicion {
   readonly #from: Set<string>;
   #startMs: number;
   #deadlineMs: number;
+  /** Another member has declared the suspect dead, and this one has called it to check. */
+  isChecked = false;
 
   /** @param wanted the confirmations needed to reach `minMs`. With 0, the timeout starts at `minMs`. */
   constructor(from: string, wanted: number, minMs: number, maxMs: number, now: number) {
@@ -54,6 +56,16 @@ export class Suspicion {
     const leftMs = remainingSuspicionMs(this.confirmations, this.#wanted, elapsedMs, this.#minMs, this.#maxMs);
     this.#deadlineMs = Math.min(this.#deadlineMs, now + Math.max(graceMs, leftMs));
     return true;
+  }
+
+  /** How long the suspicion has lasted, without local stalls. */
+  ageMs(now: number): number {
+    return now - this.#startMs;
+  }
+
+  /** Brings the deadline forward. */
+  endBy(atMs: number): void {
+    this.#deadlineMs = Math.min(this.#deadlineMs, atMs);
   }
 
   /** Extends the timeout by the length of a local stall. */

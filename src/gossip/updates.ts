@@ -1,7 +1,7 @@
 // Dispatches updates from other members. An invalid update is dropped without affecting the rest of its message.
 import type { GossipCore } from "./core.ts";
 import { onJoinIntent, onLeaveIntent } from "./join-leave-intents.ts";
-import { onAlive, onDead, onSuspect } from "./membership.ts";
+import { onAlive, onDeadRumour, onSuspect } from "./membership.ts";
 import { isUpdate } from "./message-check.ts";
 import { broadcast, broadcastArrival } from "./spreading.ts";
 import type { Update } from "./types.ts";
@@ -22,7 +22,7 @@ function onUpdate(core: GossipCore, update: Update): void {
     case "suspect":
       return onSuspect(core, update);
     case "dead":
-      return onDead(core, update);
+      return onDeadRumour(core, update);
     case "join-intent":
       return passOn(core, update, onJoinIntent(core, update));
     case "leave-intent":

@@ -227,6 +227,7 @@ test("gossip: a large state is sent to a failed member only after that member re
   const [a, b] = [new Member("a", { timings }), new Member("b")];
   a.merge([recordOf("b"), ...OTHERS.map(leaf)]);
   a.hear(dead("b"), ...OTHERS.map((name) => dead(name)));
+  while (a.gossip.member("b")?.status !== "failed") a.gossip.step((a.now = a.gossip.deadline!), { type: "timeout" });
   const call = a.nextCall();
   assert.deepEqual([call.to, call.message.type], ["b:8301", "who-holds"]);
   assert.deepEqual(a.gossip.step(a.now, { type: "failed", id: call.id, reason: "timeout" }), []);

@@ -644,3 +644,17 @@ test("network coordinates are learned from the round-trip times of gossip probes
   const rtt = away + m0.gossip.coordinate.Height + other.Height;
   assert.ok(rtt > 0.008 && rtt < 0.025, `${rtt} s for a round trip of 15 ms`);
 });
+
+for (const seconds of [7, 9, 12])
+  test(`gossip: a partition that heals after ${seconds} s fails no member on its own side`, () => {
+    const network = settled(20);
+    for (const [at, host] of network.hosts.entries()) host.side = at % 2;
+    const sides = new Map(network.hosts.map(({ name, side }) => [`failed ${name}`, side]));
+    network.run(seconds * 1000);
+    assert.ok(network.hosts.some(({ gossip }) => gossip.counts.failed > 0));
+    for (const host of network.hosts) host.side = 0;
+    until(network, 60_000, () => isConverged(network, 20), "all know all");
+    network.run(30_000);
+    const wronged = network.hosts.flatMap((host, at) => told(host).filter((line) => sides.get(line) === at % 2));
+    assert.deepEqual(wronged, []);
+  });
