@@ -90,7 +90,29 @@ export class StreamPeers implements Peers {
     }
     if (stream.isOpen) return stream.call(path, body, timeoutMs);
     stream.open();
-    return this.#requests.call(address, path, body, timeoutMs);
+    if (isRaft) return this.#requests.call(address, path, body, timeoutMs);
+    return this.#callBeside(stream, address, path, body, timeoutMs);
+  }
+
+  /**
+   * Makes a call while the stream is not open. Each request takes a connection, which a blocking query holds for
+   * minutes, and a server has thousands of callers. So only one call goes ahead of a stream that is likely to open.
+   */
+  async #callBeside(stream: Stream, address: string, path: string, body: Uint8Array, ms: number): Promise<Uint8Array> {
+    const endMs = performance.now() + ms;
+    const isWaiting = stream.requests > 0 && stream.isExpected;
+    if (isWaiting) await stream.untilOpened(ms / 2);
+    const leftMs = isWaiting ? Math.max(1, Math.ceil(endMs - performance.now())) : ms;
+    if (stream.isOpen) return stream.call(path, body, leftMs);
+    stream.requests += 1;
+    try {
+      return await this.#requests.call(address, path, body, leftMs);
+    } catch (error) {
+      if (error instanceof OperationalError && error.code === "unreachable") stream.excuse();
+      throw error;
+    } finally {
+      stream.requests -= 1;
+    }
   }
 
   #forgetClosed(): void {
@@ -121,6 +143,9 @@ class Stream {
   #beats: ReturnType<typeof setInterval> | undefined;
   #usedMs = 0;
   #id = 0;
+  readonly #waiting = new Set<() => void>();
+  /** The calls in flight as separate requests. */
+  requests = 0;
 
   constructor(address: string, isRaft: boolean, open: OpenPeerStream) {
     this.#address = address;
@@ -132,6 +157,30 @@ class Stream {
     return this.#stream !== null;
   }
 
+  /** It is opening, and the peer is not known to refuse streams. */
+  get isExpected(): boolean {
+    return this.#isOpening && this.#failures === 0;
+  }
+
+  /** Resolves when the opening has succeeded or failed, or after `ms`. */
+  untilOpened(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(done);
+        resolve();
+      };
+      const timer = setTimeout(done, ms);
+      this.#waiting.add(done);
+    });
+  }
+
+  /** Forgets the failures to open, since the peer is down altogether. When it is back, it gets a stream at once. */
+  excuse(): void {
+    this.#failures = 0;
+    this.#retryAtMs = 0;
+  }
+
   /** Starts opening the stream, unless it is already opening or backing off. */
   open(): void {
     if (this.#isOpening || performance.now() < this.#retryAtMs) return;
@@ -140,7 +189,7 @@ class Stream {
     const ended = (why: string): void => this.#ended(why);
     this.#openStream(this.#address, { take, ended }).then(
       (stream) => {
-        this.#isOpening = false;
+        this.#openingEnded();
         if (stream.link.isClosed) {
           this.#failed();
           return;
@@ -153,10 +202,15 @@ class Stream {
         this.#beats.unref();
       },
       () => {
-        this.#isOpening = false;
+        this.#openingEnded();
         this.#failed();
       },
     );
+  }
+
+  #openingEnded(): void {
+    this.#isOpening = false;
+    for (const done of this.#waiting) done();
   }
 
   call(path: string, body: Uint8Array, timeoutMs: number): Promise<Uint8Array> {

@@ -7,7 +7,11 @@ import { callBodies } from "./peer-call-body.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "./open-port.ts";
 
-const CONNECTIONS_MAX = 8192;
+/**
+ * All of 5,000 client agents may use one server. Each has a stream and one more connection, and after a reboot the two
+ * old ones linger. Versions up to 0.2.0 open one for each call until their stream is open.
+ */
+const CONNECTIONS_MAX = 32_768;
 const BACKLOG = 1024;
 
 /** TLS on a port for calls between agents. */

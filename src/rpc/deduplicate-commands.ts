@@ -13,8 +13,8 @@ import { hex, utf8 } from "../util/bytes.ts";
 const KEPT_MS = 60_000;
 /** The maximum number of remembered outcomes. The oldest is evicted first. */
 const KEPT_MAX = 32_768;
-/** The maximum number of processes whose highest evicted number is tracked. */
-const PROCESSES_MAX = 4096;
+/** The maximum number of processes whose highest evicted number is tracked. Every client agent is one. */
+const PROCESSES_MAX = 16_384;
 const LIFE_BYTES = 12;
 /** A write name uses only a prefix of the run id, because it takes space in every log entry. */
 const SENDER_BYTES = 9;

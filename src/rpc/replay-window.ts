@@ -7,12 +7,33 @@ const WORD_BITS = 32;
 /** One extra word, because the newest word also covers counters above the highest seen. */
 const WORDS = WINDOW / WORD_BITS + 1;
 
-/** The fixed-size window for one sender. */
+/** Most members of a large pool call rarely. Up to this many counters are listed, which saves 2 KiB of bits for each. */
+const LISTED_MAX = 16;
+
+/** The window for one sender. */
 export class ReplayWindow {
+  #seen: number[] | ReplayBits = [];
+
+  /** Marks `counter` as seen. Returns false if it was seen before, is too old or is negative. */
+  take(counter: number): boolean {
+    const seen = this.#seen;
+    if (seen instanceof ReplayBits) return seen.take(counter);
+    const tooOld = Math.max(counter, ...seen) - WINDOW;
+    if (counter < 0 || counter <= tooOld || seen.includes(counter)) return false;
+    const listed = seen.filter((each) => each > tooOld).concat(counter);
+    this.#seen = listed.length > LISTED_MAX ? new ReplayBits(listed) : listed;
+    return true;
+  }
+}
+
+class ReplayBits {
   readonly #bits = new Uint32Array(WORDS);
   #highest = -1;
 
-  /** Marks `counter` as seen. Returns false if it was seen before, is too old or is negative. */
+  constructor(seen: readonly number[]) {
+    for (const counter of seen) this.take(counter);
+  }
+
   take(counter: number): boolean {
     if (counter < 0) return false;
     const word = Math.floor(counter / WORD_BITS);

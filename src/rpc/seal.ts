@@ -33,6 +33,8 @@ export interface SealOptions {
   /** This agent's name, sent with every message. */
   name: string;
   platform: Pick<Platform, "wall" | "random"> & Required<Pick<Platform, "cipher">>;
+  /** The capacity of the cache of runs, if not the usual one. */
+  livesMax?: number | undefined;
 }
 
 /** A sealed call. */
@@ -73,8 +75,11 @@ export const NOBODY: Uint8Array = new Uint8Array(LIFE_BYTES);
 export const CLOCK_SKEW_MS = 60_000;
 /** The slowest transfer rate allowed for, since a large call takes longer to arrive. */
 const SLOWEST_BYTES_PER_MS = 1024;
-/** The capacity of the cache of runs. At least the most recently seen half is retained. */
-const LIVES_MAX = 8192;
+/**
+ * The capacity of the cache of runs, of which the most recently seen half is retained. A run has an entry for each key
+ * that it uses, so 5,000 agents need 10,000 during a rotation, and 15,000 if they all restart as well.
+ */
+const LIVES_MAX = 32_768;
 const KEY_LABEL = "proconsul key ";
 const LIFE_LABEL = utf8("proconsul life ");
 
@@ -98,10 +103,11 @@ export class Seal {
   #version = 0;
   readonly #name: string;
   readonly #platform: SealOptions["platform"];
-  readonly #lives = new TwoGenerationCache<string, Life>(LIVES_MAX);
+  readonly #lives: TwoGenerationCache<string, Life>;
   #counter = 0;
 
-  constructor({ keys, name, platform }: SealOptions) {
+  constructor({ keys, name, platform, livesMax = LIVES_MAX }: SealOptions) {
+    this.#lives = new TwoGenerationCache(livesMax);
     this.life = platform.random(LIFE_BYTES);
     this.#name = name;
     this.#platform = platform;

@@ -44,8 +44,8 @@ export interface SealedOptions {
   refusals: RefusalLog;
 }
 
-/** The maximum number of addresses with a cached run id. */
-const ADDRESSES_MAX = 8192;
+/** The capacity of the cache of run ids. The half that it retains must hold a pool of 5,000, which is probed in turn. */
+const ADDRESSES_MAX = 16_384;
 /** Attempts per call. Several agents may share one address and reply in turn. */
 const TRIES = 4;
 const EMPTY = new Uint8Array(0);

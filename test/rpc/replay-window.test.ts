@@ -47,3 +47,19 @@ test("replay protection matches a simple reference model on random sequences", (
     }
   }
 });
+
+test("replay protection holds for a rare sender, and when it becomes a frequent one", () => {
+  const random = new Random(8);
+  for (let round = 0; round < 200; round += 1) {
+    const window = new ReplayWindow();
+    const seen: number[] = [];
+    for (let i = 0; i < 60; i += 1) {
+      const highest = Math.max(0, ...seen);
+      const counter =
+        random.below(3) === 0 ? (seen[random.below(i + 1)] ?? 0) : highest + random.below(WIDTH >> (round % 8)) - 99;
+      const expected = counter >= 0 && !seen.includes(counter) && counter > highest - WIDTH;
+      assert.equal(window.take(counter), expected, `${counter} of ${highest}`);
+      if (expected) seen.push(counter);
+    }
+  }
+});

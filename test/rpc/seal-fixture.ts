@@ -1,6 +1,6 @@
 // Agents that exchange sealed calls in one process. The test controls their clocks and can alter every message.
-import { cipher } from "../../runtimes/node/cipher.ts";
-import type { Peers } from "../../src/platform.ts";
+import { cipher as realCipher } from "../../runtimes/node/cipher.ts";
+import type { Cipher, Peers } from "../../src/platform.ts";
 import { RefusalLog } from "../../src/rpc/refusal-log.ts";
 import { Seal } from "../../src/rpc/seal.ts";
 import { SealedDoor, SealedPeers } from "../../src/rpc/sealed-peers.ts";
@@ -18,6 +18,26 @@ export type Tamper = (message: Uint8Array) => Uint8Array;
 /** A manual clock. */
 export const clock: { nowMs: number } = { nowMs: 0 };
 
+/** Encrypts nothing and accepts everything. */
+export const NO_CIPHER: Cipher = {
+  key: () => ({
+    seal(_nonce, _aad, plain, headBytes) {
+      const sealed = new Uint8Array(headBytes + plain.length + 16);
+      sealed.set(plain, headBytes);
+      return sealed;
+    },
+    open: (_nonce, _aad, sealed) => sealed.subarray(0, -16),
+  }),
+};
+
+interface SealedAgentOptions {
+  keys?: Uint8Array[];
+  takesClear?: boolean;
+  seed?: number;
+  cipher?: Cipher;
+  livesMax?: number | undefined;
+}
+
 export class SealedAgent {
   readonly name: string;
   readonly seal: Seal;
@@ -32,7 +52,7 @@ export class SealedAgent {
   constructor(
     network: Network,
     name: string,
-    { keys = [KEY], takesClear = false, seed = 1 }: { keys?: Uint8Array[]; takesClear?: boolean; seed?: number } = {},
+    { keys = [KEY], takesClear = false, seed = 1, cipher = realCipher, livesMax }: SealedAgentOptions = {},
   ) {
     this.name = name;
     const random = new Random(seed + name.length * 1000 + name.charCodeAt(0));
@@ -41,7 +61,7 @@ export class SealedAgent {
       random: (length: number) => Uint8Array.from({ length }, () => random.next() & 0xff),
       cipher,
     };
-    this.seal = new Seal({ keys, name, platform });
+    this.seal = new Seal({ keys, name, platform, livesMax });
     this.refusals = new RefusalLog(
       () => clock.nowMs,
       (message, fields) => this.logs.push({ message, fields }),

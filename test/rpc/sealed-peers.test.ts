@@ -2,11 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decodeReply } from "../../src/rpc/envelope.ts";
 import { NOBODY } from "../../src/rpc/seal.ts";
+import { encodeHead, LIFE_BYTES, REQUEST } from "../../src/rpc/sealed-form.ts";
 import { noKeyHere } from "../../src/rpc/sealed-peers.ts";
 import { OperationalError } from "../../src/types/error.ts";
-import { equal } from "../../src/util/bytes.ts";
+import { concat, equal } from "../../src/util/bytes.ts";
 import { Random } from "../../src/util/random.ts";
-import { clock, KEY, Network, OTHER_KEY, SealedAgent, START_MS } from "./seal-fixture.ts";
+import { clock, KEY, Network, NO_CIPHER, OTHER_KEY, SealedAgent, START_MS } from "./seal-fixture.ts";
 
 const PATH = "/rpc/1/call";
 const TIMEOUT_MS = 5000;
@@ -21,15 +22,17 @@ const refusedWith =
     return true;
   };
 
-function pair(): { network: Network; a: SealedAgent; b: SealedAgent } {
+function pair(livesMax?: number): { network: Network; a: SealedAgent; b: SealedAgent } {
   clock.nowMs = 0;
   const network = new Network();
-  return { network, a: new SealedAgent(network, "a"), b: new SealedAgent(network, "b") };
+  return { network, a: new SealedAgent(network, "a"), b: new SealedAgent(network, "b", { livesMax }) };
 }
 
 /** Makes one successful call, and returns its bytes from the wire. */
-async function acquainted(): Promise<{ network: Network; a: SealedAgent; b: SealedAgent; sent: Uint8Array }> {
-  const { network, a, b } = pair();
+async function acquainted(
+  livesMax?: number,
+): Promise<{ network: Network; a: SealedAgent; b: SealedAgent; sent: Uint8Array }> {
+  const { network, a, b } = pair(livesMax);
   await a.peers.call("b", PATH, BODY, TIMEOUT_MS);
   b.handled.length = 0;
   return { network, a, b, sent: network.requests.at(-1) as Uint8Array };
@@ -117,10 +120,10 @@ test("encrypted RPC: a replayed call is refused and not run twice", async () => 
 });
 
 test("encrypted RPC: a flood of old calls from other agents does not disable replay protection", async () => {
-  const { network, b, sent } = await acquainted();
+  const { network, b, sent } = await acquainted(64);
   clock.nowMs = -3_600_000;
   const recorded: Uint8Array[] = [];
-  for (let seed = 0; seed < 9000; seed += 1) {
+  for (let seed = 0; seed < 200; seed += 1) {
     const { seal } = new SealedAgent(network, "z", { seed });
     recorded.push((await seal.request(PATH, seed % 2 === 0 ? b.seal.life : NOBODY, BODY)).bytes);
   }
@@ -359,7 +362,7 @@ test("encrypted RPC: repeated refusals are logged only a few times, with a count
 });
 
 test("encrypted RPC: an agent tracks a limited number of peers, and no callers without a key", async () => {
-  const { network, b, sent } = await acquainted();
+  const { network, b, sent } = await acquainted(64);
   const before = b.seal.lives;
   for (let i = 0; i < 500; i += 1) {
     const stranger = sent.slice();
@@ -368,13 +371,34 @@ test("encrypted RPC: an agent tracks a limited number of peers, and no callers w
     await b.door(PATH, stranger, "x");
   }
   assert.equal(b.seal.lives, before);
-  for (let i = 0; i < 9000; i += 1) {
+  for (let i = 0; i < 200; i += 1) {
     const life = new SealedAgent(network, "z", { seed: i });
-    const { bytes } = await life.seal.request(PATH, b.seal.life, BODY);
-    if (i % 9 === 0) await b.door(PATH, bytes, "x");
-    else await b.seal.openRequest(PATH, bytes);
+    await b.door(PATH, (await life.seal.request(PATH, b.seal.life, BODY)).bytes, "x");
   }
-  assert.ok(b.seal.lives <= 8192, String(b.seal.lives));
+  assert.ok(b.seal.lives <= 64, String(b.seal.lives));
+});
+
+test("encrypted RPC: a replay is refused after calls from 5,000 agents with two keys, and from their next runs", async () => {
+  const { seal } = new SealedAgent(new Network(), "b", { cipher: NO_CIPHER });
+  const from = new Uint8Array(LIFE_BYTES);
+  const head = { kind: REQUEST, keyId: seal.ring[0]!.id, from, to: seal.life, timeMs: START_MS, counter: 0, name: "z" };
+  const outcomeOf = async (run: number): Promise<unknown> => {
+    new DataView(from.buffer).setUint32(0, run);
+    const { aad, headBytes } = encodeHead(head, PATH, null);
+    const opened = await seal.openRequest(PATH, concat([aad.subarray(0, headBytes), new Uint8Array(16)]));
+    return typeof opened === "string" ? opened : opened.outcome;
+  };
+  for (let run = 0; run < 15_000; run += 1) assert.equal(await outcomeOf(run), "opened");
+  assert.equal(await outcomeOf(0), "replay");
+});
+
+test("encrypted RPC: calls to 5,000 members in turn learn each member's run only once", async () => {
+  const network = new Network();
+  const [a, b] = ["a", "b"].map((name) => new SealedAgent(network, name, { cipher: NO_CIPHER }));
+  const addresses = Array.from({ length: 5000 }, (_, at) => `member-${at}`);
+  for (const address of addresses) network.doors.set(address, b!.door);
+  for (const address of [...addresses, ...addresses]) await a!.peers.call(address, PATH, BODY, TIMEOUT_MS);
+  assert.equal(network.requests.length, 3 * addresses.length);
 });
 
 test("encrypted RPC: random bytes after a valid prefix cause no crash", async () => {

@@ -1,8 +1,11 @@
-// The heartbeats of a stream between agents, on a mocked clock.
+// The heartbeats of a stream between agents, on a mocked clock, and the connections that a server needs.
 // It needs a process of its own.
 import assert from "node:assert/strict";
+import { createServer } from "node:http";
 import { type TestContext, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
+import { openCallListener } from "../../runtimes/node/peer-listener.ts";
+import { httpPeers, listenPeers } from "../../runtimes/node/peers.ts";
 import { PeerLink } from "../../runtimes/peer-link.ts";
 import { serveStream } from "../../runtimes/peer-stream-server.ts";
 import { StreamPeers } from "../../runtimes/peer-streams.ts";
@@ -62,3 +65,43 @@ for (const [kind, path, beats, closedWithin] of [
     await pass(1);
     assert.equal(peers.open, 0);
   });
+
+test("twenty watches take two connections, also when their server has just come back", async (t) => {
+  const [peers, at] = [httpPeers(), { address: "127.0.0.1", port: 0 }];
+  const first = await listenPeers(async (_, body) => body, at);
+  await first.close();
+  const call = () => peers.call(`127.0.0.1:${first.port}`, "/rpc/1/forward", new Uint8Array(1), 30_000);
+  for (let tries = 0; tries < 3; tries += 1) await assert.rejects(call(), { code: "unreachable" });
+  await setImmediate();
+  let [connections, calls] = [0, 0];
+  const all = Promise.withResolvers<Uint8Array>();
+  const hold = (_: string, body: Uint8Array) => {
+    if (++calls === 20) all.resolve(body);
+    return all.promise;
+  };
+  const second = await listenPeers(hold, { ...at, port: first.port, admit: () => ++connections > 0 });
+  t.after(() => second.close());
+  await Promise.all(Array.from({ length: 20 }, call));
+  assert.equal(connections, 2);
+});
+
+test("calls that wait for a stream go as requests if it does not open", async () => {
+  for (const open of [() => Promise.reject(new Error("no streams")), () => new Promise<never>(() => {})]) {
+    const all = Promise.withResolvers<Uint8Array>();
+    const timeouts: number[] = [];
+    const call = (_: string, __: string, body: Uint8Array, timeoutMs: number) => {
+      if (timeouts.push(timeoutMs) === 3) all.resolve(body);
+      return all.promise;
+    };
+    const peers = new StreamPeers({ call }, open);
+    await Promise.all([1, 2, 3].map(() => peers.call("10.0.0.1:8300", "/rpc/1/forward", new Uint8Array(1), 40)));
+    assert.ok(Math.max(...timeouts) <= 40);
+  }
+});
+
+test("a port for calls has room for 5,000 agents with two connections each, and their next runs", async () => {
+  const server = createServer();
+  const listener = await openCallListener(server, { address: "127.0.0.1", port: 0 });
+  await listener.close();
+  assert.ok(server.maxConnections > 2 * 2 * 5000);
+});
