@@ -37,3 +37,27 @@ test("the rejoin delay spreads 5,000 client agents over 50 seconds, but stays sh
   for (const joins of Map.groupBy(seconds, (second) => second).values()) assert.ok(joins.length < 150);
   assert.ok(clientPauseMs(1_000_000, random) < 60_000);
 });
+
+test("a client agent without a server searches every 3 s, and far less often in a pool of 5,000", async () => {
+  let joins = 0;
+  const agent = await startTestAgent({
+    flags: ["-data-dir=/none", "-advertise=10.0.0.1", "-retry-join=10.0.0.2", "-retry-interval=1h"],
+    platform: {
+      peers: {
+        call(address) {
+          joins += 1;
+          return Promise.reject(new OperationalError("unreachable", `${address}: down`));
+        },
+      },
+    },
+  });
+  await agent.advance(1000);
+  joins = 0;
+  await agent.advance(60_000);
+  assert.equal(joins, 20);
+  Object.defineProperty(agent.agent.lan, "size", { value: 5000 });
+  joins = 0;
+  await agent.advance(120_000);
+  assert.ok(joins >= 3 && joins < 12, `${joins} joins`);
+  await agent.stop();
+});
