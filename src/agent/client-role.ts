@@ -9,6 +9,15 @@ import { serverTags } from "./pool/member-tags.ts";
 import type { Role } from "./role.ts";
 
 const PING_TIMEOUT_MS = 1000;
+/** A ping that times out later than this shows a stall of this agent, which may not have read the reply. */
+const PING_LATE_MS = 1250;
+
+/** Pings a server, and once more if the failure may be this agent's own. */
+export async function pingServer(client: Pick<PeerClient, "call">, now: () => number, peer: Peer): Promise<unknown> {
+  const ping = (): Promise<unknown> => client.call(peer, PING_PATH, new Uint8Array(0), PING_TIMEOUT_MS);
+  const sentMs = now();
+  return ping().catch((error: unknown) => (now() - sentMs > PING_LATE_MS ? ping() : Promise.reject(error)));
+}
 
 /** The parts of the agent that the role uses. */
 export interface ClientAgent extends ClusteredAgent {
@@ -28,7 +37,7 @@ export class ClientRole implements Role {
   constructor(agent: ClientAgent) {
     const { timers, random } = agent;
     const { client } = agent.network;
-    const ping = (peer: Peer): Promise<unknown> => client.call(peer, PING_PATH, new Uint8Array(0), PING_TIMEOUT_MS);
+    const ping = (peer: Peer): Promise<unknown> => pingServer(client, () => agent.platform.now(), peer);
     this.#agent = agent;
     this.#readReplicas = new ReadReplicaList({ timers, random, ping });
     this.upstream = new ServerList({ timers, random, ping, readReplicas: this.#readReplicas });

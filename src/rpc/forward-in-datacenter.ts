@@ -98,6 +98,10 @@ export function whileUpstream<T>(
   isWrite: boolean,
   call: Promise<T>,
 ): Promise<T> {
+  if (upstream.answered !== undefined) {
+    const answered = (): void => upstream.answered?.(peer);
+    call.then(answered, (error: unknown) => error instanceof OperationalError && error.isAnswer && answered());
+  }
   return unlessLost(call, (giveUp) => {
     let timer: Timer | null = null;
     let wasLeaderless = false;

@@ -15,6 +15,8 @@ export interface Upstream {
   failed(peer: Peer): void;
   /** Reports that a call to the peer is taking long, so that its health can be checked. */
   doubt(peer: Peer): void;
+  /** Reports that the peer has replied to a call. */
+  answered?(peer: Peer): void;
   /** Only a client agent has them. */
   readonly readReplicas?: ReadReplicas;
   /** Calls `listener` whenever the upstream may have changed. Returns a function that cancels this. */

@@ -30,8 +30,9 @@ export class ServerList implements Upstream {
   readonly #random: Random;
   readonly #ping: (peer: Peer) => Promise<unknown>;
   readonly #changed: ChangeSignal;
-  /** Ids of servers that are being pinged, and of those that did not answer. */
-  readonly #doubted = new Set<string>();
+  /** Ids of servers that are being pinged, each with whether it has replied to another call since. */
+  readonly #doubted = new Map<string, boolean>();
+  /** Ids of servers that did not answer. */
   readonly #silent = new Set<string>();
   #peers: Peer[] = [];
   #timer: Timer | null = null;
@@ -92,14 +93,17 @@ export class ServerList implements Upstream {
   doubt(peer: Peer): void {
     const { id } = peer;
     if (this.#doubted.has(id)) return;
-    this.#doubted.add(id);
+    this.#doubted.set(id, false);
     this.#ping(peer).then(
       () => {
         this.#doubted.delete(id);
         this.answered(peer);
       },
       () => {
+        const isBusy = this.#doubted.get(id) === true;
         this.#doubted.delete(id);
+        // Abandoned calls would come back as retries, and add to its load. But it may have frozen since that reply.
+        if (isBusy && !this.#isStopped) return this.doubt(peer);
         this.#silent.add(id);
         this.failed(peer);
         this.#changed.tell();
@@ -107,8 +111,9 @@ export class ServerList implements Upstream {
     );
   }
 
-  /** Reports that a server has answered a ping. */
+  /** Reports that a server has replied to a ping or to another call. */
   answered({ id }: Peer): void {
+    if (this.#doubted.has(id)) this.#doubted.set(id, true);
     this.#silent.delete(id);
   }
 

@@ -1,9 +1,12 @@
 // A client agent sticks to one server, and switches when it fails. Different client agents spread across the servers.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { pingServer } from "../../src/agent/client-role.ts";
 import { Timers } from "../../src/host/timers.ts";
+import { whileUpstream } from "../../src/rpc/forward-in-datacenter.ts";
 import { ServerList } from "../../src/rpc/server-list.ts";
 import type { Peer } from "../../src/rpc/peer-door.ts";
+import { OperationalError } from "../../src/types/error.ts";
 import { Random } from "../../src/util/random.ts";
 
 const peer = (id: string) => ({ id, address: `10.0.0.${id.slice(1)}:8300` });
@@ -147,4 +150,49 @@ test("server list: a server that failed to answer once is used again after a reb
     list.stop();
   }
   assert.deepEqual([...used].sort(), ["s1", "s2", "s3"]);
+});
+
+const turn = () => new Promise((resolve) => setImmediate(resolve));
+
+for (const [kind, reply] of [
+  ["an answer", () => Promise.resolve()],
+  ["a refusal", () => Promise.reject(new OperationalError("refused", "no", { isAnswer: true }))],
+] as const)
+  test(`server list: ${kind} keeps a server that misses a ping, and the next silent second loses it`, async () => {
+    const now: Clock = { ms: 0, wakeAtMs: null };
+    const pings: (() => void)[] = [];
+    const { list, timers } = makeList(1, now, () => new Promise((_, reject) => pings.push(reject)));
+    list.update(three);
+    const used = list.peer as Peer;
+    const call = (reply: Promise<void>) =>
+      whileUpstream({ timers, upstream: list }, used, false, reply).catch(() => "lost");
+    let outcome: unknown = "waiting";
+    void call(new Promise(() => {})).then((result) => (outcome = result));
+    now.ms = 1000;
+    timers.wake();
+    await call(reply());
+    pings[0]!();
+    await turn();
+    assert.deepEqual([outcome, list.peer, pings.length], ["waiting", used, 2]);
+    await call(Promise.reject(new OperationalError("timeout", "no answer in time")));
+    pings[1]!();
+    await turn();
+    assert.deepEqual([outcome, list.isLost(used), pings.length], ["lost", true, 2]);
+    await call(reply());
+    assert.equal(list.isLost(used), false, "a late reply shows that it is back");
+  });
+
+test("a client agent that was stalled itself pings once more", async () => {
+  for (const [tookMs, wanted] of [
+    [1010, 1],
+    [3000, 2],
+  ] as const) {
+    let [nowMs, pings] = [0, 0];
+    const call = async (): Promise<never> => {
+      [nowMs, pings] = [nowMs + tookMs, pings + 1];
+      throw new OperationalError("timeout", "no answer in time");
+    };
+    await assert.rejects(pingServer({ call }, () => nowMs, peer("s1")));
+    assert.equal(pings, wanted);
+  }
 });
