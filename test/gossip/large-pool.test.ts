@@ -223,7 +223,7 @@ test("gossip: an anchor forwards members learned by push-pull to its leaf member
 });
 
 test("gossip: a large state is sent to a failed member only after that member responds", () => {
-  const timings = { ...TIMINGS, reconnectIntervalMs: 1000 };
+  const timings = { ...TIMINGS, reconnectIntervalMs: 1000, probeIntervalMs: 100, probeTimeoutMs: 50 };
   const [a, b] = [new Member("a", { timings }), new Member("b")];
   a.merge([recordOf("b"), ...OTHERS.map(leaf)]);
   a.hear(dead("b"), ...OTHERS.map((name) => dead(name)));
