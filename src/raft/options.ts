@@ -14,7 +14,7 @@ export const RAFT_DEFAULTS: { readonly limits: RaftLimits } = {
     maxInflight: 64,
     maxInflightBytes: 16 * 1024 * 1024,
     maxUncommittedBytes: 64 * 1024 * 1024,
-    maxEntriesPerCommit: 1024,
+    maxEntriesPerCommit: 256,
     trailingEntries: 10_240,
     trailingBytes: 64 * 1024 * 1024,
   },

@@ -41,6 +41,8 @@ export class Raft {
   #saidRole: Role = "follower";
   #saidTerm = -1;
   #saidLeader: string | null = null;
+  /** When the last batch was delivered, if committed entries are left. */
+  #backlogAtMs: number | null = null;
 
   /** @throws AssertionError when the options contradict each other. */
   constructor(options: RaftOptions) {
@@ -63,7 +65,7 @@ export class Raft {
     core.effects = [];
     if (core.isStarted || input.type === "start") this.#handle(input);
     else core.drop("unexpected");
-    this.#finish();
+    this.#finish(input.type === "timeout");
     return core.effects;
   }
 
@@ -216,20 +218,22 @@ export class Raft {
   }
 
   /** Ends a step: emits its writes, delivers committed entries and reports role changes. */
-  #finish(): void {
+  #finish(isTimeout: boolean): void {
     const core = this.#core;
     const { effects, log } = core;
     settleTransfer(core);
     core.persistence.flush(core.now, log, { term: core.term, vote: core.vote }, effects);
-    if (core.deliveredIndex < core.commitIndex) {
+    if (core.deliveredIndex < core.commitIndex && (isTimeout || this.#backlogAtMs === null)) {
       // Deliver in batches: applying a hundred thousand entries at once after a restart would block heartbeats in both
-      // directions. `deadline` requests another step for the rest. A witness applies nothing.
+      // directions. The rest waits for timeouts, since many other inputs can share one turn. A witness applies nothing.
       const from = core.deliveredIndex + 1;
       const { maxEntriesPerCommit, maxBytesPerMessage } = core.limits;
       const most = Math.min(maxEntriesPerCommit, core.commitIndex - core.deliveredIndex);
       core.deliveredIndex = core.isWitness ? core.commitIndex : log.lastWithin(from, most, maxBytesPerMessage);
       effects.push({ type: "commit", entries: log.slice(from, core.deliveredIndex) });
+      this.#backlogAtMs = core.now;
     }
+    if (core.deliveredIndex >= core.commitIndex) this.#backlogAtMs = null;
     if (
       core.isStarted &&
       (core.role !== this.#saidRole || core.term !== this.#saidTerm || core.leader !== this.#saidLeader)
@@ -245,7 +249,7 @@ export class Raft {
   get deadline(): number | null {
     const core = this.#core;
     const lead = core.leadership;
-    if (core.deliveredIndex < core.commitIndex) return core.now;
+    if (this.#backlogAtMs !== null) return this.#backlogAtMs;
     let at = core.transfer?.deadlineMs ?? Infinity;
     if (core.persistence.hasBacklog) at = Math.min(at, core.persistence.blockedUntilMs);
     if (lead === null) {

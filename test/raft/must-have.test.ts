@@ -404,3 +404,14 @@ test("Raft: a long log is applied in batches, and lease reads wait for the last 
   ]);
   assert.equal(machine.raft.canReadLocally(machine.now), true);
 });
+
+test("Raft: queued messages do not each apply a batch of a backlog, nor postpone the next one", () => {
+  const machine = new Machine({ terms: [1, 1, 1, 1, 1], limits: { maxEntriesPerCommit: 2 } });
+  machine.lead("b");
+  assert.equal(only(machine.from("b", ok(6)), "commit").length, 1);
+  const { deadline } = machine.raft;
+  machine.now += 1;
+  for (const peer of ["c", "b", "c"]) assert.deepEqual(only(machine.from(peer, ok(6)), "commit"), []);
+  assert.equal(machine.raft.deadline, deadline);
+  assert.equal(only(machine.after(0), "commit").length, 1);
+});
