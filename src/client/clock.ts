@@ -1,5 +1,6 @@
 // Time and randomness, injected so that tests and other schedulers can control them. Nothing here runs at module load,
 // because Workers allow neither timers nor random numbers outside a request.
+import { BACKOFF_MAX_MS, BACKOFF_MS } from "./retries-and-timeouts.ts";
 
 /** Resolves after `ms`, or at once when the signal is aborted; never rejects. */
 export type Sleep = (ms: number, signal?: AbortSignal) => Promise<void>;
@@ -41,9 +42,9 @@ export const systemClock: Clock = {
   random: () => (crypto.getRandomValues(new Uint32Array(1))[0] as number) / 2 ** 32,
 };
 
-/** The delay after consecutive failures. Starts at 0.5 s and doubles up to 30 s. Jitter takes off up to half. */
+/** The delay after consecutive failures. Jitter takes off up to half. */
 export function backoffMs(failures: number, random: () => number = systemClock.random): number {
-  return Math.min(250 * 2 ** failures, 30_000) * (0.5 + 0.5 * random());
+  return Math.min(BACKOFF_MS * 2 ** failures, BACKOFF_MAX_MS) * (0.5 + 0.5 * random());
 }
 
 /** An operation timed out. */

@@ -1,5 +1,10 @@
 // The client's retries, times and limits. This file imports nothing, so bundlers replace each name with its number.
 
+/** The pause after a failed request is this, doubled for each failure in a row. So the first one is 0.5 s. */
+export const BACKOFF_MS = 250;
+/** The longest such pause. */
+export const BACKOFF_MAX_MS = 30_000;
+
 /** How long a replica's blocking query waits, give or take 10%. */
 export const WAIT_MS = 60_000;
 /** A grace period for its reply, after the wait and the 1/16 jitter that Consul adds. */

@@ -1,5 +1,5 @@
-// The permissions of transactions. Results that the asker may not read are left out. If any other operation is refused,
-// nothing is done and each refused operation gets an error.
+// The permissions and limits of transactions. Results that the asker may not read are left out. If any other operation
+// is refused, nothing is done and each refused operation gets an error.
 import { type Need, type Rights, toRead, toWrite } from "../acl/rights.ts";
 import type { StateStore } from "../state/store.ts";
 import type { TxnOperation, TxnOutcome, TxnResult } from "../state/txn.ts";
@@ -7,6 +7,12 @@ import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-permissions.ts";
 import type { Guarded } from "./endpoint.ts";
 import { seesKey, seesNode, seesService } from "./acl-filter.ts";
+import type { TreeLimits } from "./txn-results.ts";
+
+/** The size of the trees in a transaction that only reads. */
+export const READ_LIMITS: TreeLimits = [500_000, 256];
+/** For a result that is held whole: one that may be forwarded in one reply, or one that is read from storage. */
+export const HELD_LIMITS: TreeLimits = [100_000, 32];
 
 type TxnGuard = Required<Pick<Guarded<TxnOperation[], TxnOutcome, StateStore>, "needs" | "visible" | "denied">>;
 

@@ -12,11 +12,6 @@ import type { Shown } from "./wide-reads.ts";
 /** How much the `get-tree` operations of one transaction may return together. */
 export type TreeLimits = readonly [keys: number, mebibytes: number];
 
-/** For a transaction that only reads. */
-export const READ_LIMITS: TreeLimits = [500_000, 256];
-/** For a result that is held whole: one that may be forwarded in one reply, or one that is read from storage. */
-export const HELD_LIMITS: TreeLimits = [100_000, 32];
-
 /** True if the outcome has a tree that is still to be read. */
 export const hasTrees = ({ Results }: TxnOutcome): boolean => Results?.some((result) => "Tree" in result) === true;
 

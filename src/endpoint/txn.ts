@@ -5,8 +5,15 @@ import type { Work } from "../util/interruptible-work.ts";
 import { checkNode, checkService } from "./catalog.ts";
 import type { CommandEndpoint, PrepareContext, Prepared, QueryEndpoint } from "./endpoint.ts";
 import { copyProblem, lockSeen } from "./kv.ts";
-import { filteredFor, txnReadGuard, txnWriteGuard, withoutRefusedGets } from "./txn-permissions-and-limits.ts";
-import { hasTrees, HELD_LIMITS, READ_LIMITS, shownOutcome } from "./txn-results.ts";
+import {
+  filteredFor,
+  HELD_LIMITS,
+  READ_LIMITS,
+  txnReadGuard,
+  txnWriteGuard,
+  withoutRefusedGets,
+} from "./txn-permissions-and-limits.ts";
+import { hasTrees, shownOutcome } from "./txn-results.ts";
 import type { Shown } from "./wide-reads.ts";
 
 const KV_READS: ReadonlySet<string> = new Set([
