@@ -1,6 +1,6 @@
 // Hands what the gossip pools hear to the parts of the agent that need it.
 import type { PacedCalls } from "../host/paced-calls.ts";
-import { poolNodes } from "../server/leader/reconcile.ts";
+import { poolNodes } from "../server/leader/member-to-catalog.ts";
 import type { TokenResolver } from "./acl/resolver.ts";
 import { type Events, USER_EVENT } from "./recent-user-events.ts";
 import { KEYRING_EVENT } from "./keys/keyring-pool.ts";

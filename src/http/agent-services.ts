@@ -1,5 +1,5 @@
 // /v1/agent/service…: https://developer.hashicorp.com/consul/api-docs/agent/service. The agent's own services.
-import { nodeMaintenance } from "../agent/actions/maintenance.ts";
+import { nodeMaintenance } from "../agent/actions/remote-maintenance.ts";
 import {
   localHealthById,
   localHealthByName,

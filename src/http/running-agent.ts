@@ -1,5 +1,5 @@
 // Combines an agent with its HTTP API and exposes the entry points that a runtime calls.
-import { memberMaintenance } from "../agent/actions/maintenance.ts";
+import { memberMaintenance } from "../agent/actions/remote-maintenance.ts";
 import type { CoreOptions } from "../agent/agent-options.ts";
 import { Agent } from "../agent/agent.ts";
 import { ClientRole } from "../agent/client-role.ts";

@@ -10,7 +10,7 @@ import {
   sessionsOfNode,
 } from "../endpoint/session.ts";
 import { READ_NOW } from "../rpc/request.ts";
-import { SERF_HEALTH } from "../server/leader/reconcile.ts";
+import { SERF_HEALTH } from "../server/leader/member-to-catalog.ts";
 import { LOCK_DELAY_DEFAULT_NS } from "../state/lock-delay-rules.ts";
 import { OperationalError } from "../types/error.ts";
 import {

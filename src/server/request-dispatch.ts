@@ -5,7 +5,7 @@ import type { Gate } from "../rpc/acl-gate.ts";
 import type { AnyRequest, CommandRequest, QueryRequest } from "../rpc/request.ts";
 import type { StateStore } from "../state/store.ts";
 import { OperationalError } from "../types/error.ts";
-import type { AclDuties } from "./acl/acl-duties.ts";
+import type { AclDuties } from "./acl/initialize-and-reap-tokens.ts";
 import type { AclRequests } from "./acl/acl-requests.ts";
 import { checkFence } from "./source-of-truth-fence.ts";
 import { QueryMetrics } from "./reads/query-metrics.ts";

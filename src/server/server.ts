@@ -11,7 +11,7 @@ import type { CommandValue } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/topic-waiters.ts";
 import { Random, seedOf } from "../util/random.ts";
-import { AclDuties } from "./acl/acl-duties.ts";
+import { AclDuties } from "./acl/initialize-and-reap-tokens.ts";
 import { AclRequests } from "./acl/acl-requests.ts";
 import { mayRevoke } from "./acl/pending-revocations.ts";
 import { AppliedStore } from "./applied-store.ts";

@@ -16,7 +16,7 @@ import { queryFailover } from "../serving/failover-call.ts";
 import { autopilotAllow } from "./autopilot-level.ts";
 import { datacenterList } from "./datacenters.ts";
 import { eventFire } from "./events.ts";
-import { nodeMaintenance } from "./maintenance.ts";
+import { nodeMaintenance } from "./remote-maintenance.ts";
 import { rightsCheck, rightsExplain, tokenRules } from "./token-permissions.ts";
 import { snapshotUpload } from "./snapshot-upload.ts";
 import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";

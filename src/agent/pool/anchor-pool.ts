@@ -8,7 +8,7 @@
 import type { MemberEventKind, MemberView, Tags } from "../../gossip/types.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Anchor, AnchorLink, Blobs } from "../../platform.ts";
-import type { PoolNode } from "../../server/leader/reconcile.ts";
+import type { PoolNode } from "../../server/leader/member-to-catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { isUuid, text, utf8 } from "../../util/bytes.ts";

@@ -4,7 +4,7 @@ import type { AgentConfig } from "../../config/config-types.ts";
 import type { MemberView } from "../../gossip/types.ts";
 import type { Peers, Platform } from "../../platform.ts";
 import type { Peer, PeerClient } from "../../rpc/peer-door.ts";
-import type { PoolNode } from "../../server/leader/reconcile.ts";
+import type { PoolNode } from "../../server/leader/member-to-catalog.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Coordinate } from "../../types/records.ts";
 import type { Meter } from "../../util/metric-instruments.ts";

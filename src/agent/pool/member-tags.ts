@@ -3,7 +3,7 @@
 import type { AgentMember } from "../../client/types.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { MemberStatus, MemberView, Tags, Versions } from "../../gossip/types.ts";
-import type { Member } from "../../server/leader/reconcile.ts";
+import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { joinHostPort } from "../../util/ip-address.ts";

@@ -11,7 +11,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { isConfiguration, isVoter, makeConfiguration } from "../../raft/configuration.ts";
 import type { Configuration } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
-import type { Member } from "../../server/leader/reconcile.ts";
+import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { isUuid } from "../../util/bytes.ts";

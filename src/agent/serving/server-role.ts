@@ -5,7 +5,7 @@ import type { Configuration } from "../../raft/types.ts";
 import type { Upstream } from "../../rpc/route-dependencies.ts";
 import type { Origin } from "../../rpc/request.ts";
 import type { ServerMember } from "../../server/group/server-health.ts";
-import type { Member } from "../../server/leader/reconcile.ts";
+import type { Member } from "../../server/leader/member-to-catalog.ts";
 import { MemberReconciler } from "../../server/leader/sync-and-reap-nodes.ts";
 import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";

@@ -1,5 +1,5 @@
 // The leader keeps the catalog in line with the LAN pool, and removes nodes that have been gone for too long.
-// `reconcile.ts` decides what to write for one member.
+// `member-to-catalog.ts` decides what to write for one member.
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -8,7 +8,7 @@ import type { Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";
 import type { ServerOptions } from "../server-options.ts";
 import type { Server } from "../server.ts";
-import { absentMembers, type Member, reconcileMember } from "./reconcile.ts";
+import { absentMembers, type Member, reconcileMember } from "./member-to-catalog.ts";
 
 /** How often a leader compares all members with the catalog (Consul's `ReconcileInterval`). */
 const RECONCILE_MS = 60_000;

@@ -9,7 +9,7 @@ import { buildConfig } from "../../../src/config/agent-config.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import type { AnchorLink } from "../../../src/platform.ts";
-import type { PoolNode } from "../../../src/server/leader/reconcile.ts";
+import type { PoolNode } from "../../../src/server/leader/member-to-catalog.ts";
 import { utf8 } from "../../../src/util/bytes.ts";
 
 const VERSIONS = {

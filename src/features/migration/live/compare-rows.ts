@@ -1,5 +1,5 @@
 // Converts and compares the rows of the two sides. They differ only in the servers and in the check of moved machines.
-import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
+import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { COPIED_TABLES, type CopiedRow } from "../../../state/source-of-truth-fence.ts";
 import { fold } from "../../../state/row-key.ts";

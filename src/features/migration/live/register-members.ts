@@ -2,7 +2,7 @@
 // copies their services, for clients that still read from Consul.
 import { catalogMember } from "../../../agent/pool/member-tags.ts";
 import { ChangeSignal } from "../../../rpc/change-signal.ts";
-import { type Member, SERF_HEALTH } from "../../../server/leader/reconcile.ts";
+import { type Member, SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { HealthCheck, NodeService, UserMap } from "../../../types/records.ts";

@@ -1,6 +1,6 @@
 // Adapts a request for a new session. Consul would bind it to the wrong node, and to a check that is missing.
 import type { Agent } from "../../../agent/agent.ts";
-import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
+import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { text } from "../../../util/bytes.ts";
 import { parseJsonBody } from "../../../util/json.ts";
 import type { ConsulCall } from "../agent-migration.ts";

@@ -1,5 +1,5 @@
 // Finds what clients have written to Consul since the switch. Consul's own changes and the leader's do not count.
-import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
+import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import { sameData } from "../../../state/deep-equal.ts";
 import { fold, keyOf } from "../../../state/row-key.ts";
 import type { ConfigEntry, Indexed, KVEntry, Node, Session, UserMap } from "../../../types/records.ts";

@@ -8,7 +8,7 @@ import { kvGet, kvList } from "../../../endpoint/kv.ts";
 import { queryExecute, type QueryExecution } from "../../../endpoint/prepared-query.ts";
 import { type Answer, currentAnswer, unshared } from "../../../rpc/answer.ts";
 import type { CommandRequest, QueryRequest } from "../../../rpc/request.ts";
-import { SERF_HEALTH } from "../../../server/leader/reconcile.ts";
+import { SERF_HEALTH } from "../../../server/leader/member-to-catalog.ts";
 import type { CatalogDeregister, CatalogRegister } from "../../../state/catalog.ts";
 import type { InstanceHealth } from "../../../state/read-results.ts";
 import { OperationalError } from "../../../types/error.ts";

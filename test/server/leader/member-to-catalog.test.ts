@@ -1,7 +1,7 @@
 // Table-driven tests of reconciliation, which maps a LAN member and the store to a catalog command, or to none.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { absentMembers, type Member, reconcileMember } from "../../../src/server/leader/reconcile.ts";
+import { absentMembers, type Member, reconcileMember } from "../../../src/server/leader/member-to-catalog.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { toUserMap } from "../../../src/util/user-map.ts";
