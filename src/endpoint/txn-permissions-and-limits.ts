@@ -7,9 +7,10 @@ import { OperationalError } from "../types/error.ts";
 import { checkNeeds, checkOwner, nodeNeeds, nodeSpellings, serviceNeeds } from "./catalog-permissions.ts";
 import type { Guarded } from "./endpoint.ts";
 import { seesKey, seesNode, seesService } from "./acl-filter.ts";
-import type { TreeLimits } from "./txn-results.ts";
 
-/** The size of the trees in a transaction that only reads. */
+/** How much the `get-tree` operations of one transaction may return together. */
+export type TreeLimits = readonly [keys: number, mebibytes: number];
+/** For a transaction that only reads. */
 export const READ_LIMITS: TreeLimits = [500_000, 256];
 /** For a result that is held whole: one that may be forwarded in one reply, or one that is read from storage. */
 export const HELD_LIMITS: TreeLimits = [100_000, 32];

@@ -5,12 +5,9 @@ import { valuesOf } from "../state/ordered-map.ts";
 import type { TxnOutcome, TxnResult } from "../state/txn.ts";
 import { OperationalError } from "../types/error.ts";
 import type { Work } from "../util/interruptible-work.ts";
-import { seesResult } from "./txn-permissions-and-limits.ts";
+import { seesResult, type TreeLimits } from "./txn-permissions-and-limits.ts";
 import { seesKey, seesTree } from "./acl-filter.ts";
 import type { Shown } from "./wide-reads.ts";
-
-/** How much the `get-tree` operations of one transaction may return together. */
-export type TreeLimits = readonly [keys: number, mebibytes: number];
 
 /** True if the outcome has a tree that is still to be read. */
 export const hasTrees = ({ Results }: TxnOutcome): boolean => Results?.some((result) => "Tree" in result) === true;

@@ -43,7 +43,7 @@ export const protocol: Field = oneOf(lowerText, ...PROTOCOLS);
 export const meshGatewayMode: Field = oneOf(text, "none", "local", "remote");
 
 /** Consul's names for TLS versions, oldest first. `TLS_AUTO` means no particular version. */
-export const TLS_VERSIONS: readonly string[] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
+const TLS_VERSIONS: readonly string[] = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
 /** One of `TLS_VERSIONS`. */
 export const tlsVersion: Field = oneOf(text, ...TLS_VERSIONS);
 
