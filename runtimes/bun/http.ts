@@ -1,6 +1,7 @@
-// The HTTP listener on `Bun.serve`, which is more than twice as fast as Bun's node:http. See web-listener.ts for its
-// limitations. Bun itself closes a connection whose headers are incomplete after about ten seconds.
+// The HTTP listener on Bun. It is Node's, whose fast path is up to twice as fast as `Bun.serve` and can pipeline.
+// Before Bun 1.4, node:http cannot take over a socket, so those versions use `Bun.serve`.
 import http from "node:http";
+import { HeldRequests } from "../held-requests.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
 import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
 import { listenError } from "../node/open-port.ts";
@@ -29,8 +30,17 @@ declare const Bun: BunGlobal;
 const IDLE_SECONDS_MAX = 255;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
-export function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
+export async function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
   if (needsSockets(options)) return listenHttpOnSockets(handle, options);
+  if (http.createServer().listenerCount("connection") === 0) return listenNative(handle, options);
+  // Released versions allowed any number of connections here, and Bun's own `fetch` opens 256.
+  const held = new HeldRequests(options.connectionsPerClientMax);
+  const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
+  return { ...listener, limit: (max) => void (held.max = max) };
+}
+
+/** Listens with `Bun.serve`. It closes a connection whose headers are incomplete after about ten seconds. */
+export function listenNative(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
   // 0 disables the idle timeout, as in node:http.
   const idleSeconds = Math.min(IDLE_SECONDS_MAX, Math.ceil((options.idleTimeoutMs ?? IDLE_MS) / 1000));
   const facts = {

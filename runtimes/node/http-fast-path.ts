@@ -7,8 +7,10 @@ import type { Socket } from "node:net";
 import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { tooLarge } from "../../src/http/web-request.ts";
+import { andThen } from "../../src/util/and-then.ts";
 import { headOf, type LastLines, writeReply } from "./http-fast-reply.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
+import { inBurst } from "./reply-bursts.ts";
 import { pump } from "./stream-reply.ts";
 
 /** Options shared by all connections of a listener. */
@@ -196,17 +198,17 @@ export class PlainConnection {
       }
       at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
       const answer = this.#options.handle(request);
-      if (answer instanceof Promise || this.#isLast || answer.body instanceof ReadableStream) {
+      const isPipelined = at < bytes.length;
+      if (answer instanceof Promise || !isPipelined || this.#isLast || answer.body instanceof ReadableStream) {
         this.#isBusy = true;
-        if (at < bytes.length) this.#waiting = bytes.subarray(at);
-        if (answer instanceof Promise) void answer.then((reply) => this.#answer(reply));
-        else this.#answer(answer);
+        if (isPipelined) this.#waiting = bytes.subarray(at);
+        void andThen(answer, (reply) => inBurst(() => this.#answer(reply)));
         return;
       }
       this.#write(answer);
       if (!this.#socket.writableNeedDrain) continue;
       this.#isBusy = true;
-      if (at < bytes.length) this.#waiting = bytes.subarray(at);
+      this.#waiting = bytes.subarray(at);
       this.#socket.once("drain", () => this.#next());
       return;
     }
@@ -254,7 +256,7 @@ export class PlainConnection {
     socket.resume();
   }
 
-  /** Writes a delayed reply, then continues with the queued requests. */
+  /** Writes a reply, then continues with the queued requests. */
   #answer(reply: Reply): void {
     const socket = this.#socket;
     this.#gone = null;

@@ -75,7 +75,7 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
   };
 }
 
-/** The live servers come first. Once the certificate has expired, gossip fails, and every server seems to have failed. */
+/** Live servers come first. Once the certificate has expired, gossip fails, and every server seems to have failed. */
 function inPool({ lan }: Agent): string[] {
   return [...lan.servers, ...lan.serverMembers.flatMap((member) => serverTags(member) ?? [])].map(
     ({ address }) => address,

@@ -28,8 +28,7 @@ for (const runtime of RUNTIMES) {
       assert.ok(clients.some(({ closed }) => !closed));
       // This route reads the process's memory usage, which needs a descriptor.
       kept.write(request("/v1/agent/metrics"));
-      // Bun cannot distinguish existing connections from new ones.
-      assert.equal((await kept.next())?.status, runtime === "bun" ? 503 : 200);
+      assert.equal((await kept.next())?.status, 200);
       for (const client of clients) client.close();
       await eventually("it takes new clients", async () => {
         const answer = await fetch(`${agent.base}/v1/status/leader`).catch(() => null);

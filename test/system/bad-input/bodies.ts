@@ -58,7 +58,7 @@ export function bodyTests(agent: () => AgentProcess, runtime: RuntimeName): void
     }
   });
 
-  const lingers = { skip: runtime === "bun" ? "Bun.serve closes such a connection itself" : false };
+  const lingers = { skip: runtime === "bun" ? "Bun closes such a connection itself" : false };
   test("a client with Connection: close can send an oversized body and still read the error", lingers, async () => {
     const client = connection();
     const body = Buffer.alloc(2 * 1024 * 1024, "x");

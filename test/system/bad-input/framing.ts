@@ -106,7 +106,7 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     client.close();
   });
 
-  test("HTTP: a request pipelined behind a blocking query waits, or the connection closes", async () => {
+  test("HTTP: a request pipelined behind a blocking query waits for its answer", async () => {
     const index = (await agent().send("GET", "/v1/kv/input/held")).headers.get("x-consul-index");
     const client = new RawConnection(agent().ports.http);
     client.write(
@@ -115,15 +115,11 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
         requestBytes("GET", "/v1/kv/input/behind?raw"),
     );
     assert.equal(await client.next(200), null);
-    // Bun's server accepts no pipelined request while an earlier one is unanswered.
-    if (runtime === "bun") assert.equal(await client.ended(), true);
-    else {
-      assert.equal((await agent().send("GET", "/v1/kv/input/behind")).status, 404);
-      await agent().send("PUT", "/v1/kv/input/held", "now");
-      assert.equal((await client.next())?.body.toString(), "now");
-      assert.match((await client.next())?.body.toString() ?? "", /^true/);
-      assert.equal((await client.next())?.body.toString(), "x");
-    }
+    assert.equal((await agent().send("GET", "/v1/kv/input/behind")).status, 404);
+    await agent().send("PUT", "/v1/kv/input/held", "now");
+    assert.equal((await client.next())?.body.toString(), "now");
+    assert.match((await client.next())?.body.toString() ?? "", /^true/);
+    assert.equal((await client.next())?.body.toString(), "x");
     client.close();
   });
 

@@ -116,8 +116,7 @@ export function pathTests(agent: () => AgentProcess): void {
       }
       connection.close();
     }
-    // Bun replaces invalid UTF-8 before our code sees it.
-    assert.equal((await put("/v1/kv/paths/\xff"))?.status, agent().runtime === "bun" ? 200 : 400);
+    assert.equal((await put("/v1/kv/paths/\xff"))?.status, 400);
   });
 
   test("a Host header cannot change the path", async () => {

@@ -6,7 +6,6 @@ import type { AgentProcess, RuntimeName } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
 import { runtimeStats } from "./live-suite.ts";
 
-/** Bun closes a connection with an incomplete header after about ten seconds, regardless of the setting. */
 const HEADER_MS_MAX = 25_000;
 
 /**

@@ -1,0 +1,107 @@
+// The per-client limit on Bun and Deno. It counts requests that wait for their reply, such as blocking queries, slow
+// uploads and log streams, and not connections. Requests that are answered synchronously are not counted.
+import { RETRY_AFTER } from "../src/http/error-replies.ts";
+import { endlessReply, isEndless, type Reply, textReply } from "../src/http/reply.ts";
+import type { HttpRequest } from "../src/http/request.ts";
+import { BUSY_TEXT, type Handle } from "./node/http.ts";
+
+type Chunk = Uint8Array<ArrayBuffer>;
+
+/** Counts held requests by address. */
+export class HeldRequests {
+  /** The limit for one address; 0 for none. */
+  max: number;
+  #count = 0;
+  readonly #countOf = new Map<string, number>();
+
+  constructor(max: number) {
+    this.max = max;
+  }
+
+  /** The held requests of all clients. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** The 429 for a client that is at its limit, or else null. */
+  refusal(request: HttpRequest): Reply | null {
+    const { max } = this;
+    // Reading the address can cost system calls.
+    if (max === 0 || this.#count < max || (this.#countOf.get(request.remoteAddress) ?? 0) < max) return null;
+    return textReply(429, BUSY_TEXT, RETRY_AFTER);
+  }
+
+  /**
+   * Counts a request until its reply is complete or its client is gone.
+   * @param released called once, when it no longer counts
+   */
+  hold(request: HttpRequest, answer: Reply | Promise<Reply>, released?: () => void): Reply | Promise<Reply> {
+    const address = request.remoteAddress;
+    let isHeld = true;
+    this.#add(address, 1);
+    const release = (): void => {
+      if (!isHeld) return;
+      isHeld = false;
+      this.#add(address, -1);
+      released?.();
+    };
+    // The agent never answers an abandoned blocking query.
+    if (request.method === "GET") request.onGone(release);
+    const finish = (reply: Reply): Reply => {
+      const { headers, body } = reply;
+      if (body instanceof ReadableStream)
+        return isEndless(body)
+          ? endlessReply(headers, watched(body, release))
+          : { ...reply, body: watched(body, release) };
+      release();
+      return reply;
+    };
+    return answer instanceof Promise ? answer.then(finish) : finish(answer);
+  }
+
+  /** Puts the limit in front of `handle`. */
+  guard(handle: Handle): Handle {
+    return (request) => {
+      const answer = this.refusal(request) ?? handle(request);
+      return isWhole(answer) ? answer : this.hold(request, answer);
+    };
+  }
+
+  #add(address: string, step: number): void {
+    this.#count += step;
+    const count = (this.#countOf.get(address) ?? 0) + step;
+    if (count === 0) this.#countOf.delete(address);
+    else this.#countOf.set(address, count);
+  }
+}
+
+/** True for a reply that can be written at once. */
+export const isWhole = (answer: Reply | Promise<Reply>): answer is Reply & { body: string | Chunk | null } =>
+  !(answer instanceof Promise || answer.body instanceof ReadableStream);
+
+/** The same stream. Calls `ended` when it ends, fails or is cancelled. */
+function watched(body: ReadableStream<Chunk>, ended: () => void): ReadableStream<Chunk> {
+  const reader = body.getReader();
+  return new ReadableStream<Chunk>(
+    {
+      async pull(controller) {
+        try {
+          const { done, value } = await reader.read();
+          if (!done) {
+            controller.enqueue(value);
+            return;
+          }
+          controller.close();
+        } catch (error) {
+          controller.error(error);
+        }
+        ended();
+      },
+      async cancel(reason) {
+        ended();
+        await reader.cancel(reason);
+      },
+    },
+    { highWaterMark: 0 },
+  );
+}
