@@ -1,5 +1,5 @@
 // The listener's end of a stream. Passes each call to the agent and sends the replies in the order they finish.
-import { isPeerPath, type PeerHandle } from "./peer-call-checks.ts";
+import { isPeerPath, type PeerHandle } from "./peer-call-limits.ts";
 import { BEAT, CALL, FAILED, type Frame } from "./peer-frames.ts";
 import { type LinkSink, PeerLink } from "./peer-link.ts";
 

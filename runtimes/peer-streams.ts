@@ -6,7 +6,7 @@ import type { Peers } from "../src/platform.ts";
 import { OperationalError } from "../src/types/error.ts";
 import { backoffMs } from "../src/util/backoff.ts";
 import { concat } from "../src/util/bytes.ts";
-import { PEER_BODY_BYTES_MAX } from "./peer-call-checks.ts";
+import { PEER_BODY_BYTES_MAX } from "./peer-call-limits.ts";
 import { ANSWER, BEAT, CALL_BYTES_MAX, FAILED, type Frame, PART } from "./peer-frames.ts";
 import type { PeerLink } from "./peer-link.ts";
 

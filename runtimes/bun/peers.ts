@@ -5,7 +5,7 @@ import type { CallListenerOptions, PeerListener } from "../node/peer-listener.ts
 import { listenError } from "../node/open-port.ts";
 import { openPeerSocket } from "../node/peer-sockets.ts";
 import { fetchPeers, servePeer } from "../node/peers-fetch.ts";
-import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-call-checks.ts";
+import { PEER_BODY_BYTES_MAX, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import type { BunGlobal } from "./http.ts";
 

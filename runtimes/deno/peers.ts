@@ -5,7 +5,7 @@ import type { CallListenerOptions, PeerListener } from "../node/peer-listener.ts
 import { listenError } from "../node/open-port.ts";
 import { openPeerSocket } from "../node/peer-sockets.ts";
 import { fetchPeers, servePeer } from "../node/peers-fetch.ts";
-import type { PeerHandle } from "../peer-call-checks.ts";
+import type { PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */

@@ -2,7 +2,7 @@
 // only HTTP POSTs to that pool's path.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { BodyBudget } from "../peer-body-budget.ts";
-import { isForeignPage } from "../peer-call-checks.ts";
+import { isForeignPage } from "../peer-call-limits.ts";
 import {
   admitCall,
   answerCall,

@@ -2,7 +2,7 @@
 // all that stands between a stranger and the server's memory.
 import type { Readable } from "node:stream";
 import { BodyBudget } from "../peer-body-budget.ts";
-import { callBytesMax, PEER_BODY_BYTES_MAX, SMALL_CALL_BYTES_MAX } from "../peer-call-checks.ts";
+import { callBytesMax, PEER_BODY_BYTES_MAX, SMALL_CALL_BYTES_MAX } from "../peer-call-limits.ts";
 
 const MIB = 1024 * 1024;
 /** A call above this size counts until it has been answered. Raft's batches are smaller. */

@@ -2,7 +2,7 @@
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
-import { apiIsElsewhere, type PeerHandle } from "../peer-call-checks.ts";
+import { apiIsElsewhere, type PeerHandle } from "../peer-call-limits.ts";
 import { callBodies } from "./peer-call-body.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
 import { listen, type TlsAcceptor, withoutHandshake } from "./open-port.ts";

@@ -7,7 +7,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";
 import type { OpenPeerStream, OpenStream, StreamEvents } from "../peer-streams.ts";
-import type { PeerHandle } from "../peer-call-checks.ts";
+import type { PeerHandle } from "../peer-call-limits.ts";
 import type { CallSecurity } from "./peer-listener.ts";
 import { type Dial, dial } from "./dialler.ts";
 

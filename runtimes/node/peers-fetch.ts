@@ -4,7 +4,7 @@ import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { concat, text } from "../../src/util/bytes.ts";
-import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-checks.ts";
+import { apiIsElsewhere, isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.ts";
 import { CALL_BYTES_MAX } from "../peer-frames.ts";
 import { type LinkSink, PeerLink } from "../peer-link.ts";
 import { serveStream, STREAM_PATH, STREAM_TYPE } from "../peer-stream-server.ts";

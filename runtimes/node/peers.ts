@@ -7,7 +7,7 @@ import type { Peers } from "../../src/platform.ts";
 import { CERTIFICATE_REQUIRED } from "../../src/rpc/tls-policy.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
-import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-checks.ts";
+import { isForeignPage, isPeerPath, type PeerHandle } from "../peer-call-limits.ts";
 import { StreamPeers } from "../peer-streams.ts";
 import { readBody } from "./peer-call-body.ts";
 import {
@@ -23,7 +23,7 @@ import { type Dial, splitAddress } from "./dialler.ts";
 import { httpServer } from "./http-server.ts";
 import { openPeerSocket, peerSocketOpener, takeStreams } from "./peer-sockets.ts";
 
-export type { PeerHandle } from "../peer-call-checks.ts";
+export type { PeerHandle } from "../peer-call-limits.ts";
 
 /** Longer than the callers' idle timeout, so that a connection is not closed just as it is reused. */
 const LISTENER_IDLE_MS = 120_000;

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { once } from "node:events";
 import { connect, isIP, type Socket } from "node:net";
-import { childrenOf } from "../../../src/features/backup/archive/archive.ts";
+import { childrenOf } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import type { ObjectStorage } from "../../../src/types/object-storage.ts";
 import { text } from "../../../src/util/bytes.ts";
 import { reasonOf } from "../../../src/util/error-reason.ts";

@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
-import { Archive } from "../../../src/features/backup/archive/archive.ts";
+import { Archive } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { pieceName } from "../../../src/features/backup/archive/format.ts";
 import { countPieces, survey } from "../../../src/features/backup/archive/list-contents.ts";
 import type { BackupStatus } from "../../../src/types/backup.ts";

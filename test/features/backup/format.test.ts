@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { gzip } from "../../../runtimes/storage/gzip.ts";
 import { encode } from "../../../src/codec/value.ts";
-import { Archive } from "../../../src/features/backup/archive/archive.ts";
+import { Archive } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { EXPIRED, type PieceHeader } from "../../../src/features/backup/archive/format.ts";
 import { verify } from "../../../src/features/backup/archive/proof.ts";
 import { replay } from "../../../src/features/backup/archive/rebuild-at-moment.ts";

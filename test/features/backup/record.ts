@@ -1,7 +1,7 @@
 // Records an archive for this version, which every later version must replay. Run it once before each release.
 import { writeFileSync } from "node:fs";
 import { gzip } from "../../../runtimes/storage/gzip.ts";
-import { Archive } from "../../../src/features/backup/archive/archive.ts";
+import { Archive } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import { VERSION } from "../../../src/version.ts";
 import { ACL_COMMANDS } from "../../state/acl-fixtures.ts";

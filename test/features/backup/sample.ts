@@ -1,6 +1,6 @@
 // Writes a small archive of random commands: a snapshot, a change of leader, a second snapshot, and their proofs.
 import { decode, encode } from "../../../src/codec/value.ts";
-import type { Archive } from "../../../src/features/backup/archive/archive.ts";
+import type { Archive } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import { survey } from "../../../src/features/backup/archive/list-contents.ts";

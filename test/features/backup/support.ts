@@ -1,7 +1,7 @@
 // An archive in memory, and servers and commands that use it.
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import type { BackupConfig } from "../../../src/config/backup.ts";
-import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
+import { Archive, childrenOf } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { parseKeys } from "../../../src/features/backup/archive/key-file.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { runsOf, survey } from "../../../src/features/backup/archive/list-contents.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzip } from "../../../runtimes/storage/gzip.ts";
-import { Archive } from "../../../src/features/backup/archive/archive.ts";
+import { Archive } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { proveNew } from "../../../src/features/backup/archive/proof.ts";
 import { replay } from "../../../src/features/backup/archive/rebuild-at-moment.ts";
 import { indexAfterRestore, stateToRestore } from "../../../src/features/backup/archive/state-for-restore.ts";

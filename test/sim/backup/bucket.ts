@@ -1,6 +1,6 @@
 // The object storage of a run with --backup, and its faults.
 import type { BackupConfig } from "../../../src/config/backup.ts";
-import { childrenOf } from "../../../src/features/backup/archive/archive.ts";
+import { childrenOf } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { RunWriter } from "../../../src/features/backup/archive/run-writer.ts";
 import type { ArchivePlace } from "../../../src/platform.ts";
 import { StateStore } from "../../../src/state/store.ts";

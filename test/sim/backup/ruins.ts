@@ -1,6 +1,6 @@
 // Damages copies of the archive, and restores moments from them. A restore must give exactly the state that the model
 // has for that moment, or fail.
-import { Archive, childrenOf } from "../../../src/features/backup/archive/archive.ts";
+import { Archive, childrenOf } from "../../../src/features/backup/archive/archive-and-encryption.ts";
 import { ArchiveDamaged } from "../../../src/features/backup/archive/format.ts";
 import { type Claim, holesIn } from "../../../src/features/backup/archive/chain-runs.ts";
 import { verify } from "../../../src/features/backup/archive/proof.ts";

@@ -6,7 +6,7 @@ import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { StateRestorer, type StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Moment } from "../../../util/moment.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import {
   ArchiveDamaged,
   asDamage,

@@ -1,5 +1,5 @@
 // Puts the runs of a timeline into one line, and says what is missing between them and at the end.
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { countObjects } from "./find-gaps.ts";
 import { ArchiveDamaged, asDamage, pieceName, type Position, type RunRecord, runName } from "./format.ts";
 import { checkChain, checkRun, countPieces, endOf, newestOf, type Run, runsOf, type Survey } from "./list-contents.ts";

@@ -1,6 +1,6 @@
 // Counts numbered objects, and finds holes among them. A listing sees past any hole but may be out of date, and asking
 // for a name is current but sees only that name. So both are used.
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { ArchiveDamaged } from "./format.ts";
 
 /** Gives the name of each object in a series, from 0 on. */

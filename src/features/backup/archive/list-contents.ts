@@ -1,5 +1,5 @@
 // Finds out what an archive holds. It needs no key. A listing helps, but runs and their pieces are also numbered.
-import type { Archive, Unpacked } from "./archive.ts";
+import type { Archive, Unpacked } from "./archive-and-encryption.ts";
 import { checkObjects, countObjects } from "./find-gaps.ts";
 import {
   ArchiveDamaged,

@@ -1,5 +1,5 @@
 // Proves an archive by restoring it: each snapshot is loaded, and the log before it must replay to the same hash.
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { asDamage, type Proof, proofName } from "./format.ts";
 import { Playback, startOf } from "./apply-log.ts";
 import { chainOf, countPieces, type Run, type Survey } from "./list-contents.ts";

@@ -2,7 +2,7 @@
 import type { StateStore } from "../../../state/store.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { formatMoment, type Moment } from "../../../util/moment.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { placeOf } from "./time-to-index.ts";
 import { ArchiveDamaged, type Position } from "./format.ts";
 import {

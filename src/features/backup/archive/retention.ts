@@ -1,5 +1,5 @@
 // Deletes the runs of a timeline that are no longer needed. Their records stay, so that no number is used twice.
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { countObjects } from "./find-gaps.ts";
 import {
   ArchiveDamaged,

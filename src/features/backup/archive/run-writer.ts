@@ -2,7 +2,7 @@
 import { encode } from "../../../codec/value.ts";
 import type { SnapshotRecord } from "../../../state/snapshot.ts";
 import { OperationalError } from "../../../types/error.ts";
-import { type Archive, notReturned, type Packed } from "./archive.ts";
+import { type Archive, notReturned, type Packed } from "./archive-and-encryption.ts";
 import { courseAfter } from "./time-to-index.ts";
 import {
   ArchiveDamaged,

@@ -4,7 +4,7 @@ import { encode } from "../../../codec/value.ts";
 import type { SnapshotPoint } from "../../../raft/types.ts";
 import type { StateSnapshot } from "../../../state/snapshot.ts";
 import { concat } from "../../../util/bytes.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { ArchiveDamaged, asDamage } from "./format.ts";
 import { endOf, type Survey } from "./list-contents.ts";
 

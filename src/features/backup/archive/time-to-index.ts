@@ -1,7 +1,7 @@
 // Finds the place in the log that a time selects: the last write that is not after it, as in the journal. If a leader's
 // clock has jumped, that write can lie behind writes with later times.
 import { isNoteworthy } from "../../../state/noteworthy-changes.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { asDamage, ArchiveDamaged, type PieceHeader, pieceName, type SetBack } from "./format.ts";
 import type { Stretch } from "./chain-runs.ts";
 import { READ_AHEAD, startOf, timesOf } from "./apply-log.ts";

@@ -1,7 +1,7 @@
 // Tells the timelines of an archive apart: which one a reader means, and which of them are being written side by side.
 import { OperationalError } from "../../../types/error.ts";
 import type { Moment } from "../../../util/moment.ts";
-import type { Archive } from "./archive.ts";
+import type { Archive } from "./archive-and-encryption.ts";
 import { notedCourse } from "./time-to-index.ts";
 import { ArchiveDamaged, asDamage, type RunRecord, seenName } from "./format.ts";
 import { pathOf, type Stretch } from "./chain-runs.ts";

@@ -4,7 +4,7 @@ import { errorText } from "../../../cli/error-text.ts";
 import { shownUrl } from "../../../config/backup.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
-import type { Archive } from "../archive/archive.ts";
+import type { Archive } from "../archive/archive-and-encryption.ts";
 import type { Claim } from "../archive/chain-runs.ts";
 
 /** Every command that calls `openArchive` takes these, besides the connection flags. */
@@ -70,7 +70,7 @@ export async function openArchive(
     given || (status as BackupStatus).To,
     flags.string("key-file") || (io.env.PROCONSUL_BACKUP_KEY_FILE ?? ""),
   );
-  const loaded = await import("../archive/archive.ts");
+  const loaded = await import("../archive/archive-and-encryption.ts");
   const claim = status?.Datacenter === name ? claimOf(status, given || status.To, io.wall()) : undefined;
   return { archive: new loaded.Archive(access, name), timeline: flags.string("timeline"), status, claim, unasked };
 }

@@ -3,7 +3,7 @@ import type { Invocation } from "../../../cli/command.ts";
 import { localTime } from "../../../cli/moment.ts";
 import { columns } from "../../../cli/table.ts";
 import type { BackupStatus } from "../../../types/backup.ts";
-import type { Archive } from "../archive/archive.ts";
+import type { Archive } from "../archive/archive-and-encryption.ts";
 import { ArchiveDamaged, asDamage, type Position } from "../archive/format.ts";
 import { holesIn } from "../archive/chain-runs.ts";
 import { chainOf, endOf, type Run, runsOf, type Survey, survey } from "../archive/list-contents.ts";

@@ -1,7 +1,7 @@
 // `backup verify`: restores one moment, the new snapshots or the whole archive in memory.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
-import { type Archive, wrongKey } from "../archive/archive.ts";
+import { type Archive, wrongKey } from "../archive/archive-and-encryption.ts";
 import { holeInNewest } from "../archive/chain-runs.ts";
 import { canReplay, proveNew, recordProof, verify } from "../archive/proof.ts";
 import { chainOf, type Run, type Survey, survey } from "../archive/list-contents.ts";

@@ -5,7 +5,7 @@ import { shownUrl } from "../../../config/backup.ts";
 import type { Peer, PeerDoor } from "../../../rpc/peer-door.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import type { Archive } from "../archive/archive.ts";
+import type { Archive } from "../archive/archive-and-encryption.ts";
 import { runName, type RunRecord } from "../archive/format.ts";
 import { type BackupHost, type LeadingHost, otherServers } from "./host.ts";
 import { NO_PROOFS, type Prover } from "./prover.ts";

@@ -12,7 +12,7 @@ import type { ArchiveKey } from "../../../types/object-storage.ts";
 import { hex } from "../../../util/bytes.ts";
 import type { Counter, Meter } from "../../../util/metric-instruments.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import { Archive } from "../archive/archive.ts";
+import { Archive } from "../archive/archive-and-encryption.ts";
 import { Agreement, serveAgreement } from "./compare-server-settings.ts";
 import { type BackupHost, type LeadingHost } from "./host.ts";
 import { Prover } from "./prover.ts";

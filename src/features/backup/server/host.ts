@@ -3,7 +3,7 @@ import type { BackupConfig } from "../../../config/backup.ts";
 import type { Peer } from "../../../rpc/peer-door.ts";
 import type { ServerOptions } from "../../../server/server-options.ts";
 import type { Server } from "../../../server/server.ts";
-import type { Archive } from "../archive/archive.ts";
+import type { Archive } from "../archive/archive-and-encryption.ts";
 
 /** The server that is backed up. */
 export interface BackupHost extends Pick<ServerOptions, "platform" | "timers" | "client" | "log"> {
