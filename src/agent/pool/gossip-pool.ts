@@ -158,7 +158,7 @@ export class GossipPool {
       agentLog: logs.logger("agent"),
       log: this.#log,
       join: (addresses) => this.join(addresses, !this.#isBack),
-      isInCompany: () => this.#isInCompany,
+      isInCompany: (others = 1) => this.#gossip.states.alive + this.#gossip.states.suspect > others,
     });
     this.#keeper = kind === "lan" ? null : this.#makeKeeper(logs.logger("agent"));
     this.#snapshot = new SavedMembers({

@@ -97,6 +97,8 @@ const read = new WeakMap<Tags, { readonly address: string; readonly server: Serv
 /** Parses a server's tags. Returns null for a client agent, or for a server without a port. */
 export function serverTags(member: Pick<MemberView, "tags" | "address">): ServerTags | null {
   const { tags, address } = member;
+  // Client agents stay out of the cache, or every agent would have an entry for each of them.
+  if (!isServer(tags)) return null;
   let known = read.get(tags);
   if (known?.address !== address) read.set(tags, (known = { address, server: readServer(member) }));
   return known.server;
@@ -104,7 +106,7 @@ export function serverTags(member: Pick<MemberView, "tags" | "address">): Server
 
 function readServer({ tags, address }: Pick<MemberView, "tags" | "address">): ServerTags | null {
   const port = portOf(tags.port);
-  if (!isServer(tags) || port === 0) return null;
+  if (port === 0) return null;
   return {
     id: tags.id ?? "",
     datacenter: tags.dc ?? "",

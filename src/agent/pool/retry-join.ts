@@ -4,6 +4,7 @@
 import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import type { RetryJoin } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
+import { LARGE_POOL } from "../../gossip/scaling.ts";
 import type { FailureReason, JoinFailure, RefusalReason } from "../../gossip/types.ts";
 import type { Timers } from "../../host/timers.ts";
 import { OperationalError } from "../../types/error.ts";
@@ -25,6 +26,8 @@ export interface JoinResult {
 
 /** How many saved members are contacted at a time. */
 const REJOIN_BATCH = 3;
+/** How long the saved members of a large pool wait for the first attempt of `retry_join`. */
+const HEAD_START_MS = 3000;
 
 const WHY: Record<FailureReason | RefusalReason, string> = {
   refused: "connection refused",
@@ -57,14 +60,15 @@ export interface JoinerOptions {
   readonly log: Logger;
   /** @throws OperationalError if the pool has stopped. */
   join(addresses: readonly string[]): Promise<JoinResult>;
-  /** Reports whether the pool has another live member. */
-  isInCompany(): boolean;
+  /** Reports whether the pool has this many other live members. The default is one. */
+  isInCompany(others?: number): boolean;
 }
 
 /** Retries joins until they succeed or `stop` is called. */
 export class Joiner {
   readonly #options: JoinerOptions;
   readonly #stop = new AbortController();
+  #attempting: Promise<unknown> | null = null;
 
   constructor(options: JoinerOptions) {
     this.#options = options;
@@ -78,7 +82,7 @@ export class Joiner {
     agentLog.info("Joining cluster...", { cluster });
     for (let failed = 1; !this.#stop.signal.aborted; failed += 1) {
       agentLog.info(`(${cluster}) joining`, { [`${kind}_addresses`]: addresses.map(hideJoinSecrets) });
-      const error = await this.#attempt(addresses, cluster);
+      const error = await (this.#attempting = this.#attempt(addresses, cluster));
       if (error === null || this.#stop.signal.aborted) return;
       if (attemptsMax > 0 && failed > attemptsMax) {
         agentLog.error("Retry join failed", { error: "agent: max join retry exhausted, exiting" });
@@ -93,7 +97,11 @@ export class Joiner {
   /** Joins through the saved members, starting with those that were alive. Retries until another member is found. */
   async rejoin(members: PoolMemory["members"], intervalMs: number): Promise<void> {
     const { random, log, isInCompany } = this.#options;
-    const isWanted = (): boolean => !this.#stop.signal.aborted && !isInCompany();
+    // Each join brings the whole state, so a large pool is not fetched again if `retry_join` has found it.
+    if (members.length > LARGE_POOL) await this.#headStart();
+    // That may have found only other restarted servers, who know nobody yet.
+    let others = members.length > LARGE_POOL ? LARGE_POOL : 1;
+    const isWanted = (): boolean => !this.#stop.signal.aborted && !isInCompany(others);
     while (members.length > 0 && isWanted()) {
       const alive = members.filter(({ isAlive }) => isAlive);
       const failed = members.filter(({ isAlive }) => !isAlive);
@@ -103,12 +111,19 @@ export class Joiner {
         const nodes = batch.map(({ name, address }) => `${name}: ${address}`).join(", ");
         log.info(`serf: Attempting re-join to previously known node: ${nodes}`);
         const { contacted } = await this.#join(batch.map(({ address }) => address));
+        others = 1;
         if (contacted > 0) return log.info(`serf: Re-joined to previously known node: ${nodes}`);
       }
       if (!isWanted()) return;
       log.warn("serf: Failed to re-join any previously known node");
       await this.#options.timers.sleep(intervalMs, this.#stop.signal);
     }
+  }
+
+  async #headStart(): Promise<void> {
+    const { timers } = this.#options;
+    await timers.sleep(0, this.#stop.signal);
+    await Promise.race([this.#attempting, timers.sleep(HEAD_START_MS, this.#stop.signal)]);
   }
 
   /** Cancels all retries. */
