@@ -42,6 +42,9 @@ const { readConfig } = (await load(
 const { parseAgentFlags } = (await load(
   "src/config/agent-flags.ts",
 )) as typeof import("../../src/config/agent-flags.ts");
+const { LAN_TIMINGS } = (await load("src/gossip/options.ts")) as typeof import("../../src/gossip/options.ts");
+// No setting changes this interval.
+Object.assign(LAN_TIMINGS, { pushPullIntervalMs: Number(process.argv[3]) });
 
 const agents: RunningAgent[] = [];
 const totalMs = ({ user, system }: NodeJS.CpuUsage): number => (user + system) / 1000;

@@ -22,6 +22,7 @@ const { values: flags } = parseArgs({
     "per-process": { type: "string", default: "125" },
     "gossip-ms": { type: "string", default: "200" },
     "probe-ms": { type: "string", default: "1000" },
+    "push-pull-ms": { type: "string", default: "30000" },
     "check-interval": { type: "string", default: "30s" },
     "idle-seconds": { type: "string", default: "30" },
     "patience-seconds": { type: "string", default: "120" },
@@ -37,7 +38,7 @@ const count = (name: Exclude<keyof typeof flags, "profile">): number => {
   return Number(flags[name]);
 };
 const [agents, perProcess] = [count("agents"), count("per-process")];
-const [gossipMs, probeMs] = [count("gossip-ms"), count("probe-ms")];
+const [gossipMs, probeMs, pushPullMs] = [count("gossip-ms"), count("probe-ms"), count("push-pull-ms")];
 const [idleMs, patienceMs] = [count("idle-seconds") * 1000, count("patience-seconds") * 1000];
 const only = flags.only.split(",");
 const unknown = only.find((name) => !["start", "idle", "leader", "servers", "agents"].includes(name));
@@ -94,7 +95,8 @@ let hasMissed = false;
 function load(kind: "server" | "clients"): Promise<Host> {
   const name = `${++processes}-${kind}.cpuprofile`;
   const profile = flags.profile === undefined ? null : { folder: flags.profile, name };
-  return Host.load({ code: resolve(flags.code), yields: kind === "server" ? 0 : CLIENTS_YIELD, profile, log });
+  const yields = kind === "server" ? 0 : CLIENTS_YIELD;
+  return Host.load({ code: resolve(flags.code), pushPullMs, yields, profile, log });
 }
 
 const loadServers = (): Promise<Host[]> => Promise.all(numbers(fleet.SERVERS).map(() => load("server")));
@@ -239,7 +241,10 @@ async function showServerMemory(): Promise<void> {
 
 const idle = (ms: number) => (): Promise<string[]> => sleep(ms, []);
 
-console.log(`${agents} agents in ${groups.length} processes; gossip every ${gossipMs} ms, a probe every ${probeMs} ms`);
+console.log(
+  `${agents} agents in ${groups.length} processes; gossip every ${gossipMs} ms, a probe every ${probeMs} ms, ` +
+    `push-pull every ${pushPullMs} ms before scaling`,
+);
 await Promise.all((await loadServers()).map(startServer));
 await leader();
 await createTokens();

@@ -9,6 +9,8 @@ import type { Orders } from "./host.ts";
 export interface HostOptions {
   /** The checkout whose agents it runs. */
   code: string;
+  /** The interval of push-pull in a small pool. */
+  pushPullMs: number;
   /** Added to its nice value. */
   yields: number;
   /** The descriptor of the file for its log. */
@@ -30,10 +32,10 @@ export class Host {
   readonly #waiting = new Map<number, (result: never) => void>();
   #lastId = 0;
 
-  private constructor({ code, yields, log, profile }: HostOptions) {
+  private constructor({ code, pushPullMs, yields, log, profile }: HostOptions) {
     const profiling =
       profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile.folder}`, `--cpu-prof-name=${profile.name}`];
-    const child = fork(fileURLToPath(new URL("host.ts", import.meta.url)), [code], {
+    const child = fork(fileURLToPath(new URL("host.ts", import.meta.url)), [code, String(pushPullMs)], {
       execArgv: ["--expose-gc", ...profiling],
       stdio: ["ignore", log, "inherit", "ipc"],
     });
