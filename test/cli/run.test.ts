@@ -339,7 +339,7 @@ test("the CLI reports a failed connection in Go's wording on every runtime", asy
   }
 });
 
-test("the CLI explains an https:// address for a plain HTTP agent on every runtime", async () => {
+test("the CLI gives a clear error if it uses https:// for a plain HTTP agent, on every runtime", async () => {
   const failures = [
     {
       cause: {

@@ -109,7 +109,7 @@ test("network coordinates give a large height to a central node that is far from
   }
 });
 
-test("network coordinates approximate random round trips within an error bound", () => {
+test("network coordinates predict random round-trip times with a bounded error", () => {
   const random = new Random(1);
   const gauss = (): number => {
     let sum = -6;

@@ -74,7 +74,7 @@ test("Durable Object tables from 0.1.0 open intact, before and after this versio
   await assertAnswers(deployed(storages), recording.answers);
 });
 
-test("a checker Durable Object continues the checks that version 0.1.0 assigned", async () => {
+test("regional health checks on Cloudflare keep running after an upgrade from version 0.1.0", async () => {
   const name = "dc1:c:weur:0";
   const storage = recorded().get(name) as FakeStorage;
   const state = { storage, id: { name } } as unknown as ObjectState;
