@@ -1,5 +1,6 @@
 // The interfaces that an agent needs from its environment. Each runtime in `runtimes/` implements `Platform`, as does
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
+import type { Sha256 } from "./codec/snapshot-frame.ts";
 import type { CheckOutcome } from "./check/alias.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
@@ -92,6 +93,8 @@ export interface Platform {
   readonly anchor?: Anchor;
   /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
   readonly compression?: Compression;
+  /** Starts a native SHA-256, with which a server verifies its snapshot at the start. If absent, that is slower. */
+  sha256?(): Sha256;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;
   /**

@@ -1,4 +1,5 @@
 // The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
+import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readFile } from "node:fs/promises";
 import { connect, type Socket as NetSocket } from "node:net";
@@ -155,6 +156,10 @@ export class NodePlatform implements Platform {
 
   random(length: number): Uint8Array<ArrayBuffer> {
     return crypto.getRandomValues(new Uint8Array(length));
+  }
+
+  sha256(): ReturnType<typeof createHash> {
+    return createHash("sha256");
   }
 
   async profile(order: ProfileOrder): Promise<Uint8Array<ArrayBuffer>> {

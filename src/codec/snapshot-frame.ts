@@ -77,15 +77,25 @@ export class FrameWriter {
 
 type Expecting = "header" | "frame header" | "payload" | "trailer" | "end";
 
+/** A SHA-256 that is fed in parts. */
+export interface Sha256 {
+  update(bytes: Uint8Array): unknown;
+  digest(): Uint8Array;
+}
+
 /** Reads a frame stream from chunks of any size. */
 export class FrameReader {
-  readonly #hash = sha256.create();
+  readonly #hash: Sha256;
   #parts: Uint8Array[] = [];
   #have = 0;
   #expecting: Expecting = "header";
   #need: number = HEADER.length;
   #crc = 0;
   #count = 0;
+
+  constructor(hash: Sha256 = sha256.create()) {
+    this.#hash = hash;
+  }
 
   /** Whole frames read so far. */
   get count(): number {

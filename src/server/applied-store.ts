@@ -90,8 +90,9 @@ export class AppliedStore {
   async load(
     damaged: Parameters<typeof startingState>[2],
   ): Promise<{ loaded: LoadedLog; snapshot: SnapshotPoint | null }> {
-    const { log, blobs } = this.#host.platform;
-    const { point, store, otherMarks } = await startingState(this.#stored, blobs, damaged);
+    const { platform } = this.#host;
+    const { log } = platform;
+    const { point, store, otherMarks } = await startingState(this.#stored, platform, damaged);
     const stored = await log.load();
     const { base, entries, reset } = reconcileLog(stored, point);
     if (reset) await log.reset(base.index, base.term);

@@ -2,7 +2,7 @@
 // position. So startup needs no snapshot or log replay, and compaction needs no snapshot either.
 import { decode, encode } from "../codec/value.ts";
 import type { Timers } from "../host/timers.ts";
-import type { Blobs, Platform } from "../platform.ts";
+import type { Platform } from "../platform.ts";
 import type { SnapshotPoint } from "../raft/types.ts";
 import { STATE_TABLES } from "../state/schema.ts";
 import type { StateMark } from "../state/store-metadata.ts";
@@ -133,9 +133,9 @@ export class StoredState {
 /** Loads the initial state from table storage, or else the newest snapshot. `point` is null if there is no state. */
 export async function startingState(
   stored: StoredState | null,
-  blobs: Blobs,
+  platform: Platform,
   damaged: (name: string, error: unknown) => void,
 ): Promise<StartingState> {
   if (stored !== null) return stored.load() ?? { point: null, store: stored.create() };
-  return (await loadSnapshot(blobs, damaged)) ?? { point: null, store: new StateStore() };
+  return (await loadSnapshot(platform, damaged)) ?? { point: null, store: new StateStore() };
 }

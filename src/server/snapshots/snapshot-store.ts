@@ -1,12 +1,12 @@
 // Snapshots on durable storage. Each is written in slices from an immutable view while writes continue, and is verified
 // in full before use. The newest two are kept. The file uses the framing of codec/snapshot-frame.ts. Its first record
 // is the log position, and the rest come from state/snapshot.ts.
-import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
+import { FrameReader, FrameWriter, type Sha256 } from "../../codec/snapshot-frame.ts";
 import { arrayHead } from "../../codec/list-in-parts.ts";
 import { decode, Encoder } from "../../codec/value.ts";
 import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
-import type { Blobs } from "../../platform.ts";
+import type { Blobs, Platform } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../state/snapshot.ts";
@@ -48,15 +48,18 @@ export async function saveSnapshot(
 
 /** Loads the newest intact snapshot, or returns null. Damaged ones are reported to `damaged` and skipped. */
 export async function loadSnapshot(
-  blobs: Blobs,
+  platform: Pick<Platform, "blobs" | "sha256">,
   damaged: (name: string, error: unknown) => void,
 ): Promise<LoadedSnapshot | null> {
+  const { blobs } = platform;
   const names = await snapshotNames(blobs);
   for (const name of names.reverse()) {
     const chunks = await blobs.open(name);
     if (chunks === null) continue;
     try {
-      return await decodeSnapshot(chunks);
+      const decoder = new SnapshotDecoder(undefined, null, platform.sha256?.());
+      for await (const chunk of chunks) decoder.push(chunk);
+      return decoder.finish();
     } catch (error) {
       // A newer version wrote this snapshot and the log after it, so falling back to an older snapshot would not help.
       if ((error as OperationalError).code === "unsupported") throw error;
@@ -91,13 +94,6 @@ export async function* encodeSnapshot(
   yield writer.finish();
 }
 
-/** @throws OperationalError if the snapshot is damaged or incomplete. */
-async function decodeSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<LoadedSnapshot> {
-  const decoder = new SnapshotDecoder();
-  for await (const chunk of chunks) decoder.push(chunk);
-  return decoder.finish();
-}
-
 /**
  * Decodes and validates a user-supplied snapshot, a slice at a time.
  * @throws OperationalError if it is damaged or incomplete, or has invalid records.
@@ -110,7 +106,7 @@ export async function decodeInSlices(timers: Timers, snapshot: Chunks): Promise<
 
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */
 export class SnapshotDecoder {
-  readonly #reader = new FrameReader();
+  readonly #reader: FrameReader;
   readonly #restorer: StateRestorer;
   readonly #check: ((record: SnapshotRecord) => void) | undefined;
   #point: SnapshotPoint | null = null;
@@ -119,7 +115,8 @@ export class SnapshotDecoder {
    * @param check validates each record, and throws to reject it.
    * @param storage receives the rows. Without it, the store is built in memory.
    */
-  constructor(check?: (record: SnapshotRecord) => void, storage: StateStorage | null = null) {
+  constructor(check?: (record: SnapshotRecord) => void, storage: StateStorage | null = null, hash?: Sha256) {
+    this.#reader = new FrameReader(hash);
     this.#restorer = new StateRestorer(storage);
     this.#check = check;
   }
