@@ -16,14 +16,18 @@ const CONFIG = {
   performance: { raft_multiplier: 1 },
   limits: { http_max_conns_per_client: 12_000 },
 };
+const OPTIONS = { role: "client", args: ["-server", "-bootstrap-expect=1"], config: CONFIG } as const;
 
 /** The server, and the rows that it is filled with. */
 export class Datacenter {
-  readonly server: AgentProcess;
+  server: AgentProcess;
   readonly instances: number;
   readonly services: number;
 
-  private constructor(server: AgentProcess, nodes: number) {
+  readonly #program: readonly string[];
+
+  private constructor(program: readonly string[], server: AgentProcess, nodes: number) {
+    this.#program = program;
     this.server = server;
     this.instances = nodes * INSTANCES_A_NODE;
     this.services = Math.ceil(this.instances / INSTANCES_A_SERVICE);
@@ -31,9 +35,18 @@ export class Datacenter {
 
   /** @param command null runs this version on the runtime `side`. */
   static async start(side: string, command: string | null, nodes: number): Promise<Datacenter> {
-    const program = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
-    const options = { role: "client", args: ["-server", "-bootstrap-expect=1"], config: CONFIG } as const;
-    return new Datacenter(await startAgentProcess(["taskset", "-c", "0", ...program], options), nodes);
+    const words = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
+    const program = ["taskset", "-c", "0", ...words];
+    return new Datacenter(program, await startAgentProcess(program, OPTIONS), nodes);
+  }
+
+  /** Kills the server and starts it again. Returns the time from the start until it has taken a write. */
+  async restart(): Promise<number> {
+    await this.server.kill?.();
+    const startedMs = performance.now();
+    this.server = await startAgentProcess(this.#program, { ...OPTIONS, after: this.server });
+    await ask(this.server, "PUT", PROBE, "2");
+    return performance.now() - startedMs;
   }
 
   put(path: string, body: unknown): Promise<unknown> {

@@ -33,14 +33,18 @@ const READS = {
   "a snapshot": "snapshot",
 };
 
-/** Changes checks at a steady rate, while every service is watched. Returns the longest stall and the core's load. */
-async function changeChecks(datacenter: Datacenter): Promise<{ stallMs: number; percent: number }> {
+/** Changes checks at a steady rate, while every service is watched. Returns its figures, by row. */
+async function changeChecks(datacenter: Datacenter): Promise<Record<string, number>> {
   const { server, instances, services } = datacenter;
   const run = { isOver: false, failure: null as unknown };
+  const [changedAtMs, wakesMs] = [new Map<number, number>(), [] as number[]];
   const failed = (error: unknown): void => void (run.failure ??= error);
   const watch = async (service: number): Promise<void> => {
-    for (let index = "0"; !run.isOver;)
+    for (let index = "0"; !run.isOver;) {
       index = await download(server, `/v1/health/service/service-${service}?index=${index}`);
+      const sentMs = changedAtMs.get(service);
+      if (sentMs !== undefined) wakesMs.push(performance.now() - sentMs);
+    }
   };
   for (let at = 0; at < services * WATCHERS_A_SERVICE; at++) {
     watch(at % services).catch(failed);
@@ -53,13 +57,19 @@ async function changeChecks(datacenter: Datacenter): Promise<{ stallMs: number; 
     for (let at = 0; at < CHANGES_A_SECOND * Number(flags.seconds); at++) {
       await sleep(Math.max(0, startedMs + (at * 1000) / CHANGES_A_SECOND - performance.now()));
       const status = Math.floor(at / instances) % 2 === 0 ? "critical" : "passing";
+      changedAtMs.set((at % instances) % services, performance.now());
       sent.push(datacenter.setStatus(at % instances, status).catch(failed));
     }
     await Promise.all(sent);
   });
   run.isOver = true;
   if (run.failure !== null) throw new Error("a request failed while checks changed", { cause: run.failure });
-  return { stallMs, percent: (100 * (processorMs(server.pid as number) - beforeMs)) / tookMs };
+  return {
+    "median wake-up, ms": quantile(wakesMs, 0.5),
+    "slowest 1 in 100 wake-ups, ms": quantile(wakesMs, 0.99),
+    "longest stall, ms": stallMs,
+    "load of the core, %": (100 * (processorMs(server.pid as number) - beforeMs)) / tookMs,
+  };
 }
 
 /** Returns the figures of one side, by row. */
@@ -81,10 +91,9 @@ async function measure(datacenter: Datacenter): Promise<Map<string, number>> {
   await datacenter.fillCatalog();
   await datacenter.fillKeys(keys);
   rows.set("memory when filled, MiB", residentMiB(server.pid as number));
-  if (new RegExp(flags.only).test("changing checks")) {
-    const { stallMs, percent } = await changeChecks(datacenter);
-    rows.set("changing checks: longest stall, ms", stallMs).set("changing checks: load of the core, %", percent);
-  }
+  if (new RegExp(flags.only).test("changing checks"))
+    for (const [name, figure] of Object.entries(await changeChecks(datacenter)))
+      rows.set(`changing checks: ${name}`, figure);
 
   let edition = 0;
   /** Changes every table that is read, so that no cache has the answer. */
@@ -96,6 +105,8 @@ async function measure(datacenter: Datacenter): Promise<Map<string, number>> {
   };
   for (const [name, path] of Object.entries(READS)) await repeat(name, touch, () => download(server, `/v1/${path}`));
   rows.set("peak memory so far, MiB", residentMiB(server.pid as number, "VmHWM"));
+
+  if (new RegExp(flags.only).test("restart")) rows.set("restart after kill -9, ms", await datacenter.restart());
 
   const refill = (): Promise<void> => datacenter.fillKeys(keys);
   await repeat("delete all keys", refill, () => ask(server, "DELETE", "/v1/kv/app/?recurse"));

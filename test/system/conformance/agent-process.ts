@@ -50,6 +50,8 @@ export interface AgentProcess {
   /** Its output so far. */
   log(): string;
   stop(): Promise<void>;
+  /** Does what `kill -9` does, and keeps its folder. */
+  kill?(): Promise<void>;
   /** Does what Ctrl-C does to a `group`, and waits for the end of its output. */
   interrupt?(): Promise<unknown>;
   /** Answers a DNS message, for agents that do not use UDP. */
@@ -70,6 +72,8 @@ export interface AgentProcessOptions {
   group?: boolean;
   /** Passes no configuration file, for a command that may not read one. */
   flagsOnly?: boolean;
+  /** Takes over the folder and the ports of an agent that was killed. */
+  after?: Pick<AgentProcess, "dir" | "ports">;
 }
 
 /** These run when the test process exits, so that no agent outlives it. */
@@ -86,9 +90,9 @@ export async function startAgentProcess(
   options: AgentProcessOptions = {},
 ): Promise<AgentProcess> {
   const { config = {}, args = [], node = "n1", dc = "dc1", token, role = "server", group = false } = options;
-  const dir = mkdtempSync(join(tmpdir(), "proconsul-agent-"));
+  const dir = options.after?.dir ?? mkdtempSync(join(tmpdir(), "proconsul-agent-"));
   const found = await freePorts(PORTS.length);
-  const ports = Object.fromEntries(PORTS.map((name, at) => [name, found[at] as number]));
+  const ports = options.after?.ports ?? Object.fromEntries(PORTS.map((name, at) => [name, found[at] as number]));
   const file = join(dir, "agent.json");
   writeFileSync(file, JSON.stringify(config));
   const words = [
@@ -128,6 +132,7 @@ export async function startAgentProcess(
       process.kill(-(child.pid as number), "SIGINT");
       return once(child, "close");
     },
+    kill: () => end(child, kill),
     stop: async () => {
       await end(child, kill);
       rmSync(dir, { recursive: true, force: true });
