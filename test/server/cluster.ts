@@ -34,6 +34,15 @@ import { readReply, type TestBody, testConfig, type TestReply, TestRequest } fro
 // The module loader takes real time, which a virtual clock does not wait for.
 await loadAllLazy();
 
+/** An error without a stack, which would be slow to capture and would only show the event loop. */
+function networkError(code: "timeout" | "unreachable", message: string): OperationalError {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 0;
+  const error = new OperationalError(code, message);
+  Error.stackTraceLimit = stackTraceLimit;
+  return error;
+}
+
 export interface ClusterOptions {
   seed?: number;
   /** The minimum and maximum one-way latency. */
@@ -294,7 +303,7 @@ export class Cluster {
       let isAnswered = false;
       this.at(
         this.nowMs + timeoutMs,
-        alive(() => reject(new OperationalError("timeout", `${address}: no answer in time`))),
+        alive(() => reject(networkError("timeout", `${address}: no answer in time`))),
         () => !isAnswered,
       );
       if (this.#isLost(from, to)) return;
@@ -303,7 +312,7 @@ export class Cluster {
         if (target === null) {
           this.at(
             this.nowMs + this.#delay(to, from),
-            alive(() => reject(new OperationalError("unreachable", `${address}: connection refused`))),
+            alive(() => reject(networkError("unreachable", `${address}: connection refused`))),
           );
           return;
         }

@@ -18,29 +18,36 @@ function inRange(entries: [string, Item][], from: string | null, to: string | nu
   return entries.filter(([key]) => (from === null || key >= from) && (to === null || key < to));
 }
 
+/** Compares by identity first, because `deepEqual` is slow on thousands of entries. */
+function sameEntries(found: readonly (readonly [string, Item])[], expected: readonly [string, Item][]): void {
+  const isSame = ([key, item]: readonly [string, Item], at: number): boolean =>
+    key === expected[at]![0] && item === expected[at]![1];
+  if (found.length !== expected.length || !found.every(isSame)) assert.deepEqual(found, expected);
+}
+
 function agree(map: OrderedMapView<Item>, model: Map<string, Item>, next: (n: number) => number): void {
   const entries = sorted(model);
   assert.equal(map.size, model.size);
-  assert.deepEqual([...map.scan()], entries);
+  sameEntries([...map.scan()], entries);
   assert.deepEqual(map.first(), entries[0]);
   assert.deepEqual(map.last(), entries.at(-1));
   for (let i = 0; i < 20; i++) {
     const from = next(5) === 0 ? null : randomKey(next);
     const to = next(5) === 0 ? null : randomKey(next);
     const expected = inRange(entries, from, to);
-    assert.deepEqual([...map.scan(from, to)], expected);
+    sameEntries([...map.scan(from, to)], expected);
     const visited: [string, Item][] = [];
     map.visit(from, to, (value, key) => {
       visited.push([key, value]);
     });
-    assert.deepEqual(visited, expected);
+    sameEntries(visited, expected);
     assert.equal(map.maxWeight(from, to), Math.max(0, ...expected.map(([, item]) => item.weight)), `${from} to ${to}`);
     const above = next(1000);
     const heavy: [string, Item][] = [];
     map.visitAbove(from, to, above, (value, key) => {
       heavy.push([key, value]);
     });
-    assert.deepEqual(
+    sameEntries(
       heavy,
       expected.filter(([, { weight }]) => weight > above),
     );

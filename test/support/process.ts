@@ -173,7 +173,7 @@ class RunningAgent implements AgentProcess {
         throw new Error(`the agent ended with ${exitCode ?? signalCode}:\n${this.#log}`);
       if (performance.now() > deadline)
         throw new Error(`the agent did not become ready (${processState(pid)}):\n${this.#log}`);
-      await sleep(20);
+      await sleep(50);
     }
   }
 
