@@ -9,3 +9,12 @@ export class CliError extends Error {
 export class UsageError extends Error {
   override readonly name: string = "UsageError";
 }
+
+/** Compiles a flag's regular expression. @throws CliError */
+export function compileRegexp(what: string, pattern: string): RegExp {
+  try {
+    return new RegExp(pattern);
+  } catch (error) {
+    throw new CliError(`Failed to compile ${what} regexp: ${(error as Error).message}`, { cause: error });
+  }
+}

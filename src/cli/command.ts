@@ -95,6 +95,10 @@ export class Invocation {
     this.io.stdout(printable(`${line}\n`));
   }
 
+  printVerbose(line: string): void {
+    if (this.flags.bool("verbose")) this.print(line);
+  }
+
   /** Writes exactly one line, even if a name in it has a line break. */
   printRow(row: string): void {
     this.print(printableLine(row));

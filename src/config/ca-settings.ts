@@ -3,7 +3,7 @@
 import { refused } from "../types/error.ts";
 import type { UserMap } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
-import { DecodeError, type Decoder, duration, float, int, string } from "../util/decode-json.ts";
+import { DecodeError, type Decoder, duration, float, foldSnake, int, string } from "../util/decode-json.ts";
 import { nsPerMs } from "../util/duration.ts";
 import { stringifyJson } from "../util/json.ts";
 import { quote } from "../util/quote.ts";
@@ -44,8 +44,6 @@ const NAMES = [
   "cluster_id",
 ];
 
-const folded = (key: string): string => key.replaceAll("_", "").toLowerCase();
-
 /** @throws OperationalError `refused`, which never quotes a private key. */
 export function caSettings(provider: string, config: Readonly<UserMap<unknown>>): CaSettings {
   if (provider !== "consul")
@@ -58,7 +56,7 @@ export function caSettings(provider: string, config: Readonly<UserMap<unknown>>)
   const filled = toUserMap<unknown>(Object.entries(DEFAULTS));
   let privateKey: unknown = "";
   for (const [key, value] of Object.entries(config)) {
-    const name = NAMES.find((each) => folded(each) === folded(key)) ?? key;
+    const name = NAMES.find((each) => foldSnake(each) === foldSnake(key)) ?? key;
     if (value === null || value === "") shown[key] = value;
     else if (name === "PrivateKey") privateKey = value;
     else shown[key] = filled[name] = value;
@@ -84,7 +82,7 @@ export function caSettings(provider: string, config: Readonly<UserMap<unknown>>)
 
 /** The same settings without `RootCert`, so that the servers generate a root. */
 export const withGeneratedRoot = ({ shown }: CaSettings): CaSettings =>
-  caSettings("consul", toUserMap(Object.entries(shown).filter(([key, value]) => folded(key) !== "rootcert" || !value)));
+  caSettings("consul", toUserMap(Object.entries(shown).filter(([key, set]) => foldSnake(key) !== "rootcert" || !set)));
 
 /** Consul also accepts numbers in quotes. */
 const weak =

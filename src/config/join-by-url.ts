@@ -2,10 +2,9 @@
 // Instead of gossiping, the agent calls the anchor and holds a WebSocket open to it. Not in Consul.
 import { quote } from "../util/quote.ts";
 import type { AgentConfig } from "./config-types.ts";
+import { originFault, originOf } from "./remote-datacenters.ts";
 
-const ORIGIN = /^(https?):\/\/([^/?#@\s]+)\/?$/i;
 const SCHEME = /^https?:/i;
-const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
 /** Full syncs are rare, because only the leaf itself changes its catalog entries and each sync wakes the datacenter. */
 const ANTI_ENTROPY_MS = 900_000;
 
@@ -40,19 +39,12 @@ export function anchorRules(config: AgentConfig, faults: string[], warnings: str
     faults.push("retry_join_wan takes no https:// addresses: name such datacenters in remote_datacenters");
   if (anchor === "") return;
   const where = `retry_join ${quote(anchor)}`;
-  const [, scheme, host = ""] = ORIGIN.exec(anchor) ?? [];
-  if (scheme === undefined) faults.push(`${where} must be https://host[:port]`);
-  else if (scheme === "http" && !LOOPBACK.test(host))
-    faults.push(`${where}: the token would be sent unencrypted; plain http is only allowed on loopback, use https`);
+  const fault = originFault(where, anchor);
+  if (fault !== null) faults.push(fault);
   if (retryJoin.addresses.length > 1)
     faults.push(`${where} must be the only address: a datacenter is joined by URL or through its pool, not both`);
   if (server) faults.push(`${where} is for clients: a server joins the other servers of its datacenter`);
   if (encrypt !== "") warnings.push(`encrypt has no effect on a client that joins ${anchor}: TLS protects its traffic`);
-  if (gatewayToken === "" && scheme === "https")
+  if (gatewayToken === "" && originOf(anchor)?.startsWith("https:"))
     warnings.push(`gateway_token is not set: ${anchor} will probably refuse this agent`);
-}
-
-function originOf(address: string): string | null {
-  const parts = ORIGIN.exec(address);
-  return parts === null ? null : `${(parts[1] as string).toLowerCase()}://${(parts[2] as string).toLowerCase()}`;
 }

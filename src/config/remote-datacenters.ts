@@ -50,7 +50,7 @@ function fields(raw: RawObject): RemoteDatacenter & { sleeps: boolean; faults: s
 }
 
 /** Normalises an address to `http(s)://host[:port]`. Returns null if it has any other form. */
-function originOf(address: string): string | null {
+export function originOf(address: string): string | null {
   const parts = /^(https?):\/\/([^/?#@\s]+)\/?$/i.exec(address);
   return parts === null ? null : `${(parts[1] as string).toLowerCase()}://${(parts[2] as string).toLowerCase()}`;
 }
@@ -59,4 +59,12 @@ function originOf(address: string): string | null {
 export function tokenFaults(key: string, token: string): string[] {
   if (!TOKEN.test(token)) return [`${key} must be printable ASCII without spaces`];
   return token.length < TOKEN_LENGTH_MIN ? [`${key} must have ${TOKEN_LENGTH_MIN} characters or more`] : [];
+}
+
+/** Checks an address to which a token will be sent. Returns the error, which starts with `where`, or null. */
+export function originFault(where: string, address: string): string | null {
+  const origin = originOf(address);
+  if (origin === null) return `${where} must be https://host[:port]`;
+  if (/^https:|^http:\/\/(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/.test(origin)) return null;
+  return `${where}: the token would be sent unencrypted; plain http is only allowed on loopback, use https`;
 }

@@ -1,5 +1,6 @@
 // The `witness` block: a third Raft voter for a two-server datacenter, hosted in a Durable Object. Not in Consul.
 import { quote } from "../util/quote.ts";
+import { originFault, originOf } from "./remote-datacenters.ts";
 import type { SettingReader } from "./setting-reader.ts";
 
 /** Where the witness is, and the secret of its Worker. */
@@ -8,8 +9,6 @@ export interface WitnessConfig {
   token: string;
 }
 
-const ORIGIN = /^(https?):\/\/([^/?#@\s]+)\/?$/i;
-const LOOPBACK = /^(?:localhost|127(?:\.\d{1,3}){3}|\[::1\])(?::\d+)?$/i;
 /** The path between the Worker's address and the datacenter name. */
 export const WITNESS_PREFIX = "/witness/";
 
@@ -20,13 +19,8 @@ export function witnessOf(reader: SettingReader, datacenter: string): WitnessCon
     if (token !== "") reader.errors.push("witness.token is set, but witness.address is not");
     return null;
   }
-  const [, scheme = "", host = ""] = ORIGIN.exec(address) ?? [];
-  const where = `witness.address ${quote(address)}`;
-  if (scheme === "") reader.errors.push(`${where} must be https://host[:port]`);
-  else if (scheme.toLowerCase() === "http" && !LOOPBACK.test(host))
-    reader.errors.push(
-      `${where}: the token would be sent unencrypted; plain http is only allowed on loopback, use https`,
-    );
+  const fault = originFault(`witness.address ${quote(address)}`, address);
+  if (fault !== null) reader.errors.push(fault);
   if (/[^\x21-\x7e]/.test(token)) reader.errors.push("witness.token must be printable ASCII without spaces");
-  return { address: `${scheme}://${host}`.toLowerCase() + WITNESS_PREFIX + datacenter, token };
+  return { address: (originOf(address) ?? "") + WITNESS_PREFIX + datacenter, token };
 }

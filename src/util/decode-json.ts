@@ -65,7 +65,8 @@ export function decode<T>(decoder: Decoder<T>, value: unknown): T {
 
 const UINT64_MAX = 0xffff_ffff_ffff_ffffn;
 
-function isAbsent(value: unknown): value is null | undefined {
+/** Go treats a null like a missing field. */
+export function isAbsent(value: unknown): value is null | undefined {
   return value === undefined || value === null;
 }
 
@@ -239,7 +240,8 @@ function foldCase(key: string): string {
   return key.toLowerCase();
 }
 
-function foldSnake(key: string): string {
+/** Makes `snake_case` and `CamelCase` keys equal. */
+export function foldSnake(key: string): string {
   return key.toLowerCase().replaceAll("_", "");
 }
 

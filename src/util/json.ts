@@ -333,8 +333,8 @@ const withEscapes = (json: string): string => (needsEscape.test(json) ? json.rep
 const needsEscape = /[<>&\u2028\u2029]/;
 const escaped = /[<>&\u2028\u2029]/g;
 
-/** These characters occur only inside strings, so a `\u` escape is always valid. */
-function escapeOf(char: string): string {
+/** The `\u` escape of a character. It is valid only inside a string. */
+export function escapeOf(char: string): string {
   return `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 

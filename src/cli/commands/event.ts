@@ -1,4 +1,5 @@
 // `event`: fires a user event.
+import { compileRegexp } from "../cli-error.ts";
 import type { Command } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { attempt } from "../error-text.ts";
@@ -27,7 +28,7 @@ guaranteed. The payload is limited to a few hundred bytes.`,
     const name = flags.string("name");
     const filters = { node: flags.string("node"), service: flags.string("service"), tag: flags.string("tag") };
     if (name === "") throw new UsageError("Event name must be specified");
-    for (const [what, pattern] of Object.entries(filters)) checkPattern(what, pattern);
+    for (const [what, pattern] of Object.entries(filters)) compileRegexp(`${what} filter`, pattern);
     if (filters.tag !== "" && filters.service === "")
       throw new CliError("Cannot provide tag filter without service filter.");
     const client = await call.client();
@@ -37,11 +38,3 @@ guaranteed. The payload is limited to a few hundred bytes.`,
     return 0;
   },
 };
-
-function checkPattern(what: string, pattern: string): void {
-  try {
-    void new RegExp(pattern);
-  } catch (error) {
-    throw new CliError(`Failed to compile ${what} filter regexp: ${(error as Error).message}`, { cause: error });
-  }
-}

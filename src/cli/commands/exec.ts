@@ -67,7 +67,7 @@ code is 2 when the command failed on a node.`,
       const dir = `${flags.string("prefix", eventName).replace(/\/+$/, "")}/${session.id}/`;
       try {
         await upload(client, `${dir}job`, spec, session.id);
-        say(call, "Uploaded remote execution spec");
+        call.printVerbose("Uploaded remote execution spec");
         await io.sleep(flags.number("wait-repl", 200 * nsPerMs) / nsPerMs, signal);
         await fire(call, client, session.id);
         return await new Job(call, client, dir).wait(AbortSignal.any([signal, session.lost]));
@@ -108,11 +108,7 @@ async function fire(call: Invocation, client: Client, session: string): Promise<
   const filters = { node: flags.string("node"), service: flags.string("service"), tag: flags.string("tag") };
   const options = Object.fromEntries(Object.entries(filters).filter(([, pattern]) => pattern !== ""));
   const { ID } = await attempt("Failed to fire event", () => client.event.fire(eventName, payload, options));
-  say(call, `Fired remote execution event: ${ID}`);
-}
-
-function say(call: Invocation, line: string): void {
-  if (call.flags.bool("verbose")) call.print(line);
+  call.printVerbose(`Fired remote execution event: ${ID}`);
 }
 
 /** Collects results until the nodes have been quiet for long enough. */
@@ -164,11 +160,11 @@ class Job {
     this.#seen.add(key);
     if (kind === "ack") {
       this.#acknowledged += 1;
-      say(this.#call, `    ${node}: acknowledged event`);
+      this.#call.printVerbose(`    ${node}: acknowledged event`);
     } else if (kind === "out") {
       const written = text(await this.#value(key));
       // Empty output is a heartbeat.
-      if (written === "") say(this.#call, `    ${node}: heartbeat received`);
+      if (written === "") this.#call.printVerbose(`    ${node}: heartbeat received`);
       else for (const line of written.replace(/\n$/, "").split("\n")) this.#call.printRow(`    ${node}: ${line}`);
     } else if (kind === "exit") {
       const code = Number(text(await this.#value(key)));

@@ -73,7 +73,7 @@ the same number.`,
         signal,
         sleep: (ms, aborted) => io.sleep(ms, aborted),
         now: () => io.now(),
-        say: (text) => say(call, text),
+        say: (text) => call.printVerbose(text),
       });
       if (held === null) {
         const why = tryNs > 0 ? "Shutdown triggered or timeout" : "Shutdown triggered";
@@ -114,7 +114,7 @@ async function runChild(
   stop: AbortSignal,
 ): Promise<number | null> {
   const { flags, io } = call;
-  say(call, `Starting handler '${words.join(" ")}'`);
+  call.printVerbose(`Starting handler '${words.join(" ")}'`);
   const child = io.spawn(commandLine(io, words, flags.bool("shell", true)), {
     env: childEnv(io, { CONSUL_LOCK_HELD: "true" }),
     stdin: flags.bool("pass-stdin") ? "inherit" : "none",
@@ -163,9 +163,5 @@ function aborted(signal: AbortSignal): Promise<void> {
 async function giveBack(call: Invocation, held: Lock): Promise<void> {
   await attempt("Lock release failed", () => held.release());
   const gone = await attempt("Lock cleanup failed", () => held.cleanUp());
-  say(call, gone ? "Cleanup succeeded" : "Cleanup aborted, lock in use");
-}
-
-function say(call: Invocation, text: string): void {
-  if (call.flags.bool("verbose")) call.print(text);
+  call.printVerbose(gone ? "Cleanup succeeded" : "Cleanup aborted, lock in use");
 }

@@ -1,7 +1,7 @@
 // `members`: the gossip pool as the agent sees it.
 import type { AgentMember } from "../../client/types.ts";
+import { compileRegexp } from "../cli-error.ts";
 import type { Command } from "../command.ts";
-import { CliError } from "../command.ts";
 import { columns } from "../table.ts";
 
 const statusNames = ["none", "alive", "leaving", "left", "failed"];
@@ -26,7 +26,7 @@ export const members: Command = {
   http: true,
   async run(call) {
     const { flags } = call;
-    const status = compile(flags.string("status", ".*"));
+    const status = compileRegexp("status", flags.string("status", ".*"));
     const { agent } = await call.client();
     const { value } = await agent.members({
       wan: flags.bool("wan"),
@@ -39,14 +39,6 @@ export const members: Command = {
     return 0;
   },
 };
-
-function compile(pattern: string): RegExp {
-  try {
-    return new RegExp(pattern);
-  } catch (error) {
-    throw new CliError(`Failed to compile status regexp: ${(error as Error).message}`, { cause: error });
-  }
-}
 
 function usual(shown: AgentMember[]): string[][] {
   const header = ["Node", "Address", "Status", "Type", "Build", "Protocol", "DC", "Partition", "Segment"];

@@ -5,7 +5,7 @@
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { flag, integer, list, nullable, number, oneOf, text } from "../../util/shape-check.ts";
-import type { CommandDescriptor } from "../command-descriptor.ts";
+import { type CommandDescriptor, refuse } from "../command-descriptor.ts";
 import { followsEpoch, notPrimary } from "../primary.ts";
 import { aclAuthMethodForm } from "../tables/acl-auth-methods.ts";
 import { aclBindingRuleForm } from "../tables/acl-binding-rules.ts";
@@ -13,7 +13,7 @@ import { aclPolicyForm } from "../tables/acl-policies.ts";
 import { aclRoleForm } from "../tables/acl-roles.ts";
 import { aclTokenForm } from "../tables/acl-tokens.ts";
 import type { AclChanges } from "./ranges.ts";
-import { aclRefusal, dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
+import { dropAclRow, nothingToDelete, putAclRow } from "./rows.ts";
 import { bootstrapRefusal, isStorableSecret, markBootstrapped, tokenSet } from "./tokens.ts";
 
 type Token = Unindexed<AclToken>;
@@ -81,9 +81,9 @@ export const policySetCommand: Acl<{ type: "acl.policy-set"; policy: Policy; isN
     if (refusal !== null) return refusal;
     const { aclPolicies } = tx.tables;
     const before = aclPolicies.get(policy.ID);
-    if (isNew !== (before === null)) return aclRefusal(`cannot find policy ${policy.ID}`);
+    if (isNew !== (before === null)) return refuse(`cannot find policy ${policy.ID}`);
     if ((aclPolicies.named(policy.Name) ?? before) !== before)
-      return aclRefusal(
+      return refuse(
         `Invalid Policy: A ${isNew ? "Policy with Name" : "policy with name"} "${policy.Name}" already exists`,
       );
     return putAclRow(tx, "aclPolicies", policy.ID, policy);
@@ -108,9 +108,9 @@ export const roleSetCommand: Acl<{ type: "acl.role-set"; role: Role; isNew: bool
     if (refusal !== null) return refusal;
     const { aclRoles } = tx.tables;
     const before = aclRoles.get(role.ID);
-    if (isNew !== (before === null)) return aclRefusal(`cannot find role ${role.ID}`);
+    if (isNew !== (before === null)) return refuse(`cannot find role ${role.ID}`);
     if ((aclRoles.named(role.Name) ?? before) !== before)
-      return aclRefusal(`Invalid Role: A ${isNew ? "Role with Name" : "role with name"} "${role.Name}" already exists`);
+      return refuse(`Invalid Role: A ${isNew ? "Role with Name" : "role with name"} "${role.Name}" already exists`);
     return putAclRow(tx, "aclRoles", role.ID, role);
   },
 });
@@ -130,8 +130,7 @@ export const methodSetCommand: Acl<{ type: "acl.auth-method-set"; method: Method
   fields: { method: aclAuthMethodForm },
   apply(tx, { method }) {
     const before = tx.tables.aclAuthMethods.get(method.Name);
-    if (before !== null && before.Type !== method.Type)
-      return aclRefusal("the Type field of an Auth Method is immutable");
+    if (before !== null && before.Type !== method.Type) return refuse("the Type field of an Auth Method is immutable");
     return putAclRow(tx, "aclAuthMethods", method.Name, method);
   },
 });
@@ -162,9 +161,9 @@ export const ruleSetCommand: Acl<{ type: "acl.binding-rule-set"; rule: Rule; isN
   fields: { rule: aclBindingRuleForm, isNew: flag },
   apply(tx, { rule, isNew }) {
     const { aclBindingRules, aclAuthMethods } = tx.tables;
-    if (isNew !== (aclBindingRules.get(rule.ID) === null)) return aclRefusal(`cannot find binding rule ${rule.ID}`);
+    if (isNew !== (aclBindingRules.get(rule.ID) === null)) return refuse(`cannot find binding rule ${rule.ID}`);
     if (aclAuthMethods.get(rule.AuthMethod) === null)
-      return aclRefusal(`cannot find auth method with name "${rule.AuthMethod}"`);
+      return refuse(`cannot find auth method with name "${rule.AuthMethod}"`);
     return putAclRow(tx, "aclBindingRules", rule.ID, rule);
   },
 });
@@ -184,7 +183,7 @@ export const loginCommand: Acl<{ type: "acl.login"; token: Token; methodIndex: n
   fields: { token: aclTokenForm, methodIndex: integer },
   apply(tx, { token, methodIndex }) {
     if (tx.tables.aclAuthMethods.get(token.AuthMethod ?? "")?.ModifyIndex !== methodIndex)
-      return aclRefusal("the auth method was changed or deleted during the login: try again");
+      return refuse("the auth method was changed or deleted during the login: try again");
     return tokenSet(tx, token, true);
   },
 });
@@ -256,7 +255,7 @@ export const aclCopyCommand: Acl<{ type: "acl.replicate"; epoch: number; changes
     for (const id of changes.deleted) if (aclTokens.get(id)?.Local === false) dropAclRow(tx, "aclTokens", id);
     for (const token of changes.rows) {
       if (token.Local || !isStorableSecret(token.SecretID))
-        return aclRefusal(`token ${token.AccessorID} cannot be replicated: it is local, or its secret is hidden`);
+        return refuse(`token ${token.AccessorID} cannot be replicated: it is local, or its secret is hidden`);
       // Two tokens cannot share a secret. On a clash, the primary's token wins.
       const holder = aclTokens.withSecret(token.SecretID);
       if (holder !== null && holder.AccessorID !== token.AccessorID) dropAclRow(tx, "aclTokens", holder.AccessorID);

@@ -25,9 +25,6 @@ export function dropAclRow(tx: Transaction, table: AclTable, id: string): string
   return id;
 }
 
-/** A refusal with status 500, which Consul uses for most invalid ACL writes. */
-export const aclRefusal = (message: string): Refusal => ({ code: "refused", message });
-
 /** The refusal to delete a row that does not exist. */
 export const nothingToDelete = (noun: string): Refusal => ({
   code: "not-found",

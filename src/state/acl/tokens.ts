@@ -2,10 +2,10 @@
 
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import type { Refusal } from "../command-descriptor.ts";
+import { type Refusal, refuse } from "../command-descriptor.ts";
 import { notPrimary } from "../primary.ts";
 import type { Transaction } from "../command-in-progress.ts";
-import { aclRefusal, putAclRow } from "./rows.ts";
+import { putAclRow } from "./rows.ts";
 
 /** What an asker without acl:write sees in place of a secret. */
 export const HIDDEN_SECRET = "<hidden>";
@@ -20,11 +20,11 @@ export function tokenSet(tx: Transaction, token: Unindexed<AclToken>, isNew: boo
 }
 
 function checkNew({ tables: { aclTokens } }: Transaction, token: Unindexed<AclToken>): Refusal | null {
-  if (!isStorableSecret(token.SecretID)) return aclRefusal("Invalid Token: SecretID is not a valid UUID");
+  if (!isStorableSecret(token.SecretID)) return refuse("Invalid Token: SecretID is not a valid UUID");
   // Accessors are public, so none may equal a secret.
   for (const field of ["AccessorID", "SecretID"] as const)
     if ((aclTokens.get(token[field]) ?? aclTokens.withSecret(token[field])) !== null)
-      return aclRefusal(`Invalid Token: ${field} is already in use`);
+      return refuse(`Invalid Token: ${field} is already in use`);
   return null;
 }
 
@@ -33,7 +33,7 @@ function checkUpdate({ tables }: Transaction, token: Unindexed<AclToken>): Refus
   // The token may have been deleted, and even created again, since the leader read it.
   const isSame =
     before?.SecretID === token.SecretID && before.Local === token.Local && before.CreateTime === token.CreateTime;
-  return isSame ? null : aclRefusal(`Cannot find token "${token.AccessorID}"`);
+  return isSame ? null : refuse(`Cannot find token "${token.AccessorID}"`);
 }
 
 /** Why a bootstrap is refused, or null. `expected` is the store's reset index. */
@@ -44,7 +44,7 @@ export function bootstrapRefusal(expected: number, resetIndex: number): Refusal 
       message: `Permission denied: ACL bootstrap no longer allowed (reset index: ${expected})`,
     };
   if (expected !== 0 && resetIndex !== expected)
-    return aclRefusal(`Invalid bootstrap reset index (specified ${resetIndex}, reset index: ${expected})`);
+    return refuse(`Invalid bootstrap reset index (specified ${resetIndex}, reset index: ${expected})`);
   return null;
 }
 

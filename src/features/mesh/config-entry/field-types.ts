@@ -5,6 +5,7 @@
 //   struct({ Mode: text, Paths: list(struct({ Path: text, ListenerPort: whole })), Meta: map(text) })
 import { parseBool } from "../../../config/flag-parser.ts";
 import type { UserMap } from "../../../types/records.ts";
+import { foldSnake, isAbsent } from "../../../util/decode-json.ts";
 import { formatDuration, parseDuration } from "../../../util/duration.ts";
 import { isObject } from "../../../util/is-object.ts";
 import { quote } from "../../../util/quote.ts";
@@ -37,8 +38,6 @@ export type Fields = Readonly<Record<string, Field>>;
 
 /** A check that accepts every value. */
 const anything = (): void => {};
-
-const isAbsent = (value: unknown): value is null | undefined => value === undefined || value === null;
 
 function wrongType(value: unknown, path: string, expected: string): Error {
   const got = Array.isArray(value) ? "list" : typeof value === "object" ? "map" : typeof value;
@@ -257,12 +256,10 @@ export function struct(fields: Fields): Field {
 /** An object that may be absent. */
 export const optional = (fields: Fields): Field => ({ ...pointer(struct(fields)), shown: false });
 
-const fold = (key: string): string => key.toLowerCase().replaceAll("_", "");
-
 function namesOf(fields: Fields): ReadonlyMap<string, string> {
   const names = new Map<string, string>();
   for (const [name, field] of Object.entries(fields))
-    for (const each of [name, ...field.aliases]) names.set(fold(each), name);
+    for (const each of [name, ...field.aliases]) names.set(foldSnake(each), name);
   return names;
 }
 
@@ -284,9 +281,9 @@ function readFields(
 ): UserMap<unknown> {
   const given = new Map<string, unknown>();
   for (const key of Object.keys(object)) {
-    const name = names.get(fold(key));
+    const name = names.get(foldSnake(key));
     if (name === undefined) {
-      if (object[key] || !ENTERPRISE.test(fold(key))) unknown.push(within(path, key));
+      if (object[key] || !ENTERPRISE.test(foldSnake(key))) unknown.push(within(path, key));
     } else if (!isAbsent(object[key])) given.set(name, object[key]);
   }
   const read = userMap<unknown>();
