@@ -80,14 +80,14 @@ const under = (name: string, title: string, paths: readonly string[]): Job[] =>
   runtimes.includes(name) && paths.length > 0
     ? [async () => note(name, title, await runUnder(name, paths, join(mkdtempSync(join(scratch, name)), "junit.xml")))]
     : [];
-/** The jobs that run a group of portable files, one for each runtime. */
-const everywhere = ([folder, paths]: [string, string[]], at: number): Job[] => [
-  ...under("deno", batches[at]!.title, [batches[at]!.path]),
-  ...underNode([batches[at]!]),
-  // Bun shares modules between files by itself.
-  ...under("bun", folder, paths),
-];
-const portable = new Map([...groups].map((group, at) => [group[0], everywhere(group, at)]));
+/** The jobs of the portable files, on each runtime. The tests of the runtimes mostly wait, and the others compute. */
+const portable = (waits: boolean): Job[] =>
+  [...groups].flatMap(([folder, paths], at) => {
+    if ((folder === "test/runtimes") !== waits) return [];
+    const batch = batches[at]!;
+    // Bun shares modules between files by itself.
+    return [...under("deno", batch.title, [batch.path]), ...underNode([batch]), ...under("bun", folder, paths)];
+  });
 const onlyNode = files.filter((name) => ONLY_NODE.test(name) && !NEEDS_QUIET.test(name));
 const joinable = onlyNode.filter((name) => !flags.slow && !needsOwnProcess(name));
 const single = onlyNode
@@ -95,13 +95,10 @@ const single = onlyNode
   .sort((a, b) => Number(LONGEST.test(b)) - Number(LONGEST.test(a)));
 const busy = [
   ...underNode(batchesOf(groupsOf(joinable), scratch, "Node-only")),
-  ...(portable.get("test") ?? []),
+  ...portable(false),
   ...underNode(single.filter((name) => !MOSTLY_WAITS.test(name)).map(alone)),
 ];
-const waiting = [
-  ...(portable.get("test/runtimes") ?? []),
-  ...underNode(single.filter((name) => MOSTLY_WAITS.test(name)).map(alone)),
-];
+const waiting = [...portable(true), ...underNode(single.filter((name) => MOSTLY_WAITS.test(name)).map(alone))];
 const processors = Math.min(4, Math.max(2, availableParallelism()));
 await Promise.all([
   ...Array.from({ length: processors }, () => work(busy)),
