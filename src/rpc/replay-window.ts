@@ -7,7 +7,7 @@ const WORD_BITS = 32;
 /** One extra word, because the newest word also covers counters above the highest seen. */
 const WORDS = WINDOW / WORD_BITS + 1;
 
-/** Most members of a large pool call rarely. Up to this many counters are listed, which saves 2 KiB of bits for each. */
+/** Most members of a large pool call rarely. Up to this many counters are listed, which saves 2 KiB of bits. */
 const LISTED_MAX = 16;
 
 /** The window for one sender. */

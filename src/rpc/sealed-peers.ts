@@ -44,7 +44,7 @@ export interface SealedOptions {
   refusals: RefusalLog;
 }
 
-/** The capacity of the cache of run ids. The half that it retains must hold a pool of 5,000, which is probed in turn. */
+/** The capacity of the cache of run ids. The half that it retains must hold a pool of 5,000. */
 const ADDRESSES_MAX = 16_384;
 /** Attempts per call. Several agents may share one address and reply in turn. */
 const TRIES = 4;
