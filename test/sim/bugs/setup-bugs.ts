@@ -71,13 +71,13 @@ export const SETUP_BUGS: readonly Bug[] = [
     "if (!isValid(signed, platform.wall()))",
     "if (false)",
   ),
-  // It needs an expiry after the servers were replaced, as in scenarios/expired-after-servers-changed.json.
+  // It needs an expiry after the servers were replaced, as in scenarios/restarted-expired-after-servers-changed.json.
   bug(
-    "renewal-asks-live-servers",
-    "a client agent whose certificate has expired does not ask the servers that it can no longer gossip with",
+    "new-servers-not-saved",
+    "a client agent that starts with an expired certificate knows only the servers of its last renewal",
     `${FEATURE}/client-certificate.ts`,
-    "serverTags(member)?.address ?? []",
-    "[]",
+    "      void save();",
+    "",
   ),
   bug(
     "renewal-without-token",
