@@ -2,12 +2,15 @@
 // The module is committed, so that a fresh clone has the page on every runtime without a bundler.
 //
 //   node scripts/page.ts [--check]       # --check also fails if the module was out of date
-import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
+import { loadedAfter } from "./loaded-after.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const TARGET = `${root}src/features/page/page-built.js`;
+const [MAIN, STYLE] = ["page/main.tsx", "page/style/page.css"];
+const MINIFY = { module: true, compress: { target: "es2023" } };
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
 
@@ -18,8 +21,12 @@ export async function buildPage(): Promise<string[]> {
   const [{ build }, { minifySync }] = await Promise.all([import("esbuild"), import("oxc-minify")]);
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
-    entryPoints: ["page/main.tsx", "page/style/page.css"],
+    entryPoints: [MAIN, STYLE],
     outdir: "page",
+    entryNames: "page-[hash]",
+    chunkNames: "page-[hash]",
+    splitting: true,
+    plugins: [loadedAfter([MAIN], /^page\//)],
     write: false,
     metafile: true,
     bundle: true,
@@ -31,19 +38,28 @@ export async function buildPage(): Promise<string[]> {
     jsxImportSource: "preact",
     logLevel: "warning",
   });
-  const [bundle = "", style] = [".js", ".css"].map((end) => outputFiles.find(({ path }) => path.endsWith(end))?.text);
-  // oxc's minifier finds another 3 % after esbuild's.
-  const { code, errors } = minifySync("page.js", bundle, { module: true, compress: { target: "es2023" } });
-  if (errors.length > 0) throw new Error(`the page: ${errors[0]?.message}`);
-  const script = `${LICENCES}\n${code}`;
-  const hash = createHash("sha256").update(`${script}${style}`).digest("hex").slice(0, 12);
-  const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ hash, script, style })};\n`;
+  const outputs = Object.entries(metafile.outputs);
+  // The entry only imports the chunk that holds the start, so the document names that chunk instead.
+  const [entry] = outputs.find(([, { entryPoint }]) => entryPoint === MAIN)!;
+  const [script, style] = [MAIN, STYLE].map((source) =>
+    basename(outputs.find(([path, { inputs }]) => path !== entry && source in inputs)![0]),
+  );
+  const files: Record<string, string> = {};
+  for (const { path, text } of outputFiles.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
+    const name = basename(path);
+    if (name === basename(entry)) continue;
+    // oxc's minifier finds another 3 % after esbuild's.
+    const { code, errors } = name === style ? { code: text, errors: [] } : minifySync(name, text, MINIFY);
+    if (errors.length > 0) throw new Error(`the page: ${errors[0]?.message}`);
+    files[name] = name === script ? `${LICENCES}\n${code}` : code;
+  }
+  const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ script, style, files })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
   if (written() !== text) {
     writeFileSync(`${TARGET}.${process.pid}`, text);
     renameSync(`${TARGET}.${process.pid}`, TARGET);
   }
-  return Object.keys(metafile.inputs);
+  return Object.keys(metafile.inputs).filter((path) => !path.startsWith("loaded-after:"));
 }
 
 if (import.meta.main) {

@@ -2,6 +2,7 @@
 import { agent, get, post } from "../data/agent.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { type Reading, useRead } from "../data/reads.ts";
+import { type AclRecord, idOf, titleOf } from "../model/acl-records.ts";
 import { textFilter } from "../model/search.ts";
 import { byName, count, exactTime } from "../model/words.ts";
 import { Viewer } from "./editor.tsx";
@@ -9,34 +10,11 @@ import { Bar, Copy, Empty, Facts, Filter, Head, Split } from "./parts.tsx";
 import { Missing } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
-interface Named {
-  ID: string;
-  Name: string;
-}
-
-/** The fields of a token, a policy or a role. */
-export interface AclRecord extends Partial<Named> {
-  AccessorID?: string;
-  Description?: string;
-  Rules?: string;
-  Policies?: Named[] | null;
-  Roles?: Named[] | null;
-  ServiceIdentities?: { ServiceName: string }[] | null;
-  NodeIdentities?: { NodeName: string }[] | null;
-  TemplatedPolicies?: { TemplateName: string; TemplateVariables?: { Name: string } }[] | null;
-  Datacenters?: string[] | null;
-  Local?: boolean;
-  ExpirationTime?: string;
-}
-
 const KINDS = { tokens: "token", policies: "policy", roles: "role" };
 type Kind = keyof typeof KINDS;
 const RULE = 'acl = "read"';
 const NAMED_RESOURCES = ["key", "service", "node", "session", "agent", "event", "query", "intention"];
 const RESOURCES = [...NAMED_RESOURCES, "acl", "operator", "keyring", "mesh"];
-
-const idOf = (record: AclRecord): string => record.AccessorID ?? record.ID ?? "";
-export const titleOf = (record: AclRecord): string => record.Name || record.Description || idOf(record).slice(0, 8);
 
 function grantsOf(record: AclRecord): { kind: string; name: string; path?: string }[] {
   return [

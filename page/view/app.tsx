@@ -9,18 +9,20 @@ import { href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
 import { catalog, openProblems } from "../data/store.ts";
 import { clockTime, count, someOf } from "../model/words.ts";
-import { Access } from "./access.tsx";
 import { Cluster } from "./cluster.tsx";
-import { Config } from "./config.tsx";
 import { dialog } from "./dialog.tsx";
 import { Header } from "./header.tsx";
-import { Keys } from "./keys.tsx";
 import { Locks } from "./locks.tsx";
 import { Nodes, NodeView } from "./nodes.tsx";
 import { Now } from "./now.tsx";
+import { onDemand } from "./on-demand.tsx";
 import { Button, Head } from "./parts.tsx";
 import { Service, Services } from "./services.tsx";
 import { Missing } from "./sign-in.tsx";
+
+const Keys = onDemand(async () => (await import("./keys.tsx")).Keys);
+const Config = onDemand(async () => (await import("./config.tsx")).Config);
+const Access = onDemand(async () => (await import("./access.tsx")).Access);
 
 const DIM_MS = 30_000;
 const ANNOUNCE_MS = 10_000;

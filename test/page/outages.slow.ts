@@ -63,6 +63,19 @@ test("the web page follows a leader change, and reports a missing leader or agen
   await visitor.sees("Edit", ".head");
 });
 
+test("the web page offers a reload if the code of a view cannot be fetched", async (t) => {
+  const agent = await startPageAgent({ args: ["-ui"] });
+  t.after(() => agent.stop());
+  await using visitor = await Visitor.open(browser, `${agent.base}/ui/dc1/now`);
+  await visitor.sees("No problems");
+  await visitor.page.route(/page-\w+\.js$/, (route) => route.fulfill({ status: 404 }));
+  await visitor.click("link", "Keys");
+  await visitor.sees("This part of the page did not load");
+  await visitor.page.unrouteAll();
+  await visitor.click("button", "Reload the page");
+  await visitor.sees("There are no keys here");
+});
+
 test("a Worker serves the web page without authentication, and the page then asks for the secret", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN } });
   t.after(() => worker.stop());

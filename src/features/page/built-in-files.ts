@@ -12,14 +12,14 @@ export async function pageFile(root: string, path: string, ifNoneMatch: string |
   if (!path.startsWith(root)) return toPage(root, path);
   const { built } = await import("./page-built.js");
   const name = path.slice(root.length);
-  if (name === `page-${built.hash}.js`) return file(200, "text/javascript", built.script, FOREVER);
-  if (name === `page-${built.hash}.css`) return file(200, "text/css", built.style, FOREVER);
+  if (Object.hasOwn(built.files, name))
+    return file(200, name === built.style ? "text/css" : "text/javascript", built.files[name]!, FOREVER);
   if (/^page-\w+\.\w+$/.test(name))
     return file(404, "text/plain", "This file belongs to another version. Reload the page.\n", []);
-  const tag = `"${built.hash}"`;
+  const tag = `"${built.script}+${built.style}"`;
   const headers = ["Cache-Control", "no-cache", "ETag", tag];
   if (ifNoneMatch?.includes(tag)) return file(304, "text/html", null, headers);
-  return file(200, "text/html", documentOf(root, `${up(name)}page-${built.hash}`), headers);
+  return file(200, "text/html", documentOf(root, up(name) + built.script, up(name) + built.style), headers);
 }
 
 /** Redirects to the page. The address is relative, so that it keeps a proxy's prefix. */
@@ -34,15 +34,15 @@ const toPage = (root: string, path: string): Reply =>
 const up = (path: string): string => "../".repeat(path.split("/").length - 1) || "./";
 
 /** `root` needs no escaping: the configuration allows only letters, digits, `-`, `_` and `/`. */
-const documentOf = (root: string, asset: string): string => `<!doctype html>
+const documentOf = (root: string, script: string, style: string): string => `<!doctype html>
 <html lang="en" data-root="${root}">
 <meta charset="utf-8">
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta name="color-scheme" content="light dark">
 <title>Proconsul</title>
 <link rel="icon" href="data:,">
-<link rel="stylesheet" href="${asset}.css">
-<script type="module" src="${asset}.js"></script>
+<link rel="stylesheet" href="${style}">
+<script type="module" src="${script}"></script>
 <body><noscript>This page needs JavaScript.</noscript></body>
 </html>
 `;

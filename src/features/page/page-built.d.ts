@@ -1,4 +1,8 @@
 // The type of page-built.js, which scripts/page.ts writes.
 
-/** The page's two files, and a hash of both. */
-export declare const built: { readonly hash: string; readonly script: string; readonly style: string };
+/** The page's files by name, and the two names that its document links to. A name holds a hash of the content. */
+export declare const built: {
+  readonly script: string;
+  readonly style: string;
+  readonly files: Readonly<Record<string, string>>;
+};

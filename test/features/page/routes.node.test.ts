@@ -28,6 +28,8 @@ test("the web page is served under its content path, has a strict CSP and fits i
   assert.equal((await fetch("GET", view, undefined, { "if-none-match": document.header("etag") ?? "" })).status, 304);
   let bytes = document.bytes.length;
   for (const [link] of document.text.matchAll(/[./]+page-[\w.]+/g)) {
+    const { text } = await fetch("GET", new URL(link, `http://agent${view}`).pathname);
+    assert.doesNotMatch(text, /(?:from|import)\s*["`]\.\/page-/, "a static import would belong to the first load");
     const file = await fetch("GET", new URL(link, `http://agent${view}`).pathname, undefined, {
       "accept-encoding": "gzip",
     });
