@@ -10,6 +10,7 @@ import { build } from "esbuild";
 import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
 import { sharedJson } from "./shared-json.ts";
+import { trimmedLibraries } from "./worker-libraries.ts";
 import { afterStart, withoutMachineCode, withoutSummaries } from "./worker-plugins.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -29,7 +30,7 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     external: ["cloudflare:*"],
-    plugins: [afterStart, sharedJson, withoutMachineCode, withoutSummaries],
+    plugins: [afterStart, sharedJson, trimmedLibraries, withoutMachineCode, withoutSummaries],
     logLevel: "warning",
   });
   for (const name of readdirSync(outdir)) if (name.endsWith(".js")) minifyAgain(outdir, name);

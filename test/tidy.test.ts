@@ -74,7 +74,7 @@ const PACKAGES: Record<string, readonly string[]> = {
   "@peculiar/asn1-x509": ["features"],
   hono: ["http", "features"],
   jose: ["features"],
-  re2js: ["endpoint", "filter"],
+  re2js: ["filter"],
 };
 /** The files that every runtime's folder must have. */
 const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];

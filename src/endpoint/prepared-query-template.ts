@@ -1,7 +1,6 @@
 // Prepared query templates: https://developer.hashicorp.com/consul/api-docs/query#prepared-query-templates. A template
 // matches names by prefix and is rendered with the requested name.
-import type { RE2JS } from "re2js";
-import { compilePattern, re2 } from "../filter/regex.ts";
+import { compilePattern, type Pattern, re2 } from "../filter/regex.ts";
 import { OperationalError } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
@@ -41,7 +40,7 @@ export function checkTemplate(query: Pick<PreparedQuery, "Template">): void {
   if (Regexp !== "") compile(Regexp);
 }
 
-function compile(expression: string): RE2JS {
+function compile(expression: string): Pattern {
   re2();
   try {
     return compilePattern(expression);

@@ -1,13 +1,12 @@
 // Compiles a `?filter=` expression into a predicate over a record type. Semantics and errors follow go-bexpr 0.1.2. We
 // add limits on its length, its comparisons, its nesting and the size of its regular expressions.
 
-import type { RE2JS } from "re2js";
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import type { Expression, Match } from "./expression.ts";
 import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field-types.ts";
 import { parseExpression } from "./parser.ts";
-import { checkPatterns, re2 } from "./regex.ts";
+import { checkPatterns, type Pattern, re2 } from "./regex.ts";
 
 /** Returns true to keep a record. */
 export type Filter = (record: object) => boolean;
@@ -166,7 +165,7 @@ function contains(literal: Literal, field: Field): Test {
 }
 
 function matches(pattern: string): Test {
-  let regex: RE2JS;
+  let regex: Pattern;
   try {
     regex = re2().compile(pattern);
   } catch (error) {

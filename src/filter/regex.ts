@@ -1,7 +1,7 @@
 // User-supplied regular expressions, in the RE2 syntax that Go users know. RE2's cost is linear in the size of the
 // pattern after its repetitions are expanded. That size can be large even for a short pattern like `(.{1000})`, so we
 // check it before compiling.
-import type { RE2JS } from "re2js";
+import type { Matcher } from "re2js";
 import { assert } from "../util/assert.ts";
 import { lazy } from "../util/lazy.ts";
 
@@ -13,7 +13,17 @@ const SIZE_MAX = 10_000;
 const TOKEN =
   /\\Q[^]*?(?:\\E|$)|\\(?:[pPx]\{[^}]*\}|[^])|\[\^?\]?(?:\\[^]|\[:\w+:\]|[^\]\\])*\]|\{(\d+)(?:,(\d*))?\}|[^]/g;
 
-let loaded: typeof RE2JS | null = null;
+/** The part of a compiled pattern that we use. The Worker's build cuts the rest (scripts/worker-libraries.ts). */
+export interface Pattern {
+  test(text: string): boolean;
+  matcher(text: string): Pick<Matcher, "find" | "group" | "groupCount">;
+}
+
+interface Compiler {
+  compile(pattern: string): Pattern;
+}
+
+let loaded: Compiler | null = null;
 const load = lazy(async () => void (loaded = (await import("./re2.ts")).RE2JS));
 
 /** RE2 is large and rarely needed. Wait for this before a pattern is compiled. Null if it is loaded already. */
@@ -24,7 +34,7 @@ export const loadPatternsFor = (filter: unknown): Promise<void> | null =>
   loaded === null && typeof filter === "string" && filter.includes("matches") ? load() : null;
 
 /** Call it outside any `try` that blames the pattern. @throws AssertionError if nobody waited for `loadPatterns`. */
-export function re2(): typeof RE2JS {
+export function re2(): Compiler {
   assert(loaded !== null, "RE2 is not loaded");
   return loaded;
 }
@@ -65,7 +75,7 @@ function sizeOf(pattern: string): number {
 }
 
 /** Compiles a user's regular expression. @throws Error if it is invalid or too expensive. */
-export function compilePattern(pattern: string): RE2JS {
+export function compilePattern(pattern: string): Pattern {
   checkPatterns([pattern]);
   return re2().compile(pattern);
 }
