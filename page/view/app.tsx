@@ -9,7 +9,6 @@ import { href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
 import { catalog, openProblems } from "../data/store.ts";
 import { clockTime, count, someOf } from "../model/words.ts";
-import { Cluster } from "./cluster.tsx";
 import { dialog } from "./dialog.tsx";
 import { Header } from "./header.tsx";
 import { Locks } from "./locks.tsx";
@@ -21,6 +20,7 @@ import { Service, Services } from "./services.tsx";
 import { Missing } from "./sign-in.tsx";
 
 const Keys = onDemand(async () => (await import("./keys.tsx")).Keys);
+const Cluster = onDemand(async () => (await import("./cluster.tsx")).Cluster);
 const Config = onDemand(async () => (await import("./config.tsx")).Config);
 const Access = onDemand(async () => (await import("./access.tsx")).Access);
 

@@ -1,29 +1,15 @@
 // Servers, members, datacenters and replication.
-import { agent, api, get, inTime } from "../data/agent.ts";
-import { leader, noLeaderSince } from "../data/connection.ts";
+import { agent, get } from "../data/agent.ts";
+import { useDatacenters, useHealth } from "../data/cluster.ts";
 import { datacenter, href } from "../data/place.ts";
 import { type Reading, useRead } from "../data/reads.ts";
 import { byName, count, duration } from "../model/words.ts";
 import { Icon } from "./marks.tsx";
 import { Bar, Copy, Empty, Head } from "./parts.tsx";
+import { summaryOf } from "./server-summary.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
-interface Server {
-  ID: string;
-  Name: string;
-  Address: string;
-  LastContact: string;
-  Leader: boolean;
-  Voter: boolean;
-  Healthy: boolean;
-  LastIndex: number;
-  SerfStatus: string;
-}
-interface Health {
-  FailureTolerance: number;
-  Servers: Server[] | null;
-}
 interface Member {
   Name: string;
   Addr: string;
@@ -42,22 +28,6 @@ interface Link {
 
 const MEMBER_STATES = ["unknown", "alive", "leaving", "left", "failed"];
 
-/** An unhealthy cluster answers 429, with the same body. */
-const readHealth = async (): Promise<Health> =>
-  (await api.send({ method: "GET", path: "operator/autopilot/health", options: inTime(), outcomes: [429] })).json();
-const useHealth = (): Reading<Health> => useRead("health", readHealth, leader.value, 5000);
-export const useDatacenters = (): string[] =>
-  useRead("datacenters", () => get<string[]>("catalog/datacenters"), null, 60_000).value ?? [];
-
-function summaryOf({ value, error }: Reading<Health>): string {
-  if (agent.value?.Sleeps) return "One Durable Object holds this datacenter.";
-  const leading = value?.Servers?.find(({ Leader }) => Leader);
-  if (!value?.Servers || !leading || error || noLeaderSince.value !== null) return "";
-  return `${count(value.Servers.length, "server")}: ${leading.Name} leads, ${["none", "one"][value.FailureTolerance] ?? value.FailureTolerance} may fail.`;
-}
-
-export const ServerSummary = () => <>{summaryOf(useHealth())}</>;
-
 export function Cluster() {
   const health = useHealth();
   const { ACLs, Sleeps, Datacenter } = agent.value!;
@@ -71,7 +41,7 @@ export function Cluster() {
     <div class="pane">
       <Head title="Cluster" text={summaryOf(health)} />
       {!ACLs && !Sleeps && (
-        <p class="note">ACLs are off. This datacenter is open to everybody who reaches this port.</p>
+        <p class="note">ACLs are off. Anyone who can reach this port has full access to the datacenter.</p>
       )}
       {!Sleeps && (
         <>
@@ -160,7 +130,7 @@ function Members({ members }: { members: Reading<Member[]> }) {
             {
               title: "Role",
               cell: ({ Tags }) =>
-                Tags.role !== "consul" ? "client" : Tags.read_replica === "1" ? "read replica" : "server",
+                Tags.role !== "consul" ? "client agent" : Tags.read_replica === "1" ? "read replica" : "server",
             },
             { title: "State", class: "dim", cell: (row) => MEMBER_STATES[row.Status] },
             { title: "Address", class: "wide", cell: ({ Addr }) => <Copy text={Addr} /> },

@@ -2,6 +2,7 @@
 import { computed } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import { agent, get, token } from "../data/agent.ts";
+import { useDatacenters } from "../data/cluster.ts";
 import { isAsleep, lostSince, noLeaderSince } from "../data/connection.ts";
 import { keyCounts } from "../data/key-counts.ts";
 import { datacenter, href, place, root } from "../data/place.ts";
@@ -11,7 +12,6 @@ import { catalog, openProblems } from "../data/store.ts";
 import { type AclRecord, titleOf } from "../model/acl-records.ts";
 import { VIEW_TITLES } from "../model/address.ts";
 import { byName } from "../model/words.ts";
-import { useDatacenters } from "./cluster.tsx";
 import { closeDialog, dialog, Dialog } from "./dialog.tsx";
 import { Find } from "./find.tsx";
 import { Age, Button } from "./parts.tsx";

@@ -7,9 +7,9 @@ import { catalog, hasJournal, journal, openProblems, problems } from "../data/st
 import { trafficSummary } from "../model/problems.ts";
 import { count } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
-import { ServerSummary } from "./cluster.tsx";
 import { Head, Split } from "./parts.tsx";
 import { Problems } from "./problems.tsx";
+import { ServerSummary } from "./server-summary.tsx";
 import { ServiceTable } from "./services.tsx";
 import { seesCatalog } from "./sign-in.tsx";
 

@@ -186,7 +186,7 @@ export async function startScene(pause: () => unknown = () => {}): Promise<Scene
   process.kill(doomed.pid as number, "SIGKILL");
   await shows("health/state/critical", "app-17");
   const views = {
-    now: ["now", "server-1 leads"],
+    now: ["now", "server-1 is the only server"],
     services: ["services", "accounts"],
     service: ["services/web", "config/web/log_level"],
     nodes: ["nodes", "app-20"],

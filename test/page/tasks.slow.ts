@@ -180,7 +180,7 @@ task("find the instances that run a version", 2, async () => {
     "checkout-12",
   ]);
 });
-task("find the leader", 0, () => onCall.sees("1 server: server-1 leads, none may fail."));
+task("find the leader", 0, () => onCall.sees("server-1 is the only server. If it fails, the datacenter stops."));
 task("copy a folder", 3, async () => {
   await find("staging/web", "config/staging/web/ folder");
   await onCall.click("button", "Copy to…");
