@@ -14,6 +14,7 @@ const ORDER: readonly string[] = [
   "runtimes",
   "index",
   "features",
+  "causes",
   "cli",
   "http",
   "agent",
@@ -177,7 +178,7 @@ test("a feature imports only features that come earlier in the feature list", ()
 
 test("the core mentions no feature, except in the store, the settings, the client and the CLI", () => {
   const named = /\b(?:journal|migration\b|continuous ?backup|discovery ?chain|authenticator|ca(?:Roots|Sign))/i;
-  const others = new Set(["features", "state", "config", "types", "client", "cli"]);
+  const others = new Set(["features", "causes", "state", "config", "types", "client", "cli"]);
   const core = product.filter((path) => path.startsWith("src/") && !others.has(layerOf(path)!));
   assert.deepEqual(
     core.filter((path) => named.test(read(path))),
@@ -490,6 +491,7 @@ test("each platform-neutral folder is type-checked without platform types", () =
     "types",
     "util",
     "filter",
+    "causes",
     "raft",
     "gossip",
     "state",

@@ -3,7 +3,7 @@ import { signal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts";
 import type { Uint64 } from "../../src/types/records.ts";
-import type { JournalRow } from "../model/changes.ts";
+import type { JournalRow } from "../../src/causes/changes.ts";
 import { batchesOf, isFolder, type KeyEdit, type KeyEntry, TRANSACTION_CHARS_MAX } from "../model/keys.ts";
 import { api, get, inTime, isRefusal, messageOf, statusOf } from "./agent.ts";
 import { Feed, type FeedState } from "./feed.ts";

@@ -1,7 +1,7 @@
 // The current address as a signal, and navigation without reloading.
 import { computed, type ReadonlySignal, signal } from "@preact/signals";
 import { addressOf, type Place, placeOf } from "../model/address.ts";
-import { entry } from "../model/catalog.ts";
+import { entry } from "../../src/causes/catalog.ts";
 
 /** The page's root as the browser sees it, including a proxy's prefix. */
 export const root = new URL(".", import.meta.url).pathname;

@@ -1,7 +1,7 @@
 // Reads of data that has no watch, and of the token's permissions.
 import { computed, type Signal, signal } from "@preact/signals";
 import { useEffect, useState } from "preact/hooks";
-import { entry } from "../model/catalog.ts";
+import { entry } from "../../src/causes/catalog.ts";
 import { agent, isRefusal, post, statusOf } from "./agent.ts";
 import { isSeen, lostSince, noLeaderSince } from "./connection.ts";
 import { onlyLooks } from "./place.ts";

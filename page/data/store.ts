@@ -7,9 +7,10 @@ import {
   type NodeRow,
   type ServiceRow,
   worstFirst,
-} from "../model/catalog.ts";
-import { History, type JournalRow } from "../model/changes.ts";
-import { problemsOf } from "../model/problems.ts";
+} from "../../src/causes/catalog.ts";
+import type { JournalRow } from "../../src/causes/changes.ts";
+import { problemsOf } from "../../src/causes/problems.ts";
+import { History } from "../model/journal.ts";
 import { Feed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
 

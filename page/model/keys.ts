@@ -32,10 +32,6 @@ export function childrenOf(names: Iterable<string>, folder: string): { name: str
     .sort((a, b) => +isFolder(b.name) - +isFolder(a.name) || (a.name < b.name ? -1 : 1));
 }
 
-/** Whether a path has the service's name as a segment, with or without an extension. */
-export const mentions = (path: string, service: string): boolean =>
-  `/${path}/`.includes(`/${service}/`) || `/${path}`.includes(`/${service}.`);
-
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Null if the bytes are not UTF-8. */

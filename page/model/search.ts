@@ -1,5 +1,5 @@
 // Filters lists, and ranks the results of Find.
-import type { CatalogNode, Group, Instance, Meta, Status } from "./catalog.ts";
+import type { CatalogNode, Group, Instance, Meta, Status } from "../../src/causes/catalog.ts";
 
 interface Subject {
   readonly text: string;

@@ -2,7 +2,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { hasOlderChanges, journal, readOlderChanges } from "../data/store.ts";
-import { authorOf, type Change, type JournalRow } from "../model/changes.ts";
+import { authorOf, type Change, type JournalRow } from "../../src/causes/changes.ts";
 import { entryText } from "../model/config.ts";
 import { type DiffLine, diffLines } from "../model/diff.ts";
 import { textOf } from "../model/keys.ts";

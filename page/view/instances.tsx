@@ -10,8 +10,8 @@ import {
   statusOfCheck,
   versionOf,
   worstFirst,
-} from "../model/catalog.ts";
-import type { Change } from "../model/changes.ts";
+} from "../../src/causes/catalog.ts";
+import type { Change } from "../../src/causes/changes.ts";
 import { instanceFilter } from "../model/search.ts";
 import { byName } from "../model/words.ts";
 import { Maintenance } from "./maintenance.tsx";

@@ -4,7 +4,7 @@ import { notify } from "../data/notices.ts";
 import { datacenter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
 import { catalog } from "../data/store.ts";
-import { type CatalogNode, type Instance, statusOfCheck } from "../model/catalog.ts";
+import { type CatalogNode, type Instance, statusOfCheck } from "../../src/causes/catalog.ts";
 import { shellWord } from "../model/words.ts";
 import { ask, closeDialog, dialog, Dialog } from "./dialog.tsx";
 import { Button, Copy } from "./parts.tsx";

@@ -1,5 +1,5 @@
 // Status icons and the marks for instances. Each status differs in shape and name, not only in colour.
-import { type Counts, type Group, type Status, STATUSES } from "../model/catalog.ts";
+import { type Counts, type Group, type Status, STATUSES } from "../../src/causes/catalog.ts";
 
 const ICONS = {
   critical: "M7 .8 13.6 13H.4zM6.25 5v4h1.5V5zm0 5.2v1.4h1.5v-1.4z",

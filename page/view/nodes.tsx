@@ -6,7 +6,7 @@ import { copy, notify } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
 import { catalog, nodes, sessionFeed } from "../data/store.ts";
-import type { CatalogNode } from "../model/catalog.ts";
+import type { CatalogNode } from "../../src/causes/catalog.ts";
 import { isSecret } from "../model/keys.ts";
 import { nodeFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";

@@ -4,7 +4,7 @@ import { useMemo } from "preact/hooks";
 import { now } from "../data/connection.ts";
 import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
-import { trafficSummary } from "../model/problems.ts";
+import { trafficSummary } from "../../src/causes/problems.ts";
 import { count } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
 import { Head, Split } from "./parts.tsx";

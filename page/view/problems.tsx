@@ -2,7 +2,7 @@
 import { useState } from "preact/hooks";
 import { href } from "../data/place.ts";
 import { journal } from "../data/store.ts";
-import type { Problem } from "../model/problems.ts";
+import type { Problem } from "../../src/causes/problems.ts";
 import { count, duration, firstLine, someOf } from "../model/words.ts";
 import { useHeld } from "./held.ts";
 import { instanceHref } from "./instances.tsx";

@@ -3,7 +3,7 @@ import { computed } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { hasJournal, lastChangeMs } from "../data/store.ts";
-import type { Instance } from "../model/catalog.ts";
+import type { Instance } from "../../src/causes/catalog.ts";
 import { count } from "../model/words.ts";
 import { release, useHeld } from "./held.ts";
 import { rowHash, selectRow } from "./keyboard.ts";

@@ -1,74 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { addressOf, dashboardUrl, placeOf } from "../../page/model/address.ts";
-import { CatalogBuilder, type CatalogRow, type CheckRow } from "../../page/model/catalog.ts";
-import { History, type JournalRow } from "../../page/model/changes.ts";
+import type { JournalRow } from "../../src/causes/changes.ts";
 import { diffLines, mergeLines } from "../../page/model/diff.ts";
+import { History } from "../../page/model/journal.ts";
 import { formatJson, jsonFault } from "../../page/model/json.ts";
 import { batchesOf, childrenOf, textOf, valueOf } from "../../page/model/keys.ts";
-import { problemsOf, trafficSummary } from "../../page/model/problems.ts";
+import { problemsOf } from "../../src/causes/problems.ts";
 import { bestMatches, serviceFilter } from "../../page/model/search.ts";
 import { shellWord } from "../../page/model/words.ts";
-
-const check = (Node: string, ServiceID: string, Status: string, Output = "", CheckID = ServiceID): CheckRow => ({
-  Node,
-  ServiceID,
-  Status,
-  Output,
-  CheckID,
-  Name: CheckID,
-  Notes: "upgrade",
-});
-const deadNode = check("c", "", "critical", "", "serfHealth");
-
-function build(...checks: CheckRow[]): CatalogBuilder {
-  const builder = new CatalogBuilder();
-  const rows: CatalogRow[] = ["a", "b", "c"].flatMap((Node) => [
-    { Node, Address: "::1" },
-    ...["web", "db", ...(Node === "a" ? ["solo"] : [])].map((ID) => ({
-      Node,
-      ID,
-      Service: ID,
-      Port: 80,
-      Tags: [`in-${Node}`],
-      Meta: { version: `${ID}1` },
-    })),
-  ]);
-  for (const row of [...rows, ...checks]) builder.change(undefined, row);
-  return builder;
-}
-const summaries = (builder: CatalogBuilder): string[] =>
-  problemsOf(builder.read(), () => undefined).map(({ name, summary }) => `${name}: ${summary}`);
-
-test("web page: a dead node counts as one problem, not one for each instance", () => {
-  const builder = build(deadNode, check("C", "web", "critical"));
-  assert.deepEqual(summaries(builder), ["c: node does not answer, and takes 2 instances with it: db, web"]);
-  builder.change(deadNode, { ...deadNode, Status: "passing" });
-  assert.deepEqual(summaries(builder), ["web: 1 of 3 instances critical"]);
-});
-
-test("web page: problems are grouped by output, with outages first and maintenance last", () => {
-  const builder = build(
-    check("a", "db", "critical", "", "_service_maintenance:db"),
-    check("b", "db", "warning"),
-    check("a", "web", "critical", "dial 10.0.0.1:80: refused"),
-    check("b", "web", "critical", "dial [fe80::a]:81: refused"),
-    check("c", "db", "critical"),
-    check("a", "solo", "critical"),
-  );
-  assert.deepEqual(summaries(builder), [
-    "solo: 1 of 1 instance critical",
-    "db: 1 of 3 instances critical",
-    "web: 2 of 3 instances critical",
-    "db: 1 of 3 instances warns",
-    "db: 1 of 3 instances in maintenance: “upgrade”",
-  ]);
-  assert.equal(trafficSummary(builder.read()), "5 of 7 instances get no traffic. None is left of solo.");
-  assert.equal(
-    summaries(build(check("a", "web", "critical", "refused"), check("b", "web", "critical", "timeout"))).length,
-    2,
-  );
-});
+import { build, check } from "../causes/rows.ts";
 
 test("web page: a failing check shows the last related change of the preceding minute as a hint", () => {
   const failing = check("a", "web", "critical");

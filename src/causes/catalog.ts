@@ -6,12 +6,15 @@ export type Status = "critical" | "warning" | "maintenance" | "hit" | "passing";
 /** Worst first. */
 export const STATUSES: readonly Status[] = ["critical", "warning", "maintenance", "hit", "passing"];
 
+/** The metadata of a node or an instance. */
 export type Meta = Readonly<Record<string, string>> | null | undefined;
+/** The fields of a node that the model reads. */
 export interface NodeRow {
   Node: string;
   Address: string;
   Meta?: Meta;
 }
+/** The fields of an instance that the model reads. */
 export interface ServiceRow {
   Node: string;
   ID: string;
@@ -21,6 +24,7 @@ export interface ServiceRow {
   Tags?: string[] | null;
   Meta?: Meta;
 }
+/** The fields of a check that the model reads. A node's check has an empty `ServiceID`. */
 export interface CheckRow {
   Node: string;
   CheckID: string;
@@ -30,8 +34,10 @@ export interface CheckRow {
   Output: string;
   Notes?: string;
 }
+/** A row of the watch `internal/ui/nodes?flat`. */
 export type CatalogRow = NodeRow | ServiceRow | CheckRow;
 
+/** One instance, with the status that it has on its node. */
 export interface Instance {
   readonly key: string;
   readonly id: string;
@@ -56,12 +62,15 @@ export interface Group {
   readonly instances: readonly Instance[];
   readonly counts: Counts;
 }
+/** A node with its own checks and its instances. */
 export interface CatalogNode extends Group {
   readonly address: string;
   readonly meta: Meta;
   readonly checks: readonly CheckRow[];
 }
+/** How many instances have each status. */
 export type Counts = Readonly<Record<Status, number>>;
+/** All nodes and services, by name. */
 export interface Catalog {
   readonly nodes: ReadonlyMap<string, CatalogNode>;
   readonly services: ReadonlyMap<string, Group>;
@@ -87,10 +96,12 @@ function statusOnNode(own: Status, node: Status): Status {
 /** The number of instances that get no traffic. DNS still returns those that warn. */
 export const outOf = ({ counts }: Group): number => counts.critical + counts.hit + counts.maintenance;
 
+/** Sorts by status, then by name. */
 export const worstFirst = <T extends Group | Instance>(items: Iterable<T>): T[] =>
   [...items].sort((a, b) => compare(a.order, b.order));
 const orderOf = (status: Status, name: string): string => sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);
 
+/** The tags of all instances, sorted. */
 export const tagsOf = ({ instances }: Group): string[] =>
   [...new Set(instances.flatMap(({ tags }) => tags))].sort(byName);
 

@@ -13,6 +13,7 @@ import {
 } from "./catalog.ts";
 import { byName, count, firstLine, someOf } from "./words.ts";
 
+/** One cause of trouble. It belongs to a node or to a service. */
 export interface Problem {
   readonly key: string;
   readonly view: "services" | "nodes";

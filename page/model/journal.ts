@@ -1,0 +1,78 @@
+// The rows of the server's journal that the page has read. Answers "since when?".
+import type { Catalog, CheckRow } from "../../src/causes/catalog.ts";
+import { type Change, changeBefore, changeOf, type JournalRow, timeOf } from "../../src/causes/changes.ts";
+import type { Problem } from "../../src/causes/problems.ts";
+
+const ROWS_MAX = 10_000;
+
+/** The rows received so far, oldest first. */
+export class History {
+  changes: Change[] = [];
+  /** A new array after each reset. */
+  rows: JournalRow[] = [];
+  /** Nothing is known before this time. */
+  beginsMs = 0;
+  readonly #times = new Map<string, number>();
+
+  add(row: JournalRow): void {
+    const atMs = timeOf(row);
+
+    this.rows.push(row);
+    const { Node, CheckID, ServiceID, ID } = row.After ?? row.Before ?? {};
+    if (row.Kind === "check" && row.Before?.Status !== row.After?.Status)
+      this.#times.set(`check/${Node}/${CheckID}`, atMs);
+    const change = changeOf(row);
+    if (change !== null) {
+      this.changes.push(change);
+      this.#times.set(`${change.view}/${change.name}`, atMs);
+      if (change.view === "services") this.#times.set(`instance/${Node}/${ServiceID ?? ID}`, atMs);
+      if (change.kind === "locks") this.#times.set(`lock/${change.name}`, atMs);
+    }
+    if (this.rows.length > 2 * ROWS_MAX) this.reset(timeOf(this.rows.at(-ROWS_MAX)!), this.rows.slice(-ROWS_MAX));
+  }
+
+  reset(beginsMs: number, rows: readonly JournalRow[] = []): void {
+    this.beginsMs = beginsMs;
+    this.changes = [];
+    this.rows = [];
+    this.#times.clear();
+    for (const row of rows) this.add(row);
+  }
+
+  /** When something last changed. `kind` is a view, "check", "instance" or "lock". */
+  lastMs(kind: string, name: string): number | undefined {
+    return this.#times.get(`${kind}/${name}`);
+  }
+
+  /** The last key, entry or registration with the service's name that changed shortly before it failed. */
+  hint(problem: Problem): Change | undefined {
+    return changeBefore(problem, this.changes);
+  }
+
+  /**
+   * How many of today's instances were out at the end of each minute, oldest first. It undoes the journal's rows one by
+   * one, and stops at an hour or where the journal begins.
+   */
+  outByMinute({ nodes }: Catalog, nowMs: number): number[] {
+    const critical = new Map<string, CheckRow>();
+    const note = (check: CheckRow, status: string | undefined): unknown =>
+      status === "critical"
+        ? critical.set(`${check.Node}/${check.CheckID}`, check)
+        : critical.delete(`${check.Node}/${check.CheckID}`);
+    for (const node of nodes.values())
+      if (node.counts.passing < node.instances.length)
+        for (const { checks } of [node, ...node.instances]) for (const check of checks) note(check, check.Status);
+    const counts: number[] = [];
+    for (let at = this.rows.length - 1; counts.length < 60 && nowMs - counts.length * 60_000 >= this.beginsMs;) {
+      const out = [...critical.values()].flatMap(({ Node, ServiceID }) =>
+        ServiceID ? `${Node}/${ServiceID}` : (nodes.get(Node.toLowerCase())?.instances.map(({ key }) => key) ?? []),
+      );
+      counts.unshift(new Set(out).size);
+      for (; at >= 0 && timeOf(this.rows[at]!) > nowMs - counts.length * 60_000; at--) {
+        const { Kind, Before, After } = this.rows[at]!;
+        if (Kind === "check") note((Before ?? After) as CheckRow, Before?.Status);
+      }
+    }
+    return counts;
+  }
+}

@@ -1,0 +1,139 @@
+// Turns the server's journal into lines for people, and finds the change just before a failure.
+import type { JournalRow as ApiRow } from "../types/journal.ts";
+import type { Uint64 } from "../types/records.ts";
+import { type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
+import type { Problem } from "./problems.ts";
+import { firstLine } from "./words.ts";
+
+interface KeyRow {
+  Key: string;
+  Value: string | null;
+  Flags: Uint64;
+  ModifyIndex: number;
+  Session: string;
+}
+type Fields = Partial<KeyRow & CheckRow & ServiceRow & { ServiceName: string; Description: string; Withheld: string }>;
+
+/** A row of /v1/watch/changes, with the fields that the page reads. */
+export interface JournalRow extends Omit<ApiRow, "Before" | "After"> {
+  Before: Fields | null;
+  After: Fields | null;
+}
+
+/** One line of the list of changes. */
+export interface Change {
+  readonly row: JournalRow;
+  readonly atMs: number;
+  readonly kind: "health" | "catalog" | "keys" | "locks" | "config" | "access";
+  readonly mark: Status | "+" | "−" | "~" | "lock";
+  readonly title: string;
+  readonly text: string;
+  readonly detail?: string;
+  /** Where the title leads. */
+  readonly view: string;
+  readonly name: string;
+  readonly node?: string;
+}
+
+/** Who made a change, or nothing if that is not known. */
+export const authorOf = ({ By }: JournalRow): string =>
+  By?.Name || By?.Reason || By?.Accessor?.slice(0, 8) || By?.Address || "";
+
+/** Null for rows that would only be noise, such as the passing check of a new instance. */
+export function changeOf(row: JournalRow): Change | null {
+  const { Kind, Key, Before, After } = row;
+  const { Node: node = "", ID = "", Service = "" } = After ?? Before ?? {};
+  const step = !Before ? 0 : After ? 1 : 2;
+  const common = {
+    row,
+    atMs: timeOf(row),
+    mark: (["+", "~", "−"] as const)[step],
+    title: Key,
+    name: Key,
+    text: (["created", "changed", "deleted"] as const)[step],
+  };
+  switch (Kind) {
+    case "kv":
+      if ((Before?.Session ?? "") === (After?.Session ?? "")) return { ...common, kind: "keys", view: "kv" };
+      return { ...common, kind: "locks", view: "kv", mark: "lock", text: After?.Session ? "locked" : "released" };
+    case "config":
+      return { ...common, kind: "config", view: "config" };
+    case "node":
+      return { ...common, kind: "catalog", view: "nodes", node, text: (["joined", "changed", "left"] as const)[step] };
+    case "service":
+      return {
+        ...common,
+        kind: "catalog",
+        view: "services",
+        node,
+        name: Service,
+        title: ID,
+        text: `${["added on", "changed on", "left"][step]} ${node}`,
+      };
+    case "token":
+    case "policy":
+    case "role":
+      return {
+        ...common,
+        kind: "access",
+        view: "acls",
+        title: `${Kind} ${(After ?? Before)?.Name || (After ?? Before)?.Description || Key}`,
+        name: `${Kind === "policy" ? "policies" : `${Kind}s`}/${ID || Key}`,
+      };
+    case "check":
+      return healthChange(row);
+    default:
+      return null;
+  }
+}
+
+function healthChange(row: JournalRow): Change | null {
+  const check = (row.After ?? row.Before) as CheckRow & Fields;
+  const [from, to] = [statusIn(row.Before), statusIn(row.After)];
+  if (from === to || (!row.After && from !== "maintenance")) return null;
+  let text = to === "passing" ? "passes again" : row.Before ? `${from} → ${to}` : `starts as ${to}`;
+  if (to === "maintenance") text = "entered maintenance";
+  else if (from === "maintenance") text = "left maintenance";
+  else if (check.CheckID === "serfHealth") text = to === "passing" ? "answers again" : "stopped answering";
+  return {
+    row,
+    atMs: timeOf(row),
+    kind: "health",
+    mark: to,
+    text,
+    node: check.Node,
+    title: check.ServiceID || check.Node,
+    view: check.ServiceID ? "services" : "nodes",
+    name: check.ServiceName || check.Node,
+    detail: to === "passing" ? "" : firstLine(check.Output || check.Notes || ""),
+  };
+}
+
+const statusIn = (check: Fields | null | undefined): Status => (check ? statusOfCheck(check as CheckRow) : "passing");
+/** When a row was written, in milliseconds. */
+export const timeOf = ({ Time }: JournalRow): number => Date.parse(Time);
+
+/** Whether a path has the service's name as a segment, with or without an extension. */
+export const mentions = (path: string, service: string): boolean =>
+  `/${path}/`.includes(`/${service}/`) || `/${path}`.includes(`/${service}.`);
+
+/** How long before a failure a change may have caused it. */
+export const HINT_MS = 60_000;
+
+/** The last key, entry or registration with the service's name that changed shortly before it failed. */
+export function changeBefore(
+  { view, name, status, sinceMs }: Pick<Problem, "view" | "name" | "status" | "sinceMs">,
+  oldestFirst: readonly Change[],
+): Change | undefined {
+  if (sinceMs === undefined || view !== "services" || status === "maintenance") return undefined;
+  return oldestFirst.findLast(
+    (change) =>
+      change.atMs < sinceMs &&
+      change.atMs >= sinceMs - HINT_MS &&
+      change.kind !== "health" &&
+      change.kind !== "locks" &&
+      change.kind !== "access" &&
+      change.view !== "nodes" &&
+      mentions(change.name, name),
+  );
+}
