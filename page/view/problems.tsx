@@ -2,8 +2,9 @@
 import { useState } from "preact/hooks";
 import { href } from "../data/place.ts";
 import { journal } from "../data/store.ts";
+import { leadOf } from "../../src/causes/changes.ts";
 import type { Problem } from "../../src/causes/problems.ts";
-import { count, duration, firstLine, someOf } from "../model/words.ts";
+import { count, firstLine, someOf } from "../model/words.ts";
 import { useHeld } from "./held.ts";
 import { instanceHref } from "./instances.tsx";
 import { Maintenance } from "./maintenance.tsx";
@@ -13,6 +14,7 @@ import { Waiting } from "./table.tsx";
 
 const PAGE = 20;
 const INSTANCES_MAX = 4;
+const REASONS_MAX = 4;
 
 /** `inFull` shows whole outputs and leaves the instances to the table below. */
 export function Problems({ of, inFull = false }: { of: readonly Problem[]; inFull?: boolean }) {
@@ -52,22 +54,34 @@ function ProblemRow({
   isOpen: boolean;
   inFull: boolean;
 }) {
-  const { view, name, status, summary, output, instances, sinceMs } = problem;
+  const { view, name, status, summary, effect, reasons, output, instances, sinceMs } = problem;
   const hint = journal.value.history.hint(problem);
-  const which =
-    view === "services" && !isOpen ? ` · ${someOf(instances.map(({ id, node }) => `${id} on ${node}`))}` : "";
+  const namesInstances = view === "services" && !isOpen && reasons.length === 0;
   return (
     <article class={`problem is-${status} ${state}`} data-row={problem.key}>
       <Icon name={status} />
       <p class="title">
-        <a href={href(view, name)}>{name}</a>{" "}
+        <a href={href(view, name)}>{name}</a> {problem.isOutage ? <strong>{summary}</strong> : summary}
         <span class="dim">
-          {summary}
-          {which}
+          {effect && `. ${effect}`}
+          {namesInstances && ` (${someOf(instances.map(({ id, node }) => `${id} on ${node}`))})`}
         </span>
       </p>
       <Age ms={sinceMs} before="for " />
-      {output && <pre class={isOpen || inFull ? "output" : "line"}>{inFull ? output : firstLine(output)}</pre>}
+      {reasons.length === 0 && <Output text={output} isOpen={isOpen} inFull={inFull} />}
+      {reasons.slice(0, REASONS_MAX).map((reason) => (
+        <div key={reason.key} class={`reason is-${reason.status}`}>
+          <Icon name={reason.status} />
+          <p>{reason.text}.</p>
+          <Output text={reason.output} isOpen={isOpen} inFull={inFull} />
+        </div>
+      ))}
+      {reasons.length > REASONS_MAX && (
+        <p class="hint">
+          There {reasons.length - REASONS_MAX === 1 ? "is" : "are"} {count(reasons.length - REASONS_MAX, "more reason")}
+          .
+        </p>
+      )}
       {isOpen && (
         <ul>
           {instances.slice(0, INSTANCES_MAX).map((instance) => (
@@ -82,18 +96,19 @@ function ProblemRow({
       )}
       {isOpen && instances.length > INSTANCES_MAX && (
         <p class="hint">
-          <a href={href(view, name, { q: "status:critical" })}>
+          <a href={href(view, name, problem.isOutage ? {} : { q: "status:critical" })}>
             {count(instances.length - INSTANCES_MAX, "more instance")}
           </a>
         </p>
       )}
       {hint && (
         <p class="hint">
-          {duration(Math.max(1000, sinceMs! - hint.atMs))} before, <a href={href(hint.view, hint.name)}>{hint.title}</a>{" "}
-          {hint.text.startsWith("left") ? "" : "was "}
-          {hint.text}.
+          {leadOf(hint, sinceMs!)} <a href={href(hint.view, hint.name)}>{hint.title}</a> {hint.text}.
         </p>
       )}
     </article>
   );
 }
+
+const Output = ({ text, isOpen, inFull }: { text: string; isOpen: boolean; inFull: boolean }) =>
+  text ? <pre class={isOpen || inFull ? "output" : "line"}>{inFull ? text : firstLine(text)}</pre> : null;

@@ -3,7 +3,7 @@ import type { JournalRow as ApiRow } from "../types/journal.ts";
 import type { Uint64 } from "../types/records.ts";
 import { type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
 import type { Problem } from "./problems.ts";
-import { firstLine } from "./words.ts";
+import { duration, firstLine } from "./words.ts";
 
 interface KeyRow {
   Key: string;
@@ -27,6 +27,7 @@ export interface Change {
   readonly kind: "health" | "catalog" | "keys" | "locks" | "config" | "access";
   readonly mark: Status | "+" | "−" | "~" | "lock";
   readonly title: string;
+  /** Completes a sentence that begins with `title`: "was changed". */
   readonly text: string;
   readonly detail?: string;
   /** Where the title leads. */
@@ -50,16 +51,28 @@ export function changeOf(row: JournalRow): Change | null {
     mark: (["+", "~", "−"] as const)[step],
     title: Key,
     name: Key,
-    text: (["created", "changed", "deleted"] as const)[step],
+    text: (["was created", "was changed", "was deleted"] as const)[step],
   };
   switch (Kind) {
     case "kv":
       if ((Before?.Session ?? "") === (After?.Session ?? "")) return { ...common, kind: "keys", view: "kv" };
-      return { ...common, kind: "locks", view: "kv", mark: "lock", text: After?.Session ? "locked" : "released" };
+      return {
+        ...common,
+        kind: "locks",
+        view: "kv",
+        mark: "lock",
+        text: After?.Session ? "was locked" : "was unlocked",
+      };
     case "config":
       return { ...common, kind: "config", view: "config" };
     case "node":
-      return { ...common, kind: "catalog", view: "nodes", node, text: (["joined", "changed", "left"] as const)[step] };
+      return {
+        ...common,
+        kind: "catalog",
+        view: "nodes",
+        node,
+        text: (["was registered", "was changed", "was removed"] as const)[step],
+      };
     case "service":
       return {
         ...common,
@@ -68,7 +81,7 @@ export function changeOf(row: JournalRow): Change | null {
         node,
         name: Service,
         title: ID,
-        text: `${["added on", "changed on", "left"][step]} ${node}`,
+        text: `${["was registered on", "was changed on", "was removed from"][step]} ${node}`,
       };
     case "token":
     case "policy":
@@ -91,7 +104,8 @@ function healthChange(row: JournalRow): Change | null {
   const check = (row.After ?? row.Before) as CheckRow & Fields;
   const [from, to] = [statusIn(row.Before), statusIn(row.After)];
   if (from === to || (!row.After && from !== "maintenance")) return null;
-  let text = to === "passing" ? "passes again" : row.Before ? `${from} → ${to}` : `starts as ${to}`;
+  let text = row.Before ? `went from ${from} to ${to}` : `got a new check with the status ${to}`;
+  if (to === "passing") text = "is passing again";
   if (to === "maintenance") text = "entered maintenance";
   else if (from === "maintenance") text = "left maintenance";
   else if (check.CheckID === "serfHealth") text = to === "passing" ? "answers again" : "stopped answering";
@@ -120,20 +134,34 @@ export const mentions = (path: string, service: string): boolean =>
 /** How long before a failure a change may have caused it. */
 export const HINT_MS = 60_000;
 
-/** The last key, entry or registration with the service's name that changed shortly before it failed. */
+/**
+ * The last key, entry or registration with the service's name that changed shortly before it failed. The instances of
+ * an outage may have failed one by one, so the start of each reason counts too.
+ */
 export function changeBefore(
-  { view, name, status, sinceMs }: Pick<Problem, "view" | "name" | "status" | "sinceMs">,
+  {
+    view,
+    name,
+    status,
+    sinceMs,
+    reasons = [],
+  }: Pick<Problem, "view" | "name" | "status" | "sinceMs"> & Partial<Problem>,
   oldestFirst: readonly Change[],
 ): Change | undefined {
   if (sinceMs === undefined || view !== "services" || status === "maintenance") return undefined;
+  const starts = [sinceMs, ...reasons.flatMap((reason) => (reason.status === "critical" && reason.sinceMs) || [])];
   return oldestFirst.findLast(
     (change) =>
       change.atMs < sinceMs &&
-      change.atMs >= sinceMs - HINT_MS &&
       change.kind !== "health" &&
       change.kind !== "locks" &&
       change.kind !== "access" &&
       change.view !== "nodes" &&
+      starts.some((ms) => change.atMs < ms && change.atMs >= ms - HINT_MS) &&
       mentions(change.name, name),
   );
 }
+
+/** Begins the sentence about that change: "5 s before this began," is followed by the change's title and text. */
+export const leadOf = ({ atMs }: Change, sinceMs: number): string =>
+  `${duration(Math.max(1000, sinceMs - atMs))} before this began,`;

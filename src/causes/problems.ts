@@ -11,7 +11,7 @@ import {
   STATUSES,
   statusOfCheck,
 } from "./catalog.ts";
-import { byName, count, firstLine, someOf } from "./words.ts";
+import { byName, count, firstLine, numbers, someOf } from "./words.ts";
 
 /** One cause of trouble. It belongs to a node or to a service. */
 export interface Problem {
@@ -19,15 +19,34 @@ export interface Problem {
   readonly view: "services" | "nodes";
   readonly name: string;
   readonly status: Status;
+  /** Completes a sentence that begins with `name`: "has no healthy instance". See also `sentencesOf`. */
   readonly summary: string;
+  /** For a critical node, a sentence about the instances on it. Otherwise empty. */
+  readonly effect: string;
+  /** For a service without a healthy instance, why each instance gets no traffic. Otherwise empty. */
+  readonly reasons: readonly Reason[];
   readonly output: string;
   readonly instances: readonly Instance[];
-  /** When the first of its checks got this status. Undefined if that was before the journal begins. */
+  /** When it began. Undefined if that was before the journal begins. */
   readonly sinceMs: number | undefined;
-  /** A service is left without any passing instance. */
+  /** The services that it leaves without an instance that gets traffic. No service is named by two problems. */
+  readonly outages: readonly string[];
+  /** Whether `outages` names any. */
   readonly isOutage: boolean;
   /** The largest share of a service's instances that it affects. */
   readonly share: number;
+}
+
+/** Why some instances of a service get no traffic. */
+export interface Reason {
+  readonly key: string;
+  readonly status: Status;
+  /** A sentence without its full stop, and without a check's output. */
+  readonly text: string;
+  /** Empty if the reason is a node, whose own problem has the output. */
+  readonly output: string;
+  readonly instances: readonly Instance[];
+  readonly sinceMs: number | undefined;
 }
 
 type Since = (check: CheckRow) => number | undefined;
@@ -36,8 +55,11 @@ type Since = (check: CheckRow) => number | undefined;
 export function problemsOf(catalog: Catalog, since: Since): Problem[] {
   const problems: Problem[] = [];
   for (const node of catalog.nodes.values()) if (node.status !== "passing") problems.push(ofNode(node, catalog, since));
-  for (const service of catalog.services.values())
-    if (service.status !== "passing") problems.push(...ofService(service, since));
+  for (const service of catalog.services.values()) {
+    if (service.status === "passing" || isLostWithOneNode(service)) continue;
+    if (isDown(service)) problems.push(ofOutage(service, catalog, since));
+    else for (const problem of ofService(service, since)) problems.push(problem);
+  }
   return problems.sort(
     (a, b) =>
       +b.isOutage - +a.isOutage ||
@@ -48,70 +70,180 @@ export function problemsOf(catalog: Catalog, since: Since): Problem[] {
   );
 }
 
-function ofNode({ name, status, checks, instances }: CatalogNode, { services }: Catalog, since: Since): Problem {
+/** The whole problem as plain text. It never contains a check's output. */
+export function sentencesOf({ name, summary, effect, reasons }: Problem): string {
+  const named = reasons.slice(0, REASONS_MAX).map(({ text }) => ` ${text}.`);
+  const rest = reasons.slice(REASONS_MAX).reduce((sum, { instances }) => sum + instances.length, 0);
+  if (rest > 0) named.push(` ${count(rest, "more instance gets", "more instances get")} no traffic for other reasons.`);
+  return `${name} ${summary}.${effect && ` ${effect}`}${named.join("")}`;
+}
+const REASONS_MAX = 3;
+
+/** No instance gets traffic. A service that is wholly in maintenance was taken out on purpose, and does not count. */
+const isDown = (service: Group): boolean =>
+  outOf(service) === service.instances.length && service.counts.maintenance < service.instances.length;
+
+/** Such an outage belongs to the node's problem. Otherwise, one dead node would be a problem for each of its services. */
+const isLostWithOneNode = ({ instances, counts }: Group): boolean =>
+  counts.hit === instances.length && instances.every(({ node }) => node === instances[0]!.node);
+
+const haveNoHealthyInstance = (names: readonly string[]): string =>
+  `${someOf(names)} ${names.length === 1 ? "has" : "have"} no healthy instance`;
+
+const inMaintenance = ({ Notes }: CheckRow, where = ""): string =>
+  `in maintenance${where}${Notes ? `: “${firstLine(Notes)}”` : ""}`;
+
+/** The check that explains a node's status best. */
+function mainCheckOf({ checks, status }: CatalogNode): CheckRow {
   const failing = checks.filter((check) => statusOfCheck(check) === status);
-  const check = failing.find(({ CheckID }) => CheckID === "serfHealth") ?? failing[0]!;
+  return failing.find(({ CheckID }) => CheckID === "serfHealth") ?? failing[0]!;
+}
+
+/** Completes a sentence that begins with the name of one node, or of several. */
+function stateOfNode(check: CheckRow, isOne = true): string {
+  const status = statusOfCheck(check);
+  if (status === "maintenance") return `${isOne ? "is" : "are"} ${inMaintenance(check)}`;
+  if (status === "warning") return `has a warning from the node check “${check.Name}”`;
+  if (check.CheckID === "serfHealth") return `${isOne ? "does" : "do"} not answer`;
+  return `${isOne ? "fails" : "fail"} the node check “${check.Name}”`;
+}
+
+function ofNode(node: CatalogNode, { services }: Catalog, since: Since): Problem {
+  const { name, status, checks, instances } = node;
+  const check = mainCheckOf(node);
   const hit = new Map<Group, number>();
   for (const instance of instances) {
     const service = services.get(instance.service)!;
     hit.set(service, (hit.get(service) ?? 0) + 1);
   }
-  const names = someOf([...hit.keys()].map((service) => service.name).sort(byName));
-  let summary = check.CheckID === "serfHealth" ? "node does not answer" : `node check “${check.Name}” is critical`;
-  if (status === "maintenance") summary = `node in maintenance: “${check.Notes}”`;
-  else if (status === "warning") summary = `node check “${check.Name}” warns`;
-  else if (instances.length > 0) summary += `, and takes ${count(instances.length, "instance")} with it: ${names}`;
+  const namesOf = (some: readonly Group[]): string[] => some.map((service) => service.name).sort(byName);
+  const outages = namesOf([...hit.keys()].filter(isLostWithOneNode));
+  const affects = status === "critical" && hit.size > outages.length;
   return {
     key: `node/${name}`,
     view: "nodes",
     name,
     status,
-    summary,
+    summary: stateOfNode(check) + (outages.length > 0 ? `, so ${haveNoHealthyInstance(outages)}` : ""),
+    effect: affects
+      ? `This affects ${count(instances.length, "instance")} of ${someOf(namesOf([...hit.keys()]))}.`
+      : "",
+    reasons: [],
     instances,
     output: status === "maintenance" ? "" : check.Output,
-    sinceMs: earliest(failing, since),
-    isOutage: status === "critical" && [...hit.keys()].some(({ counts }) => counts.passing === 0),
+    sinceMs: earliest(
+      checks.filter((each) => statusOfCheck(each) === status),
+      since,
+    ),
+    outages,
+    isOutage: outages.length > 0,
     share: Math.max(0, ...[...hit].map(([service, amount]) => amount / service.instances.length)),
   };
 }
 
-function ofService(service: Group, since: Since): Problem[] {
-  const causes = new Map<string, { instances: Instance[]; checks: CheckRow[] }>();
-  const failing = service.instances.filter(({ status }) => status !== "passing");
-  for (const instance of failing) {
-    const check = instance.checks.find((each) => statusOfCheck(each) === instance.status);
-    // Without a failing check of its own, it belongs to its node's problem.
-    if (check === undefined) continue;
-    const said = instance.status === "maintenance" ? check.Notes : gist(check.Output, instance);
-    const cause = entry(causes, `${instance.status}/${said}`, () => ({ instances: [], checks: [] }));
+/** Instances that fail in the same way, and the check of each that says so. */
+interface Cause {
+  readonly instances: Instance[];
+  readonly checks: CheckRow[];
+}
+
+/** Groups the failing instances. One without a failing check of its own is left out, unless `nodes` are given. */
+function causesOf(service: Group, nodes?: Catalog["nodes"]): [key: string, cause: Cause][] {
+  const causes = new Map<string, Cause>();
+  for (const instance of service.instances) {
+    const { status } = instance;
+    if (status === "passing") continue;
+    let check = instance.checks.find((each) => statusOfCheck(each) === status);
+    let key: string;
+    if (check !== undefined) key = `${status}/${status === "maintenance" ? check.Notes : gist(check.Output, instance)}`;
+    else if (nodes === undefined) continue;
+    else {
+      check = mainCheckOf(nodes.get(instance.node.toLowerCase())!);
+      key = `node/${stateOfNode(check)}`;
+    }
+    const cause = entry(causes, key, () => ({ instances: [], checks: [] }));
     cause.instances.push(instance);
     cause.checks.push(check);
   }
+  return [...causes];
+}
+
+const outputOf = (check: CheckRow): string =>
+  statusOfCheck(check) === "maintenance" ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
+
+function ofService(service: Group, since: Since): Problem[] {
   const total = service.instances.length;
-  return [...causes].map(([cause, { instances, checks }]) => {
+  return causesOf(service).map(([key, { instances, checks }]) => {
     const { status } = instances[0]!;
-    const { Name, Notes, Output } = checks[0]!;
-    const state =
-      status === "maintenance"
-        ? `in maintenance: “${Notes}”`
-        : status === "critical"
-          ? "critical"
-          : instances.length === 1
-            ? "warns"
-            : "warn";
+    const where = ` on ${total === 1 ? "its only instance" : `${numbers(instances.length)} of ${count(total, "instance")}`}`;
     return {
-      key: `service/${service.name}/${cause}`,
+      key: `service/${service.name}/${key}`,
       view: "services",
       name: service.name,
       status,
       instances,
-      summary: `${instances.length} of ${count(total, "instance")} ${state}`,
-      output: status === "maintenance" ? "" : Output.trim() || `“${Name}” has no output`,
+      summary:
+        status === "maintenance"
+          ? `is ${inMaintenance(checks[0]!, where)}`
+          : `${status === "critical" ? "is critical" : "has a warning"}${where}`,
+      effect: "",
+      reasons: [],
+      output: outputOf(checks[0]!),
       sinceMs: earliest(checks, since),
-      isOutage: status === "critical" && service.counts.passing === 0,
+      outages: [],
+      isOutage: false,
       share: instances.length / total,
     };
   });
+}
+
+const keepsTrafficAway = ({ Status }: CheckRow): boolean => Status !== "passing" && Status !== "warning";
+
+function ofOutage(service: Group, { nodes }: Catalog, since: Since): Problem {
+  const rank = ({ status }: Reason): number => (status === "critical" ? 0 : status === "hit" ? 1 : 2);
+  const reasons = causesOf(service, nodes)
+    .map(([key, cause]) => reasonOf(key, cause, since))
+    .sort((a, b) => rank(a) - rank(b));
+  // The outage began when the last instance stopped getting traffic. An unknown time is older than any known one.
+  let sinceMs: number | undefined;
+  for (const { checks, node } of service.instances) {
+    const failing = [...checks, ...nodes.get(node.toLowerCase())!.checks].filter(keepsTrafficAway);
+    const outMs = earliest(failing, since);
+    if (outMs !== undefined) sinceMs = Math.max(sinceMs ?? outMs, outMs);
+  }
+  return {
+    key: `service/${service.name}/outage`,
+    view: "services",
+    name: service.name,
+    status: "critical",
+    summary: "has no healthy instance",
+    effect: "",
+    reasons,
+    output: reasons[0]!.output,
+    instances: service.instances,
+    sinceMs,
+    outages: [service.name],
+    isOutage: true,
+    share: 1,
+  };
+}
+
+function reasonOf(key: string, { instances, checks }: Cause, since: Since): Reason {
+  const [{ id, node, status }, check] = [instances[0]!, checks[0]!];
+  const isOne = instances.length === 1;
+  const subject = isOne ? `${id} is` : `${count(instances.length, "instance")} are`;
+  const common = { key, status, instances, sinceMs: earliest(checks, since) };
+  if (check.ServiceID !== "") {
+    const where = isOne ? ` on ${node}` : "";
+    const state = status === "maintenance" ? inMaintenance(check, where) : `critical${where}`;
+    return { ...common, text: `${subject} ${state}`, output: outputOf(check) };
+  }
+  const names = [...new Set(instances.map((instance) => instance.node))].sort(byName);
+  return {
+    ...common,
+    text: `${subject} on ${someOf(names)}, which ${stateOfNode(check, names.length === 1)}`,
+    output: "",
+  };
 }
 
 /** An output without the numbers, addresses and IDs that differ between instances. */
@@ -122,10 +254,12 @@ const gist = (output: string, { id, node }: Instance): string =>
 
 function earliest(checks: readonly CheckRow[], since: Since): number | undefined {
   const times = checks.map(since);
-  return times.includes(undefined) ? undefined : (times as number[]).reduce((a, b) => Math.min(a, b));
+  return times.length === 0 || times.includes(undefined)
+    ? undefined
+    : (times as number[]).reduce((a, b) => Math.min(a, b));
 }
 
-/** How many instances get no traffic, and which services have none left. */
+/** Which services have no instance that gets traffic, and how many instances get none. */
 export function trafficSummary({ services }: Catalog): string {
   const all = [...services.values()];
   const sum = (of: (service: Group) => number): number => all.reduce((total, service) => total + of(service), 0);
@@ -133,10 +267,12 @@ export function trafficSummary({ services }: Catalog): string {
   const out = sum(outOf);
   if (total === 0) return "";
   if (out === 0) {
-    const [one, many] = sum(({ counts }) => counts.warning) > 0 ? ["gets traffic", "get traffic"] : ["passes", "pass"];
-    return total === 1 ? `The only instance ${one}.` : `All ${count(total, "instance")} ${many}.`;
+    const state = sum(({ counts }) => counts.warning) > 0 ? "getting traffic" : "passing";
+    return total === 1 ? `The only instance is ${state}.` : `All ${count(total, "instance")} are ${state}.`;
   }
   const down = all.filter((service) => outOf(service) === service.instances.length).map(({ name }) => name);
-  const rest = down.length === 0 ? "Every service has others that do." : `None is left of ${someOf(down)}.`;
-  return `${out} of ${count(total, "instance")} ${out === 1 ? "gets" : "get"} no traffic. ${rest}`;
+  const amount = `${numbers(out)} of ${count(total, "instance")} ${out === 1 ? "gets" : "get"} no traffic`;
+  return down.length === 0
+    ? `${amount}, but every service still has one that does.`
+    : `${haveNoHealthyInstance(down.sort(byName))}. In all, ${amount}.`;
 }

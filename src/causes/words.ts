@@ -1,6 +1,7 @@
 // Formats counts, durations and lists of names, and sorts names.
 
-const numbers = (value: number): string => String(value).replace(/\B(?=(\d{3})+$)/g, ",");
+/** "1,200". */
+export const numbers = (value: number): string => String(value).replace(/\B(?=(\d{3})+$)/g, ",");
 
 /** "1 key", "1,200 keys". */
 export const count = (amount: number, one: string, many: string = `${one}s`): string =>
@@ -14,9 +15,11 @@ export function duration(ms: number): string {
   return seconds < 172_800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} d`;
 }
 
-/** "cart, ledger, search and 6 more". */
-export const someOf = (names: readonly string[]): string =>
-  names.slice(0, 3).join(", ") + (names.length > 3 ? ` and ${names.length - 3} more` : "");
+/** "cart and ledger", or "cart, ledger, search and 6 more". */
+export function someOf(names: readonly string[]): string {
+  const shown = names.length > 3 ? [...names.slice(0, 3), `${numbers(names.length - 3)} more`] : names;
+  return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
+}
 
 /** The first line that is not blank, cut to 400 characters. */
 export const firstLine = (text: string): string => /\S.{0,399}/.exec(text)?.[0] ?? "";
