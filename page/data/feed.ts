@@ -98,7 +98,10 @@ export class Feed<T> {
   /** Repeats the blocking query until `stop` aborts. */
   async poll(stop: AbortSignal): Promise<void> {
     const { poll } = this.source;
-    if (poll === undefined) return this.fail(new ClientError(404, "This needs a stream."));
+    if (poll === undefined)
+      return this.fail(
+        new ClientError(404, "This needs a streaming connection, which the agent or a proxy does not allow."),
+      );
     const consistency = agent.peek()?.Sleeps ? "default" : "stale";
     let index: Uint64 | undefined;
     this.id = "";

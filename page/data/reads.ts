@@ -46,7 +46,7 @@ export function useRead<T>(name: string, read: () => Promise<T>, version?: unkno
   return state.name === name ? state : { isLoaded: false };
 }
 
-export const whyReadOnly = computed(() => (onlyLooks ? "the address has ?look" : (agent.value?.ReadOnly ?? "")));
+export const whyReadOnly = computed(() => (onlyLooks ? "its address contains “?look”" : (agent.value?.ReadOnly ?? "")));
 export const isOnline = computed(() => lostSince.value === null && noLeaderSince.value === null);
 
 const QUESTIONS_MAX = 64;

@@ -107,8 +107,8 @@ function Outage() {
   if (since === null) return null;
   return (
     <p class="outage" role="alert">
-      No {noLeaderSince.value === null ? "connection" : "leader"} since {clockTime(since)}. What you see may be old, and
-      writes are off. The page keeps trying.
+      No {noLeaderSince.value === null ? "connection" : "leader"} since {clockTime(since)}. What you see may be out of
+      date, and you cannot make changes. The page will recover by itself.
     </p>
   );
 }

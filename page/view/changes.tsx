@@ -13,13 +13,13 @@ import { Age, Bar, Button, Diff, Secret } from "./parts.tsx";
 import { Waiting } from "./table.tsx";
 
 const KINDS = {
-  "": "All kinds",
+  "": "All changes",
   health: "Health",
   catalog: "Registrations",
   keys: "Keys",
   locks: "Locks",
-  config: "Config",
-  access: "Access",
+  config: "Configuration entries",
+  access: "Tokens, policies and roles",
 };
 const PAGE = 25;
 
@@ -48,7 +48,7 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
       <Bar title="Changes">
         {!about && (
           <select
-            aria-label="Kind of changes"
+            aria-label="Kind of change"
             value={kind}
             onChange={(event) => setParameter("changes", event.currentTarget.value)}
           >
@@ -71,7 +71,7 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
       </div>
       <p class="foot">
         {rows.length < most &&
-          `${rows.length === 0 ? "None" : "That is all"} since ${clockTime(state.history.beginsMs)}${hasOlderChanges() ? "" : ", when the journal begins"}. `}
+          `${rows.length === 0 ? "No changes" : "These are all the changes"}${kind && " of this kind"} since ${clockTime(state.history.beginsMs)}. ${hasOlderChanges() ? "" : "There is no record of earlier ones."}`}
         {(rows.length >= most || hasOlderChanges()) && <Button run={showEarlier}>Show earlier changes</Button>}
       </p>
     </section>
@@ -112,7 +112,7 @@ function ChangeRow({ change, isFresh, startsMinute }: { change: Change; isFresh:
           <a href={href(view, name)}>{title}</a> <span class="dim">{text}</span>
         </p>
         <time class="dim" title={exactTime(atMs)}>
-          {exactTime(atMs).slice(-3)}
+          {exactTime(atMs).slice(-8)}
         </time>
         {detail && (
           <p class="detail" title={detail}>

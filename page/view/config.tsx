@@ -81,7 +81,9 @@ async function saveEntry(name: string, text: string | null, base: Version): Prom
   // The reply has no index. The one read afterwards is ours only if the content is ours too.
   const stored = text === null ? null : await readEntry(name);
   if (text !== null && !(stored && isSameEntry(stored, JSON.parse(text))))
-    return notify(`Saved ${name}. There is no Undo, because the server or someone else then changed it.`);
+    return notify(
+      `Saved ${name}. You cannot undo this, because the server added defaults or someone else changed the entry.`,
+    );
   const index = stored?.ModifyIndex ?? 0;
   const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
   notify(done, () =>
@@ -93,10 +95,10 @@ const askForEntry = (): void =>
   ask({
     title: "New configuration entry",
     field: { label: "Kind and name", value: "service-defaults/" },
-    verb: "Write the entry",
+    verb: "Continue",
     run(name) {
       if (!KINDS.includes(/^(.+?)\/./.exec(name)?.[1] ?? ""))
-        throw new Error(`Enter kind/name. The kinds are ${KINDS.join(", ")}.`);
+        throw new Error(`Enter a kind and a name, such as service-defaults/web. The kinds are ${KINDS.join(", ")}.`);
       closeDialog();
       go(href("config", name, { edit: "" }));
     },
@@ -130,7 +132,9 @@ function Entries({ prefix }: { prefix: string }) {
           keyOf={nameOf}
           empty={
             all.length > 0 ? undefined : (
-              <Empty command="proconsul config write web.hcl">There are no entries that you can read.</Empty>
+              <Empty command="proconsul config write web.hcl">
+                There are no entries that you can read. This command creates one from a file:
+              </Empty>
             )
           }
           age={{ title: "Changed", kind: "config" }}
@@ -175,8 +179,8 @@ function EntryView({ name }: { name: string }) {
         }
         text={
           isPrimary === false
-            ? "This is a copy. Edit it in the primary datacenter."
-            : known && `index ${known.ModifyIndex}`
+            ? "This entry is copied from the primary datacenter. Edit it there."
+            : known && `Modify index ${known.ModifyIndex}`
         }
       >
         {!isEditing && state.value && (

@@ -85,7 +85,7 @@ function Ask({ title, text, field, verb, run }: Question) {
         )}
         <div class="actions">
           <span class="dim" role="status">
-            {isBusy && (progress.value || "Writing…")}
+            {isBusy && (progress.value || "Saving…")}
           </span>
           <button type="button" class="button" autofocus={!field} onClick={closeDialog}>
             {isBusy ? "Close" : "Cancel"}

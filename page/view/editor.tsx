@@ -112,7 +112,7 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
             Value{" "}
             {wantsJson && (
               <span class={fault ? "critical" : "good"} role="status">
-                {fault ? `Invalid JSON at ${fault}` : "JSON ✓"}
+                {fault ? `Invalid JSON at ${fault}` : "Valid JSON"}
               </span>
             )}
           </h2>
@@ -131,9 +131,11 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
             />
           </div>
         </div>
-        <section aria-label="What you change">
-          <h2>What you change</h2>
-          <div class="sheet">{isChanged ? <Diff lines={lines} most={400} /> : <p class="dim">Nothing yet.</p>}</div>
+        <section aria-label="Your changes">
+          <h2>Your changes</h2>
+          <div class="sheet">
+            {isChanged ? <Diff lines={lines} most={400} /> : <p class="dim">Nothing has changed yet.</p>}
+          </div>
         </section>
       </div>
       {isBehind && (
@@ -161,14 +163,14 @@ export function Editor<V extends Version>({ name, current, save }: Props<V>) {
           {verb}
         </button>
         <Button run={close}>Discard</Button>
-        {wantsJson && !fault && stage !== "saving" && <Button run={() => type(formatJson(draft))}>Format</Button>}
+        {wantsJson && !fault && stage !== "saving" && <Button run={() => type(formatJson(draft))}>Format JSON</Button>}
         <span class="dim">
           {!isOnline.value ? (
-            "Writes are off for now. Your text stays here."
+            "You cannot save until the datacenter answers again. Your text stays here."
           ) : isBehind ? (
-            "Merge before you save."
+            "Resolve the other change before you save."
           ) : (
-            <kbd>Ctrl+S</kbd>
+            <kbd title="Shortcut for Save">Ctrl+S</kbd>
           )}
         </span>
       </div>
@@ -193,7 +195,7 @@ function Merge({
   const change = journal.value.history.changes.findLast(
     (each) => each.name === name && each.row.Index === current.index,
   );
-  const who = change?.row.By?.Name || "Someone";
+  const who = change?.row.By?.Name ? `Someone with the token “${change.row.By.Name}”` : "Someone";
   if (current.index === 0)
     return (
       <div class="note" role="alert">
@@ -208,7 +210,7 @@ function Merge({
     <div class="note" role="alert">
       <p>
         {who} changed line {firstChangedLine(base, current.text)} while you were editing.{" "}
-        {isClean ? "Your changes do not overlap." : "Choose which lines to keep."}
+        {isClean ? "Their change does not conflict with yours." : "Choose which lines to keep."}
       </p>
       {isClean && (
         <>
@@ -221,16 +223,16 @@ function Merge({
           !Array.isArray(part) && (
             <div class="conflict">
               <div>
-                <h3>Before</h3>
+                <h3>Original</h3>
                 <pre>{part.base.join("\n")}</pre>
               </div>
               <div>
-                <h3>Theirs</h3>
+                <h3>Their version</h3>
                 <pre>{part.theirs.join("\n")}</pre>
                 <Button run={() => settle(parts.with(at, part.theirs))}>Keep theirs</Button>
               </div>
               <div>
-                <h3>Mine</h3>
+                <h3>Your version</h3>
                 <pre>{part.mine.join("\n")}</pre>
                 <Button run={() => settle(parts.with(at, part.mine))}>Keep mine</Button>
               </div>

@@ -127,7 +127,9 @@ export function Find() {
       {found.length === 0 && (
         <p class="dim">{names.isLoaded || names.error ? "Nothing matches." : "Reading the keys…"}</p>
       )}
-      {!names.isWhole && <p class="dim">To find a key here, type its path from the start.</p>}
+      {!names.isWhole && (
+        <p class="dim">There are too many keys to search them all. To find one, type its path from the start.</p>
+      )}
     </Dialog>
   );
 }

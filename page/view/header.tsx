@@ -11,7 +11,7 @@ import { shortcuts, theme, THEMES } from "../data/settings.ts";
 import { catalog, openProblems } from "../data/store.ts";
 import { type AclRecord, titleOf } from "../model/acl-records.ts";
 import { VIEW_TITLES } from "../model/address.ts";
-import { byName } from "../model/words.ts";
+import { byName, count } from "../model/words.ts";
 import { closeDialog, dialog, Dialog } from "./dialog.tsx";
 import { Find } from "./find.tsx";
 import { Age, Button } from "./parts.tsx";
@@ -88,7 +88,12 @@ function Navigation() {
           <a href={href(view)} aria-current={view === currentView.value && "page"}>
             {title}{" "}
             {!!counts[view] && (
-              <small class={view === "now" ? openProblems.value[0]?.status : "dim"}>{counts[view]}</small>
+              <small
+                class={view === "now" ? openProblems.value[0]?.status : "dim"}
+                title={view === "now" ? count(counts[view], "problem") : undefined}
+              >
+                {counts[view]}
+              </small>
             )}
           </a>
         ))}
@@ -97,30 +102,31 @@ function Navigation() {
 }
 
 function Liveness() {
-  if (noLeaderSince.value !== null) return <span class="live off">no leader</span>;
+  if (noLeaderSince.value !== null) return <span class="live off">No leader</span>;
   if (lostSince.value !== null)
     return (
       <span class="live off">
-        lost
-        <Age ms={lostSince.value} before=", " after=" ago" />
+        Disconnected
+        <Age ms={lostSince.value} before=" for " />
       </span>
     );
-  if (!catalog.value.isLoaded) return <span class="live idle">{catalog.value.error ? "not live" : "connecting"}</span>;
+  if (!catalog.value.isLoaded)
+    return <span class="live idle">{catalog.value.error ? "Not updating" : "Connecting…"}</span>;
   return (
     <span
       class="live"
       title={
         agent.value?.Sleeps
-          ? "The datacenter sleeps while nothing changes, and wakes by itself"
-          : "Changes arrive as they happen"
+          ? "The datacenter sleeps while nothing changes. The next change wakes it, and appears here."
+          : "The page updates as things change."
       }
     >
       {isAsleep.value ? (
         <>
-          asleep<span class="wide">, wakes by itself</span>
+          Asleep<span class="wide"> until the next change</span>
         </>
       ) : (
-        "live"
+        "Live"
       )}
     </span>
   );
@@ -134,18 +140,18 @@ function Account() {
   const readRights = async () =>
     hasAcls && !agent.value?.isConsul ? get<{ TokenWrites: boolean }>("internal/ui/self", { rights: true }) : null;
   const onlyReads = useRead("rights", readRights, null, 60_000).value?.TokenWrites === false && name !== "Sign in";
-  const label =
-    [name, whyReadOnly.value || onlyReads ? "may read" : !hasAcls && "may write"].filter(Boolean).join(" · ") ||
-    "Settings";
+  const isSignedIn = name !== "" && name !== "Sign in";
   return (
     <button
       type="button"
       class="button account"
       data-key="?"
-      title="Settings and shortcuts"
+      title={`${isSignedIn ? `You are signed in with the token “${name}”. ` : ""}Open the settings and shortcuts.`}
       onClick={() => (dialog.value = <Settings />)}
     >
-      {label}
+      {isSignedIn && <span class="wide">Token: </span>}
+      {name || "Settings"}
+      {(whyReadOnly.value || onlyReads) && " (read-only)"}
     </button>
   );
 }
@@ -153,20 +159,20 @@ function Account() {
 const SHORTCUTS = {
   "/": "Find anything",
   f: "Filter the list",
-  "j k": "Next and previous row, also with the arrows",
-  Enter: "Open the row",
-  Esc: "Go up",
+  "j k": "Go to the next or previous row, as the arrow keys do",
+  Enter: "Open the selected row",
+  Esc: "Go up one level",
   c: "Copy the DNS name, address or value",
-  e: "Edit",
-  m: "Maintenance",
-  g: "Then n, s, o, k or l: Now, Services, Nodes, Keys, Locks",
+  e: "Edit the key or entry",
+  m: "Start or end maintenance",
+  g: "Go to a view: then press n for Now, s for Services, o for Nodes, k for Keys or l for Locks",
   "?": "Show this list",
 };
 
 const Settings = () => (
   <Dialog label="Settings">
     <h2>Settings</h2>
-    {whyReadOnly.value && <p class="dim">You may only read, because {whyReadOnly.value}.</p>}
+    {whyReadOnly.value && <p class="dim">This page is read-only, because {whyReadOnly.value}.</p>}
     {(agent.value?.ACLs || token) && <SignIn />}
     <div class="fields">
       <label>

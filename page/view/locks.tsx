@@ -9,28 +9,40 @@ import { canWrite, may } from "../data/reads.ts";
 import { type Session, sessionFeed } from "../data/store.ts";
 import { isFolder } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
-import { byName, count, countdown } from "../model/words.ts";
+import { byName, count, countdown, ttlText } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
 import { Icon } from "./marks.tsx";
 import { Bar, Button, Copy, Empty, Filter, Head, NodeLink, Shown } from "./parts.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
-const ttlOf = ({ ID, TTL }: Session, left?: ReadonlyMap<string, number>): string =>
-  left?.has(ID) ? `${TTL}, ${countdown(left.get(ID)!)} left` : TTL || "none";
+type TimesLeft = ReadonlyMap<string, number> | undefined;
+
+/** The columns for a session's TTL and, where the agent knows it, its expiry. */
+function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesLeft) {
+  const ttl = (row: T) => sessionOf(row) && ttlText(sessionOf(row)!.TTL);
+  const expiry = (row: T) => {
+    const ms = left?.get(sessionOf(row)?.ID ?? "");
+    return ms !== undefined && `in ${countdown(ms)}`;
+  };
+  return [
+    { title: "TTL", class: "xs end dim wide", cell: ttl },
+    ...(left ? [{ title: "Expires", class: "s end dim wide", cell: expiry }] : []),
+  ];
+}
 
 function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: Session; locks?: number }) {
   const end = (): void =>
     ask({
       title: `End session ${Name || ID} on ${Node}`,
-      text: `This ${Behavior === "delete" ? "deletes" : "releases"} ${locks ? `the ${count(locks, "key")} listed here, and any others` : "any keys"} that it holds. It cannot be undone.`,
+      text: `This ${Behavior === "delete" ? "deletes" : "unlocks"} every key that the session holds${locks ? `, including the ${count(locks, "key")} listed here` : ""}. You cannot undo this.`,
       verb: "End session",
       run: () => put(`session/destroy/${ID}`).then(() => notify(`Ended session ${Name || ID}`)),
     });
-  return canWrite("session", Node) ? <Button run={end}>End…</Button> : null;
+  return canWrite("session", Node) ? <Button run={end}>End session…</Button> : null;
 }
 
-export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: ReadonlyMap<string, number> }) => (
+export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: TimesLeft }) => (
   <Table
     label="Sessions"
     rows={rows}
@@ -39,8 +51,8 @@ export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: Read
       { title: "Session", cell: ({ Name, ID }) => Name || ID.slice(0, 8) },
       { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
       { title: "Node", cell: ({ Node }) => <NodeLink name={Node} /> },
-      { title: "TTL", class: "m end dim", cell: (session) => ttlOf(session, left) },
-      { title: "Actions", class: "xs end controls", cell: (session) => <EndSession session={session} /> },
+      ...timeColumns((session: Session) => session, left),
+      { title: "Actions", class: "m end controls", cell: (session) => <EndSession session={session} /> },
     ]}
   />
 );
@@ -91,8 +103,11 @@ export function Locks({ name: folder }: { name: string }) {
   return (
     <div class="pane">
       <Head
-        title={folder ? `Locks below ${folder}` : "Locks"}
-        text={entries.isLoaded && `${count(locks.length, "lock")}, ${count(sessions.rows.size, "session")}`}
+        title={folder ? `Locks in ${folder}` : "Locks"}
+        text={
+          entries.isLoaded &&
+          `${count(locks.length, "lock")} and ${count(sessions.rows.size, "session")}. A session expires if it is not renewed within twice its TTL.`
+        }
       >
         {(isTooLarge || folder) && <Button run={choose}>Choose a folder…</Button>}
       </Head>
@@ -101,7 +116,7 @@ export function Locks({ name: folder }: { name: string }) {
         <Filter what="locks" />
       </Bar>
       {isTooLarge ? (
-        <Empty>The page cannot search all keys for locks here. Choose a folder.</Empty>
+        <Empty>There are too many keys to search them all for locks. Choose a folder.</Empty>
       ) : !entries.isLoaded ? (
         <Missing of={entries} what="keys" rule={readRule("key_prefix", folder)} />
       ) : (
@@ -111,10 +126,12 @@ export function Locks({ name: folder }: { name: string }) {
           keyOf={({ Key }) => Key}
           empty={
             locks.length > 0 ? undefined : (
-              <Empty command="proconsul lock jobs/nightly ./run.sh">No key that you can read is locked.</Empty>
+              <Empty command="proconsul lock jobs/nightly ./run.sh">
+                No key that you can read is locked. This command holds a lock while it runs a script:
+              </Empty>
             )
           }
-          age={{ title: "Since", kind: "lock" }}
+          age={{ title: "Held for", kind: "lock" }}
           columns={[
             {
               title: "Key",
@@ -127,15 +144,11 @@ export function Locks({ name: folder }: { name: string }) {
                 </>
               ),
             },
-            { title: "Holder", cell: (lock) => <Holder id={lock.Session!} /> },
-            {
-              title: "TTL",
-              class: "m end dim wide",
-              cell: (lock) => holderOf(lock) && ttlOf(holderOf(lock)!, left),
-            },
+            { title: "Held by session", cell: (lock) => <Holder id={lock.Session!} /> },
+            ...timeColumns(holderOf, left),
             {
               title: "Actions",
-              class: "xs end controls",
+              class: "m end controls",
               cell: (lock) =>
                 holderOf(lock) && (
                   <EndSession

@@ -1,5 +1,6 @@
 // Status icons and the marks for instances. Each status differs in shape and name, not only in colour.
 import { type Counts, type Group, type Status, STATUSES } from "../../src/causes/catalog.ts";
+import { count } from "../model/words.ts";
 
 const ICONS = {
   critical: "M7 .8 13.6 13H.4zM6.25 5v4h1.5V5zm0 5.2v1.4h1.5v-1.4z",
@@ -15,7 +16,7 @@ const ICONS = {
 export const iconPath = (name: keyof typeof ICONS): string => ICONS[name];
 
 export const Icon = ({ name }: { name: keyof typeof ICONS }) => (
-  <svg class={`icon ${name}`} viewBox="0 0 14 14" role="img" aria-label={name === "hit" ? "out with its node" : name}>
+  <svg class={`icon ${name}`} viewBox="0 0 14 14" role="img" aria-label={name === "hit" ? "on a critical node" : name}>
     <path d={ICONS[name]} />
   </svg>
 );
@@ -41,7 +42,13 @@ export function Marks({ of: { counts, instances } }: { of: Group }) {
           box(Math.ceil(step / 2), Math.floor(step / 2), HEIGHTS[status]),
         ).join("");
   return (
-    <svg class="marks" width={WIDTH} height="16" role="img" aria-label={`${counts.passing} of ${total} pass`}>
+    <svg
+      class="marks"
+      width={WIDTH}
+      height="16"
+      role="img"
+      aria-label={`${counts.passing} of ${count(total, "instance")} passing`}
+    >
       {STATUSES.filter((status) => counts[status] > 0).map((status) => (
         <path key={status} class={status} d={pathOf(status)} />
       ))}
@@ -61,12 +68,13 @@ export const Passing = ({ of: { counts, instances, status } }: { of: Group }) =>
 /** Explains the marks. Screen readers get the same from each row. */
 export const Legend = () => (
   <p class="legend dim wide" aria-hidden="true">
-    {(["passing", "warning", "critical", "maintenance"] as const).map((status) => (
+    <span>Each mark is one instance:</span>
+    {(["passing", "warning", "critical", "hit", "maintenance"] as const).map((status) => (
       <span>
         <svg class="marks" width="3" height="16">
           <path class={status} d={`M0 15v${-HEIGHTS[status]}h3V15z`} />
         </svg>
-        {status}
+        {status === "hit" ? "on a critical node" : status}
       </span>
     ))}
   </p>

@@ -41,7 +41,7 @@ export function Nodes() {
             <Chip term="status:not-passing" amount={failing}>
               Not passing
             </Chip>
-            <Filter what="nodes" hint="name, meta.zone:" />
+            <Filter what="nodes" hint="name or meta.KEY:VALUE" />
           </Bar>
           <Table
             isPure
@@ -100,8 +100,8 @@ export function NodeView({ name }: { name: string }) {
       <Facts
         title="Addresses"
         facts={[
-          ["IP", <Copy text={node.address} />],
-          ["DNS", <Copy text={dnsName(name, "node")} />],
+          ["IP address", <Copy text={node.address} />],
+          ["DNS name", <Copy text={dnsName(name, "node")} />],
         ]}
       />
       <Facts title="Metadata" facts={metaOf(node).map(([key, value]) => [key, <Secret hint={key}>{value}</Secret>])} />
@@ -128,7 +128,7 @@ export function NodeView({ name }: { name: string }) {
           <Button run={() => askToRemove(node, sessions.length)}>Remove node…</Button>
         )}
       </Head>
-      <Gone what={`${name} left`} ms={goneMs} />
+      <Gone what={`${name} was removed`} ms={goneMs} />
       <Checks of={node.checks} />
       <Instances of={node} onNode />
       {sessions.length > 0 && (
@@ -144,7 +144,7 @@ export function NodeView({ name }: { name: string }) {
 function askToRemove({ name, instances, checks }: CatalogNode, sessions: number): void {
   ask({
     title: `Remove ${name} and its ${count(instances.length, "instance")}`,
-    text: `${sessions > 0 ? `This also ends ${count(sessions, "session")}. ` : ""}It cannot be undone here. If the node's agent comes back, it registers again.`,
+    text: `${sessions > 0 ? `This also ends ${count(sessions, "session")}. ` : ""}You cannot undo this. If the node's agent comes back, it registers again.`,
     verb: `Remove ${name}`,
     async run() {
       // The leader would register a failed member again, so it must leave the pool first.

@@ -24,7 +24,10 @@ export function Now() {
         title={title}
         text={
           <>
-            {trafficSummary(state)} {!isBlind && !seesCatalog() && "Your token may not see everything."}{" "}
+            {trafficSummary(state)}{" "}
+            {!isBlind &&
+              !seesCatalog() &&
+              "Your token cannot read all services and nodes, so some may be missing here."}{" "}
             <ServerSummary />
           </>
         }
@@ -35,7 +38,8 @@ export function Now() {
       <ServiceTable title="Services" />
       {shortcuts.value !== "off" && (
         <p class="hints dim wide">
-          <kbd>j</kbd> <kbd>k</kbd> move · <kbd>Enter</kbd> open · <kbd>c</kbd> copy · <kbd>?</kbd> all keys
+          <kbd>j</kbd> <kbd>k</kbd> next and previous row · <kbd>Enter</kbd> open · <kbd>c</kbd> copy · <kbd>?</kbd> all
+          shortcuts
         </p>
       )}
     </Split>
@@ -56,12 +60,17 @@ function Spark() {
   const span = counts.length === 60 ? "last hour" : `last ${counts.length} min`;
   return (
     <div class="spark wide">
-      <svg width="240" height="32" role="img" aria-label={`Up to ${count(most, "instance")} out in the ${span}`}>
+      <svg
+        width="240"
+        height="32"
+        role="img"
+        aria-label={`Up to ${count(most, "instance")} got no traffic in the ${span}`}
+      >
         <path class="axis" d="M0 30.5h240" />
         <path class="area" d={`M0 30${steps}V30`} />
         <path d={`M0 30${steps}`} />
       </svg>
-      instances out, {span}
+      Instances without traffic, {span}
     </div>
   );
 }

@@ -8,7 +8,7 @@ import { href, parameter, setParameter } from "../data/place.ts";
 import type { DiffLine } from "../model/diff.ts";
 import { isSecret } from "../model/keys.ts";
 import { termsOf } from "../model/search.ts";
-import { clockTime, count, duration, exactTime } from "../model/words.ts";
+import { clockTime, count, duration, exactTime, numbers } from "../model/words.ts";
 
 type Children = { children?: ComponentChildren };
 
@@ -55,7 +55,7 @@ export const Button = ({
 );
 
 export const Copy = ({ text }: { text: string }) => (
-  <button type="button" class="copy" title="Copy" data-key="c" onClick={() => copy(text)}>
+  <button type="button" class="copy" title="Click to copy" data-key="c" onClick={() => copy(text)}>
     {text}
   </button>
 );
@@ -81,7 +81,13 @@ export function Secret({ hint, children }: { hint: string } & Children) {
   const [isShown, show] = useState(false);
   if (isShown || !isSecret(hint)) return <>{children}</>;
   return (
-    <button type="button" class="dots" aria-label="Show the hidden value" title="Show" onClick={() => show(true)}>
+    <button
+      type="button"
+      class="dots"
+      aria-label="Show the hidden value"
+      title="Show the hidden value"
+      onClick={() => show(true)}
+    >
       ••••••••
     </button>
   );
@@ -126,7 +132,7 @@ export const Filter = ({ what, hint = "" }: { what: string; hint?: string }) => 
     id="filter"
     type="search"
     aria-label={`Filter ${what}`}
-    placeholder={`Filter ${what}${hint && `: ${hint}`}`}
+    placeholder={`Filter ${hint ? `by ${hint}` : what}`}
     autocomplete="off"
     autocapitalize="off"
     spellcheck={false}
@@ -147,7 +153,7 @@ export function Chip({ term, amount, children }: { term: string; amount: number 
   };
   return amount === 0 && !isOn ? null : (
     <button type="button" class="chip" aria-pressed={isOn} onClick={toggle}>
-      {children} <span class="dim">{amount}</span>
+      {children} <span class="dim">({numbers(amount)})</span>
     </button>
   );
 }
@@ -163,7 +169,7 @@ export function useLastKnown<T>(value: T | undefined): { known?: T; goneMs?: num
 export const Gone = ({ what, ms }: { what: string; ms: number | undefined }) =>
   ms === undefined ? null : (
     <p class="note">
-      {what} at {clockTime(ms)}. This is what was last known.
+      {what} at {clockTime(ms)}. You see its last known state.
     </p>
   );
 
@@ -172,8 +178,7 @@ export const Shown = ({ amount, of }: { amount: number; of: number }) => (
   <button type="button" class="chip shown" aria-pressed={parameter("q") === ""} onClick={() => setParameter("q", "")}>
     All{" "}
     <span class="dim">
-      {of}
-      {amount < of && `, ${amount} shown`}
+      ({numbers(of)}){amount < of && `, ${numbers(amount)} shown`}
     </span>
   </button>
 );

@@ -38,8 +38,8 @@ export const Denied = ({ what, rule }: { what: string; rule: string }) => (
   <div class="empty">
     <p>
       {token
-        ? `Your token may not read ${what}. This would allow it:`
-        : `To read ${what}, sign in with a token that has:`}
+        ? `Your token is not allowed to read ${what}. It needs this in a policy:`
+        : `To read ${what}, sign in with a token that has this in a policy:`}
     </p>
     <Copy text={rule} />
     <SignIn />
@@ -48,7 +48,7 @@ export const Denied = ({ what, rule }: { what: string; rule: string }) => (
 
 /** Says why something has not loaded. */
 export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }; what: string; rule?: string }) {
-  if (error === undefined) return <p class="dim asking">Asking {location.host}…</p>;
+  if (error === undefined) return <p class="dim asking">Loading from {location.host}…</p>;
   const message = messageOf(error);
   const needsToken = statusOf(error) === 403 && /permission|ACL|token|secret/i.test(message);
   if (needsToken && rule && agent.value?.ACLs && /permission/i.test(message)) return <Denied what={what} rule={rule} />;

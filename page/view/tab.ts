@@ -4,6 +4,7 @@ import { isSeen, lostSince, noLeaderSince } from "../data/connection.ts";
 import { datacenter, place } from "../data/place.ts";
 import { openProblems } from "../data/store.ts";
 import { VIEW_TITLES } from "../model/address.ts";
+import { count } from "../model/words.ts";
 import { iconPath } from "./marks.tsx";
 
 const LOOKS = { critical: ["▲", "#d8392b"], warning: ["◇", "#c27c0e"], passing: ["", "#8e9289"] } as const;
@@ -13,11 +14,19 @@ export function showStateInTab(): void {
   const worst = computed(() => (openProblems.value[0]?.status ?? "passing") as keyof typeof LOOKS);
   // A hidden tab has no connection, so it must not claim to know the state.
   const whyOld = computed(() =>
-    !isSeen.value ? "paused" : noLeaderSince.value !== null ? "no leader" : lostSince.value !== null ? "lost" : "",
+    !isSeen.value
+      ? "Updates paused"
+      : noLeaderSince.value !== null
+        ? "No leader"
+        : lostSince.value !== null
+          ? "Disconnected"
+          : "",
   );
   computed(() => {
     const amount = openProblems.value.length;
-    const state = whyOld.value ? `○ ${whyOld.value}` : amount > 0 && `${LOOKS[worst.value][0]} ${amount}`;
+    const state = whyOld.value
+      ? `○ ${whyOld.value}`
+      : amount > 0 && `${LOOKS[worst.value][0]} ${count(amount, "problem")}`;
     const { name, view } = place.value;
     return [
       state,

@@ -39,7 +39,7 @@ const rowHeight = (): number => (tall.matches ? 36 : 28);
 export const Waiting = ({ amount, what }: { amount: number; what: string }) =>
   amount === 0 ? null : (
     <button type="button" class="waiting" onClick={release}>
-      {count(amount, `new ${what}`)}
+      Show {count(amount, `new ${what}`)}
     </button>
   );
 
@@ -86,10 +86,17 @@ export function Table<T>({
   if (rows.length === 0) return <>{empty}</>;
   const columns = [...given];
   if (age && hasJournal.value) {
-    const cell = (row: T) => <LastChange kind={age.kind} name={keyOf(row)} instances={age.instancesOf?.(row)} />;
+    const cell = (row: T) => (
+      <LastChange
+        kind={age.kind}
+        name={keyOf(row)}
+        instances={age.instancesOf?.(row)}
+        after={age.title === "Changed" ? " ago" : ""}
+      />
+    );
     columns.splice(columns.findLastIndex((column) => !column.class?.includes("controls")) + 1, 0, {
       title: age.title,
-      class: "xs end wide",
+      class: "s end wide",
       cell,
     });
   }
@@ -156,12 +163,22 @@ function Cells<T>({ row, columns, version }: { row: T; columns: readonly Column<
 }
 
 /** An instance that is out with its node changed when the node did. */
-function LastChange({ kind, name, instances }: { kind: string; name: string; instances?: readonly Instance[] }) {
+function LastChange({
+  kind,
+  name,
+  instances,
+  after,
+}: {
+  kind: string;
+  name: string;
+  instances?: readonly Instance[];
+  after: string;
+}) {
   const latest = useMemo(() => {
     const lost = [...new Set(instances?.filter(({ status }) => status === "hit").map(({ node }) => node))];
     return computed(() =>
       Math.max(lastChangeMs(kind, name) ?? 0, ...lost.map((node) => lastChangeMs("nodes", node) ?? 0)),
     );
   }, [kind, name, instances]);
-  return <Age ms={latest.value || undefined} />;
+  return <Age ms={latest.value || undefined} after={after} />;
 }

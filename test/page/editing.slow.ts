@@ -102,7 +102,7 @@ test("web page: a user can create a config entry, and undo the creation", async 
   await visitor.sees("Saved");
   assert.match(await read("config/service-defaults"), /api/);
   await visitor.click("button", "Undo");
-  await visitor.sees("service-defaults/api deleted");
+  await visitor.sees("service-defaults/api was deleted");
 });
 
 test("web page: Undo is not offered if another client overwrites the change at once", async () => {
@@ -113,7 +113,7 @@ test("web page: Undo is not offered if another client overwrites the change at o
     await route.fulfill({ response });
   });
   await visitor.click("button", "Create");
-  await visitor.sees("There is no Undo");
+  await visitor.sees("You cannot undo this");
   assert.equal(await visitor.page.getByRole("button", { name: "Undo" }).count(), 0);
 });
 
@@ -123,10 +123,10 @@ test("web page: a maintenance request is not sent to an old agent that ignores ?
   // Version 0.1.0 lacks this route.
   await visitor.page.route("**/internal/ui/self*", (route) => route.fulfill({ status: 404 }));
   await visitor.click("button", "Start maintenance");
-  await visitor.sees("cannot pass the request on", "dialog");
+  await visitor.sees("cannot forward the request", "dialog");
   await visitor.page.reload();
   await visitor.click("button", "Maintenance…");
-  await visitor.sees("Run this on server-1");
+  await visitor.sees("Run this command on server-1");
   assert.doesNotMatch(await read("agent/checks"), /maintenance/);
 });
 
@@ -166,7 +166,7 @@ test("web page: a user can read and write in a second datacenter", async (t) => 
   await visitor.click("link", /^Nodes/);
   await visitor.click("link", "server-2");
   await visitor.click("button", "Maintenance…");
-  await visitor.sees("Run this on server-2");
+  await visitor.sees("Run this command on server-2");
 });
 
 test("web page: stored HTML is escaped, secrets are masked, and ?look disables editing", async () => {
@@ -189,6 +189,39 @@ test("web page: stored HTML is escaped, secrets are masked, and ?look disables e
   await visitor.sees(odd, ".code");
   assert.equal(await visitor.page.locator('img, main a:not([href^="/ui/"])').count(), 0);
   assert.deepEqual(await visitor.page.locator(".head button").allInnerTexts(), ["Copy value"]);
+});
+
+test("web page: a service without a healthy instance is one card at the top, with its reasons", async () => {
+  const report = (Node: string, Status: string, Output: string) =>
+    put("catalog/register", {
+      Node,
+      Address: "192.0.2.2",
+      Service: { Service: "ledger", ID: `ledger-${Node}` },
+      Check: { Name: "HTTP", ServiceID: `ledger-${Node}`, Status, Output },
+    });
+  await report("east", "critical", "connection refused");
+  await report("west", "passing", "");
+  await using visitor = await open("now");
+  const cards = visitor.page.locator("article").filter({ hasText: /^ledger/ });
+  await visitor.sees("ledger is critical on 1 of 2 instances", "article");
+
+  await report("west", "critical", "<b>disk</b> is full");
+  await visitor.sees(
+    /^ledger has no healthy instance.*ledger-east is critical on east\.connection refused.*ledger-west is critical on west\.<b>disk<\/b> is full/,
+    "article:first-of-type",
+  );
+  assert.equal(await cards.count(), 1);
+  await visitor.checkAccessibility();
+  await visitor.click("link", "ledger");
+  await visitor.sees("ledger", "h1");
+  await visitor.sees("ledger has no healthy instance", "article");
+  assert.equal(await cards.count(), 1);
+
+  // An instance that warns gets traffic.
+  await report("west", "warning", "slow");
+  await visitor.sees("ledger has a warning on 1 of 2 instances", "article");
+  assert.doesNotMatch(await visitor.page.innerText(".problems"), /no healthy instance/);
+  for (const Node of ["east", "west"]) await put("catalog/deregister", { Node });
 });
 
 test("web page: rows stay still under the pointer, and a hidden tab closes its stream", async () => {
@@ -267,7 +300,7 @@ test("the web page shows locks and their remaining time without listing a very l
   const lists: string[] = [];
   visitor.page.on("request", (request) => /\/v1\/kv\/|of=kv/.test(request.url()) && lists.push(request.url()));
   await visitor.page.goto(`${agent.base}/ui/dc1/locks`);
-  await visitor.sees(/jobs\/leader.*nightly.*1h, 11\d min left/, "tr");
+  await visitor.sees(/jobs\/leader.*nightly.*1 hin 11\d min/, "tr");
   await visitor.goTo("kv/");
   await visitor.sees("jobs/", "tr");
   assert.deepEqual(

@@ -8,7 +8,7 @@ import { formatJson, jsonFault } from "../../page/model/json.ts";
 import { batchesOf, childrenOf, textOf, valueOf } from "../../page/model/keys.ts";
 import { problemsOf } from "../../src/causes/problems.ts";
 import { bestMatches, serviceFilter } from "../../page/model/search.ts";
-import { shellWord } from "../../page/model/words.ts";
+import { shellWord, ttlText } from "../../page/model/words.ts";
 import { build, check } from "../causes/rows.ts";
 
 test("web page: a failing check shows the last related change of the preceding minute as a hint", () => {
@@ -125,6 +125,17 @@ test("the web page's helpers list folders, decode values, batch writes and build
     ],
   );
   assert.equal(shellWord("it's $x"), String.raw`'it'\''s $x'`);
+});
+
+test("web page: a TTL is shown in its largest whole unit", () => {
+  assert.deepEqual(["600s", "90s", "120m", "1h30m", "0s", ""].map(ttlText), [
+    "10 min",
+    "90 s",
+    "2 h",
+    "1h30m",
+    "None",
+    "None",
+  ]);
 });
 
 test("web page: a dashboard URL contains the service name as plain text", () => {

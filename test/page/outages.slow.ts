@@ -51,7 +51,7 @@ test("the web page follows a leader change, and reports a missing leader or agen
   await visitor.sees("No leader since");
   await visitor.sees(/^Copy value$/, ".head .actions");
   watched.kill();
-  await visitor.sees(/lost, \d+ \w+ ago/, "header");
+  await visitor.sees(/Disconnected for \d+ /, "header");
   await visitor.sees("green", ".code");
 
   await watched.stop();
@@ -92,9 +92,9 @@ test("a Worker serves the web page without authentication, and the page then ask
   await visitor.click("button", "Save 1 line");
   await visitor.sees("green", ".code [role=region]");
   await visitor.page.clock.setFixedTime(Date.now() + 60_000);
-  await visitor.sees("asleep, wakes by itself", ".live");
+  await visitor.sees("Asleep until the next change", ".live");
   await send(worker, "PUT", "kv/color", "red");
-  await visitor.sees(/^live$/, ".live");
+  await visitor.sees(/^Live$/, ".live");
 });
 
 test("a Worker serves, moves or disables the web page as ui_config says", async () => {

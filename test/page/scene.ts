@@ -193,7 +193,7 @@ export async function startScene(pause: () => unknown = () => {}): Promise<Scene
     node: ["nodes/app-17", "Remove node"],
     folder: ["kv/config/web/", "new_checkout"],
     key: ["kv/config/web/database.json", "Move"],
-    editor: ["kv/config/web/database.json?edit", "Nothing yet"],
+    editor: ["kv/config/web/database.json?edit", "Nothing has changed yet"],
     locks: ["locks", "worker-1 on"],
     config: ["config", "service-defaults"],
     entry: ["config/service-defaults/web", "Protocol"],

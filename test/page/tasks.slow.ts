@@ -49,7 +49,7 @@ test("the web page shows only the controls that the token may use", async () => 
   await visitor.signIn("wrong");
   await visitor.sees("The token is wrong or has expired");
   await visitor.signIn(scene.team.SecretID);
-  await visitor.sees('Your token may not read sessions. This would allow it:session_prefix ""');
+  await visitor.sees('Your token is not allowed to read sessions. It needs this in a policy:session_prefix ""');
   for (const [key, buttons] of [
     ["mail/retry/max_attempts", ""],
     ["web/log_level", "Edit"],
@@ -71,7 +71,7 @@ test("web page: the top bar labels a read-only token, and updates its key and lo
   );
   await using visitor = await Visitor.open(browser, `${scene.client.base}/ui/dc1/locks`);
   await visitor.signIn(reader.SecretID);
-  await visitor.sees(/Keys 9Locks 1.*audit · may read/, "header");
+  await visitor.sees(/Keys 9Locks 1.*audit \(read-only\)/, "header");
   await visitor.goTo("nodes");
   const { ID } = JSON.parse(await put("session/create", { Behavior: "delete" }));
   await put(`kv/counted?acquire=${ID}`);
@@ -89,7 +89,7 @@ test("the web page can be used with only a keyboard", async () => {
   const { page } = onCall;
   await page.goto(`${scene.server.base}/ui/dc1/now`);
   await onCall.sees("3 problems");
-  assert.equal(await page.title(), "▲ 3 · dc1 · Proconsul");
+  assert.equal(await page.title(), "▲ 3 problems · dc1 · Proconsul");
   await page.keyboard.press("Tab");
   await onCall.sees("Skip to content", ":focus");
   await page.keyboard.type("gs");
@@ -124,19 +124,19 @@ async function find(text: string, expected: string): Promise<void> {
 
 task("find which instances of web fail, and why", 0, () =>
   onCall.sees(
-    /2 of 12 instances critical.*for \d+ .*db pool exhausted.*web-3.*web-7.*before, config\/web\/database.json was changed/,
+    /web is critical on 2 of 12 instances.*for \d+ .*db pool exhausted.*web-3.*web-7.*before this began, config\/web\/database.json was changed/,
     "article",
   ),
 );
 task("find what is wrong", 0, () =>
-  onCall.sees(/^web .*app-17 node does not answer, and takes 4 .*postgres .*search .*reindex/, ".problems"),
+  onCall.sees(/^web .*app-17 does not answer\. This affects 4 instances .*postgres .*search .*reindex/, ".problems"),
 );
 task("find who holds a lock", 1, async () => {
   await onCall.click("link", /^Locks/);
   await onCall.sees(/jobs\/nightly\/leader.*worker-1 on server-1/, "tr");
 });
 task("find what has changed", 0, () =>
-  onCall.sees(/app-17 stopped answering.*web-3 passing → critical.*- "max": 128\+ "max": 32/, ".side"),
+  onCall.sees(/app-17 stopped answering.*web-3 went from passing to critical.*- "max": 128\+ "max": 32/, ".side"),
 );
 task("copy a DNS name", 1, async () => {
   await onCall.click("button", "web.service.consul");
@@ -159,7 +159,7 @@ task("put an instance on another agent into maintenance", 2, async () => {
   await onCall.sees("The agent on app-04 receives your token, and keeps it", "dialog");
   await onCall.page.keyboard.type("pool");
   await onCall.click("button", "Start maintenance");
-  await onCall.sees("in maintenance: “pool” · web-3");
+  await onCall.sees("web is in maintenance on 1 of 12 instances: “pool” (web-3 on app-04)");
   assert.match(await send(scene.client, "GET", "agent/checks"), /_service_maintenance:web-3/);
 });
 task("find a key in an unknown folder", 1, async () => {
@@ -173,7 +173,7 @@ task("copy the address of a healthy instance", 2, async () => {
 });
 task("find the instances that run a version", 2, async () => {
   await onCall.click("link", "checkout");
-  await onCall.click("button", "v3.0.2 3");
+  await onCall.click("button", /v3\.0\.2 \(3\)/);
   assert.deepEqual(await onCall.page.locator("td .name").allInnerTexts(), [
     "checkout-10",
     "checkout-11",
@@ -202,5 +202,5 @@ task("remove a dead node", 3, async () => {
   await onCall.click("button", "Remove node…");
   await onCall.sees("Cancel", ":focus");
   await onCall.click("button", "Remove app-17");
-  await onCall.sees(/app-17 left at .* last known/);
+  await onCall.sees(/app-17 was removed at .* last known/);
 });
