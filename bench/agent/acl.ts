@@ -5,10 +5,12 @@ const MANAGEMENT = "b0000000-0000-4000-8000-000000000001";
 const SECRET = "b0000000-0000-4000-8000-000000000002";
 const ATTEMPTS = 100;
 
-/** The default token loads the data. `master` is the name that old versions of Consul know. */
+/** The default token loads the data. */
 export const ACL_SETTINGS: object = {
   primary_datacenter: "dc1",
-  acl: { enabled: true, default_policy: "deny", tokens: { master: MANAGEMENT, default: MANAGEMENT } },
+  // The twin without ACLs has this port, if it is Consul.
+  ports: { grpc_tls: -1 },
+  acl: { enabled: true, default_policy: "deny", tokens: { initial_management: MANAGEMENT, default: MANAGEMENT } },
 };
 
 /** The line that makes a wrk script send the token. */

@@ -102,7 +102,13 @@ export async function startAgent(
   const tls = withTls ? await prepareTls(folder, command === undefined) : null;
   writeFileSync(
     config,
-    JSON.stringify({ limits: { http_max_conns_per_client: 12_000 }, log_level: "warn", ...tls?.settings, ...settings }),
+    JSON.stringify({
+      limits: { http_max_conns_per_client: 12_000 },
+      log_level: "warn",
+      disable_update_check: true,
+      ...tls?.settings,
+      ...settings,
+    }),
   );
   const start = command?.split(" ") ?? [...(RUN[runtime] as string[]), join(root, "agent.ts")];
   const child = pinned([
