@@ -114,6 +114,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     to: [STRING, "The moment to go back to.", "required"],
     until: [STRING, "Only changes up to this moment. Pass a page's Next to get the following page."],
   },
+  "/v1/internal/ui/acl-tokens": { words: [STRING, "Words that each token must contain, separated by spaces."] },
   "/v1/internal/ui/exported-services": { peer: [STRING, "The peer's name.", "required"] },
   "/v1/internal/ui/metrics-proxy/": { "{path}": [STRING, "The path below `metrics_proxy.base_url`."] },
   "/v1/internal/ui/service-topology/": { kind: [wordsOf("", "ingress-gateway"), "The service's kind.", "required"] },

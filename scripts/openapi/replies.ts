@@ -9,6 +9,7 @@ import type { CatalogOverview, ListedService } from "../../src/features/page/end
 import type { uiKeyCounts, uiLocks } from "../../src/features/page/endpoints/keys.ts";
 import type { ServiceSummary } from "../../src/features/page/endpoints/service-summary.ts";
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
+import type { AclPreview, TokenListing } from "../../src/types/acl-preview.ts";
 import type { AgentFacts } from "../../src/features/setup/doctor/facts.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
@@ -244,6 +245,8 @@ export interface Replies {
   "GET /v1/internal/ui/metrics-proxy/{path}": Media<"*/*">;
   "GET /debug/pprof/{profile}": Media<"application/octet-stream"> | Text;
   "GET /v1/internal/ui/key-counts": ResultOf<typeof uiKeyCounts>;
+  "GET /v1/internal/ui/acl-tokens": TokenListing;
+  "POST /v1/internal/ui/acl-preview": AclPreview;
   "GET /v1/internal/ui/locks": ResultOf<typeof uiLocks>;
   "GET /v1/internal/ui/session-expiry": ResultOf<typeof sessionExpiry>["rows"];
   "GET /v1/internal/ui/nodes": shown.NodeDetails[];

@@ -13,7 +13,7 @@ import {
 import { OperationalError } from "../types/error.ts";
 
 /** Consul compares keys by Unicode's case folding, in which the long s is an s. */
-const foldKey = (key: string): string => key.toLowerCase().replaceAll("\u017f", "s");
+export const foldKey = (key: string): string => key.toLowerCase().replaceAll("\u017f", "s");
 
 /** A parsed text. Its constructor and methods throw the OperationalError `refused`. */
 export class PolicyText {

@@ -2,7 +2,7 @@
 import type { aclPolicySet, aclRoleSet } from "../endpoint/acl/policies-and-roles.ts";
 import type { aclTokenCreate } from "../endpoint/acl/token-writes-and-bootstrap.ts";
 import type { CommandEndpoint } from "../endpoint/endpoint.ts";
-import type { AclTemplateVariables } from "../types/acl.ts";
+import type { AclGrants, AclLink, AclTemplateVariables } from "../types/acl.ts";
 import { bool, DecodeError, type Decoder, duration, list, mapped, nullable, raw, string } from "../util/decode-json.ts";
 import { indexes, record, tenancy } from "./body-decoders.ts";
 
@@ -27,9 +27,11 @@ export const variablesBody: Decoder<AclTemplateVariables> = record({ name: strin
 /** The read-only fields of every record. */
 export const stored: Record<string, Decoder<unknown>> = { ...indexes, ...tenancy, Hash: raw };
 const Datacenters = list(string);
-const links = list(record({ ID: string, Name: string }));
-const grants = {
-  Policies: links,
+/** Links to policies or roles. */
+export const linkList: Decoder<AclLink[]> = list(record({ ID: string, Name: string }));
+/** The fields that tokens and roles share. */
+export const grantFields: { [F in keyof AclGrants]-?: Decoder<NonNullable<AclGrants[F]>> } = {
+  Policies: linkList,
   ServiceIdentities: list(record({ ServiceName: string, Datacenters })),
   NodeIdentities: list(record({ NodeName: string, Datacenter: string })),
   TemplatedPolicies: list(
@@ -44,8 +46,8 @@ export const tokenBody: BodyOf<typeof aclTokenCreate> = record(
     AccessorID: string,
     SecretID: string,
     Description: string,
-    ...grants,
-    Roles: links,
+    ...grantFields,
+    Roles: linkList,
     Local: bool,
     AuthMethod: string,
     ExpirationTime: time,
@@ -61,7 +63,7 @@ export const policyBody: BodyOf<typeof aclPolicySet> = record(
 );
 
 /** A role. */
-export const roleBody: BodyOf<typeof aclRoleSet> = record({ ...named, ...grants }, stored);
+export const roleBody: BodyOf<typeof aclRoleSet> = record({ ...named, ...grantFields }, stored);
 
 /** A bootstrap. */
 export const bootstrapBody: Decoder<{ BootstrapSecret: string }> = record({ BootstrapSecret: string });

@@ -1,4 +1,5 @@
 // The web page's files, and the routes that exist for it. The page itself is in the top folder `page`. See DESIGN.md.
+import { refuseBlocked } from "../../http/access-guard.ts";
 import type { Feature } from "../../http/feature.ts";
 import { isPagePath, pageReply } from "./serve.ts";
 
@@ -10,6 +11,9 @@ export const page: Feature = {
     [/^ui\.(node|gateway-intentions|service-topology)$/, "internal/ui/$1/*"],
     [/^ui\.(.*)/, "internal/ui/$1"],
   ],
+  checkAtGateway({ httpConfig }, { endpoint }) {
+    if (endpoint.name.startsWith("ui.acl-")) refuseBlocked(httpConfig.blockEndpoints, "/v1/acl/tokens", false);
+  },
   attach: ({ config: { uiConfig }, platform }) => ({
     answer: (request, path) => (isPagePath(uiConfig, path) ? pageReply(uiConfig, platform, request, path) : null),
   }),

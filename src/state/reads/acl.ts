@@ -28,6 +28,9 @@ export class AclReads extends FederationReads {
   aclTokens(): Read<readonly AclToken[]> {
     return this.read(this.tables.aclTokens.all(), ACL_TOKENS_TOPIC);
   }
+  aclTokenCount(): number {
+    return this.tables.aclTokens.records.size;
+  }
   /** Finds a token by the SHA-256 of its secret. If no token matches, the read depends on the topic for all tokens. */
   aclTokenBySecret(secret: string): Read<AclToken | null> {
     const token = this.tables.aclTokens.withSecret(secret);

@@ -181,3 +181,21 @@ test("moving the primary datacenter keeps all ACL tokens, and refuses a target w
   assert.equal((await ok(dc1, "PUT operator/primary?to=dc1&force")).TakenOver, true);
   await ok(dc1, "PUT acl/token", {}, next.SecretID);
 });
+
+test("the web page's preview and list of tokens answer for the secondary that was asked", async (t) => {
+  const [dc1, dc2, dc3] = await start(t);
+  const Rules = 'operator = "read"';
+  const { ID } = await ok(dc1, "PUT acl/policy", { Name: "p", Rules, Datacenters: ["dc2", "dc3"] });
+  await ok(dc1, "PUT acl/token", { Description: "global", Policies: [{ ID }] });
+  await untilSame(dc1, dc2);
+  for (const home of [dc1, dc2]) await ok(home, "PUT acl/token", { Local: true, Policies: [{ ID }] });
+  for (const [node, users, unchanged] of [
+    [dc1, 2, 2],
+    [dc2, 2, 0],
+    [dc3, 1, 0],
+  ] as const) {
+    const preview = await ok(node, "POST internal/ui/acl-preview", { Kind: "policy", ID, Delete: true });
+    assert.deepEqual([preview.Users, preview.Unchanged], [users, unchanged]);
+    assert.equal((await ok(node, "GET internal/ui/acl-tokens")).Total, users + 2);
+  }
+});

@@ -1,0 +1,181 @@
+// What a change of one ACL record does to the tokens that use it. Tokens with the same grants are compared once.
+import { type ParsedPolicy, parsePolicy } from "../../../acl/policy.ts";
+import { RuleSet, type RuleSettings } from "../../../acl/rule-set.ts";
+import { ruleSources, type TokenRecords } from "../../../acl/rule-sources.ts";
+import type { AclToken } from "../../../types/acl.ts";
+import type { AclPreview, PermissionChange, PermissionChanges, TokenGroup } from "../../../types/acl-preview.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
+import { permissionChanges, type Side } from "./permission-changes.ts";
+
+const GROUPS_MAX = 10;
+const CHANGES_MAX = 50;
+const NAMED_TOKENS_MAX = 3;
+/** Once this many rules have been compared, further tokens are only counted and checked for `acl = "write"`. */
+const COMPARED_RULES_MAX = 200_000;
+
+/** What a token's rules come from. */
+export type Grants = TokenRecords["token"];
+
+/** The policies and roles of a datacenter, by ID. */
+export interface Records {
+  readonly policies: ReadonlyMap<string, TokenRecords["policies"][number]>;
+  readonly roles: ReadonlyMap<string, TokenRecords["roles"][number]>;
+}
+
+/** A change of one record. */
+export interface Proposal {
+  readonly before: Records;
+  readonly after: Records;
+  concerns(token: AclToken): boolean;
+  /** The grants afterwards of a token that it concerns. Null if the token is deleted. */
+  grantsAfter(token: AclToken): Grants | null;
+  /** Who stands in if it concerns no token. `before` is null for a token that does not exist yet. */
+  readonly standIn: { readonly before: Grants | null; readonly after: Grants } | null;
+}
+
+/** The datacenter whose decisions are predicted. */
+export interface Place extends RuleSettings {
+  readonly datacenter: string;
+}
+
+type Effect = Omit<AclPreview, "Problem" | "Ignored">;
+/** The policies of a token. Null if it does not exist. */
+type Policies = readonly ParsedPolicy[] | null;
+
+/** The effect of a change that concerns nobody. */
+export const noEffect = (): Effect => ({
+  Alone: null,
+  Users: 0,
+  Unchanged: 0,
+  Groups: [],
+  LocksYouOut: false,
+  RemovesLastManager: false,
+});
+
+/** A token that expires, or that only one datacenter knows, cannot be relied on to manage ACLs. */
+const isLasting = ({ Local, ExpirationTime }: AclToken): boolean => !Local && ExpirationTime === undefined;
+
+const firstOf = (all: readonly PermissionChange[]): PermissionChanges => ({
+  Changes: all.slice(0, CHANGES_MAX),
+  ChangeCount: all.length,
+});
+
+/** @param yours the accessor of the request's token. */
+export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours: string, place: Place): Work<Effect> {
+  const engine = new Engine(place);
+  const { alike, others } = yield* sortOut(proposal, tokens, yours);
+  const effect = noEffect();
+  const groups = new Map<string, TokenGroup>();
+  let [comparedRules, losesManager, keepsManager] = [0, false, false];
+  for (const users of alike) {
+    const first = users[0]!;
+    const before = engine.policiesOf(first, proposal.before);
+    const after = engine.policiesOf(proposal.grantsAfter(first), proposal.after);
+    const [managed, manages] = [engine.manages(before), engine.manages(after)];
+    const HasYours = first.AccessorID === yours;
+    effect.Users += users.length;
+    effect.LocksYouOut ||= HasYours && managed && !manages;
+    losesManager ||= managed && !manages && users.some(isLasting);
+    keepsManager ||= manages && users.some(isLasting);
+    yield 8;
+    if (comparedRules > COMPARED_RULES_MAX) continue;
+
+    const changes = engine.changes(before, after);
+    const rules = [...(before ?? []), ...(after ?? [])].reduce((sum, policy) => sum + policy.length, 16);
+    comparedRules += rules;
+    yield rules;
+    // A token that is deleted is always named, even if it had no permissions.
+    if (changes.length === 0 && after !== null) {
+      effect.Unchanged += users.length;
+      continue;
+    }
+    const key = JSON.stringify(changes);
+    const group = groups.get(key) ?? { ...firstOf(changes), Tokens: [], TokenCount: 0, HasYours };
+    groups.set(key, group);
+    group.TokenCount += users.length;
+    for (const { AccessorID, Description } of users.slice(0, NAMED_TOKENS_MAX - group.Tokens.length))
+      group.Tokens.push({ AccessorID, Description });
+  }
+  for (const token of losesManager ? others : []) {
+    keepsManager ||= isLasting(token) && engine.manages(engine.policiesOf(token, proposal.after));
+    if (keepsManager) break;
+    yield 4;
+  }
+  effect.RemovesLastManager = losesManager && !keepsManager;
+  effect.Groups = [...groups.values()]
+    .sort((a, b) => Number(b.HasYours) - Number(a.HasYours) || b.TokenCount - a.TokenCount)
+    .slice(0, GROUPS_MAX);
+  const { standIn, before, after } = proposal;
+  if (effect.Users === 0 && standIn !== null)
+    effect.Alone = firstOf(
+      engine.changes(engine.policiesOf(standIn.before, before), engine.policiesOf(standIn.after, after)),
+    );
+  return effect;
+}
+
+/** Groups the concerned tokens by their grants. The asker's comes first, so that no limit leaves it out. */
+function* sortOut(
+  proposal: Proposal,
+  tokens: readonly AclToken[],
+  yours: string,
+): Work<{ alike: AclToken[][]; others: AclToken[] }> {
+  const byGrants = new Map<string, AclToken[]>();
+  const own: AclToken[][] = [];
+  const others: AclToken[] = [];
+  for (const token of tokens) {
+    if (!proposal.concerns(token)) others.push(token);
+    else if (token.AccessorID === yours) own.push([token]);
+    else {
+      const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies } = token;
+      const key = JSON.stringify([Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies]);
+      if (byGrants.get(key)?.push(token) === undefined) byGrants.set(key, [token]);
+    }
+    yield 1;
+  }
+  return { alike: [...own, ...byGrants.values()], others };
+}
+
+/** Asks the rule engine, and parses each text once. */
+class Engine {
+  readonly #place: Place;
+  readonly #parsed = new Map<string, ParsedPolicy>();
+  readonly #aclRules = new Map<ParsedPolicy, ParsedPolicy>();
+
+  constructor(place: Place) {
+    this.#place = place;
+  }
+
+  policiesOf(token: Grants | null, records: Records): Policies {
+    if (token === null) return null;
+    const roles = (token.Roles ?? []).flatMap(({ ID }) => records.roles.get(ID) ?? []);
+    const links = [token, ...roles].flatMap((owner) => owner.Policies ?? []);
+    const policies = links.flatMap(({ ID }) => records.policies.get(ID) ?? []);
+    return ruleSources({ token, roles, policies }, this.#place.datacenter).map(({ rules }) => this.#parse(rules));
+  }
+
+  manages(policies: Policies): boolean {
+    const aclRules = (policies ?? []).map((policy) => this.#aclRules.get(policy)!);
+    return aclRules.some(({ length }) => length > 0) && new RuleSet(aclRules, this.#place).allows("acl", "", "write");
+  }
+
+  /** A token that does not exist is refused everything, even if the default policy allows. */
+  changes(before: Policies, after: Policies): PermissionChange[] {
+    const side = (policies: Policies): Side => ({
+      policies: policies ?? [],
+      settings: policies === null ? { ...this.#place, defaultPolicy: "deny" } : this.#place,
+    });
+    return permissionChanges(side(before), side(after));
+  }
+
+  #parse(text: string): ParsedPolicy {
+    let policy = this.#parsed.get(text);
+    if (policy === undefined) {
+      this.#parsed.set(text, (policy = parsePolicy(text)));
+      this.#aclRules.set(
+        policy,
+        policy.filter(({ resource }) => resource === "acl"),
+      );
+    }
+    return policy;
+  }
+}

@@ -1,0 +1,75 @@
+// The difference between two sets of rules. Every verdict comes from `RuleSet`, which also decides real requests.
+// A verdict can change only at a name or a prefix that some rule mentions, so asking about those covers all names.
+import { type ParsedPolicy, RESOURCES } from "../../../acl/policy.ts";
+import type { Resource } from "../../../acl/rights.ts";
+import { RuleSet, type RuleSettings } from "../../../acl/rule-set.ts";
+import type { AccessLevel, AccessTarget, PermissionChange } from "../../../types/acl-preview.ts";
+
+const EXCEPTIONS_MAX = 3;
+const LEVELS: readonly AccessLevel[] = ["none", "read", "list", "write"];
+
+const isLoss = ({ Before, After }: PermissionChange): boolean => LEVELS.indexOf(After) < LEVELS.indexOf(Before);
+
+/** What decides for a token, before or after a change. */
+export interface Side {
+  readonly policies: readonly ParsedPolicy[];
+  readonly settings: RuleSettings;
+}
+
+/** What a token gains and loses. Losses come first. */
+export function permissionChanges(before: Side, after: Side): PermissionChange[] {
+  const old = new RuleSet(before.policies, before.settings);
+  const next = new RuleSet(after.policies, after.settings);
+  if (old.fingerprint === next.fingerprint) return [];
+  const rules = [...before.policies, ...after.policies].flat();
+  const unused = unusedCharacter(rules.map(({ name }) => name));
+  const levelOf = (set: RuleSet, resource: Resource, { Name, IsPrefix }: AccessTarget): AccessLevel => {
+    // No longer rule matches this name, so it stands for the rest of the prefix.
+    const name = IsPrefix ? Name + unused : Name;
+    if (set.allows(resource, name, "write")) return "write";
+    if (resource === "key" && after.settings.enableKeyListPolicy && set.allows(resource, name, "list")) return "list";
+    return set.allows(resource, name, "read") ? "read" : "none";
+  };
+  const changes = RESOURCES.flatMap((Resource) =>
+    distinctFromParents(
+      targetsOf(rules.filter(({ resource }) => resource === Resource)).map((target) => ({
+        Resource,
+        ...target,
+        Before: levelOf(old, Resource, target),
+        After: levelOf(next, Resource, target),
+        Except: [],
+        ExceptCount: 0,
+      })),
+    ),
+  ).filter(({ Before, After }) => Before !== After);
+  return [...changes.filter(isLoss), ...changes.filter((change) => !isLoss(change))];
+}
+
+function unusedCharacter(names: readonly string[]): string {
+  const used = new Set(names.join(""));
+  let code = 0;
+  while (used.has(String.fromCodePoint(code))) code += 1;
+  return String.fromCodePoint(code);
+}
+
+/** The targets of the rules and the empty prefix. A prefix comes just before all that it covers. */
+function targetsOf(rules: ParsedPolicy): AccessTarget[] {
+  return [{ name: "", isPrefix: true }, ...rules]
+    .map(({ name, isPrefix }) => ({ Name: name, IsPrefix: isPrefix }))
+    .sort((a, b) => (a.Name === b.Name ? Number(b.IsPrefix) - Number(a.IsPrefix) : a.Name < b.Name ? -1 : 1))
+    .filter(({ Name, IsPrefix }, at, all) => Name !== all[at - 1]?.Name || IsPrefix !== all[at - 1]?.IsPrefix);
+}
+
+/** Drops each row that says the same as the prefix above it. The others become that prefix's exceptions. */
+function distinctFromParents(rows: readonly PermissionChange[]): PermissionChange[] {
+  const above: PermissionChange[] = [];
+  return rows.filter((row) => {
+    while (above.length > 0 && !row.Name.startsWith(above.at(-1)!.Name)) above.pop();
+    const parent = above.at(-1);
+    if (parent?.Before === row.Before && parent.After === row.After) return false;
+    if (parent !== undefined && (parent.ExceptCount += 1) <= EXCEPTIONS_MAX)
+      parent.Except.push({ Name: row.Name, IsPrefix: row.IsPrefix });
+    if (row.IsPrefix) above.push(row);
+    return true;
+  });
+}

@@ -1,0 +1,62 @@
+// Says what a change of an ACL record would do, without making it.
+import { ANONYMOUS_SECRET_ID } from "../../../acl/builtin.ts";
+import { toRead } from "../../../acl/rights.ts";
+import { AT_SERVER } from "../../../agent/acl/token-calls.ts";
+import type { AgentAction } from "../../../agent/actions/action.ts";
+import { aclsDisabled } from "../../../endpoint/acl/server-view.ts";
+import { soon } from "../../../host/inline-or-in-turns.ts";
+import { turnsOf } from "../../../host/long-work-turns.ts";
+import { noLeader } from "../../../rpc/errors.ts";
+import { newRequest } from "../../../rpc/request.ts";
+import type { StateStore } from "../../../state/store.ts";
+import type { AclToken } from "../../../types/acl.ts";
+import type { AclPreview } from "../../../types/acl-preview.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
+import { checkRules } from "../access/check-rules.ts";
+import { effectOf, noEffect, type Place } from "../access/effect.ts";
+import { type AclDraft, proposalOf } from "../access/proposal.ts";
+
+/** `secondary` is set by a datacenter that has no tokens, and so asks the primary on its own behalf. */
+type PreviewArgs = { draft: AclDraft; secondary?: Place };
+
+/** It shows only what `acl:read` could work out from the records. */
+export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
+  ...AT_SERVER,
+  name: "ui.acl-preview",
+  needs: () => [toRead("acl")],
+  async run({ config: { acl }, datacenter, server, route, platform, timers }, { draft, secondary }, { asker }) {
+    if (!acl.enabled) throw aclsDisabled();
+    const place = { datacenter, defaultPolicy: acl.defaultPolicy, enableKeyListPolicy: acl.enableKeyListPolicy };
+    const primary = server.federation.elsewhere?.datacenter;
+    if (primary !== undefined && !acl.enableTokenReplication && secondary === undefined)
+      return route.act(newRequest(aclPreview, { draft, secondary: place }, { asker, datacenter: primary }));
+    if (!(await server.reads.isCurrent("default"))) throw noLeader();
+    const nowMs = platform.wall();
+    const isValid = ({ Local, ExpirationTime = Infinity }: AclToken): boolean =>
+      ExpirationTime > nowMs && !(Local && secondary !== undefined);
+    const work = preview(server.state, draft, asker, secondary ?? place, isValid);
+    return soon(turnsOf(timers), work, { asker, name: aclPreview.name });
+  },
+};
+
+function* preview(
+  state: StateStore,
+  draft: AclDraft,
+  asker: string,
+  place: Place,
+  isValid: (token: AclToken) => boolean,
+): Work<AclPreview> {
+  const checked = yield* checkRules(draft.Rules);
+  if (checked.Problem !== null) return { ...checked, ...noEffect() };
+  try {
+    // These three reads share one step, so they see the same store.
+    const proposal = proposalOf(state, draft);
+    const tokens = state.aclTokens().value.filter(isValid);
+    const yours = state.aclTokenBySecret(asker || ANONYMOUS_SECRET_ID).value?.AccessorID ?? "";
+    return { ...checked, ...(yield* effectOf(proposal, tokens, yours, place)) };
+  } catch (error) {
+    if (!(error instanceof OperationalError) || error.code !== "refused") throw error;
+    return { ...checked, ...noEffect(), Problem: { Message: error.message, Line: 0 } };
+  }
+}
