@@ -22,7 +22,7 @@ import { Missing } from "./sign-in.tsx";
 const Keys = onDemand(async () => (await import("./keys.tsx")).Keys);
 const Cluster = onDemand(async () => (await import("./cluster.tsx")).Cluster);
 const Config = onDemand(async () => (await import("./config.tsx")).Config);
-const Access = onDemand(async () => (await import("./access.tsx")).Access);
+const Access = onDemand(async () => (await import("./access/index.tsx")).Access);
 
 const DIM_MS = 30_000;
 const ANNOUNCE_MS = 10_000;

@@ -59,7 +59,7 @@ test("the web page shows only the controls that the token may use", async () => 
     await visitor.sees(new RegExp(`${key}.*${buttons}Copy value${buttons ? "" : "$"}`), ".head");
   }
   await visitor.goTo("acls?of=config/web/x");
-  await visitor.sees("May write");
+  await visitor.sees("Writing is allowed");
   await visitor.click("button", "Sign out");
   await visitor.sees("To read tokens, sign in");
 });

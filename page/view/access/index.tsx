@@ -1,0 +1,46 @@
+// The view Access: ACL tokens, policies, roles, auth methods and binding rules.
+import { useRef } from "preact/hooks";
+import { readRecord } from "../../data/access.ts";
+import { agent } from "../../data/agent.ts";
+import { place } from "../../data/place.ts";
+import { may, useRead } from "../../data/reads.ts";
+import type { AclRecord } from "../../model/acl-records.ts";
+import { type Kind, NOUNS } from "../../model/acl-words.ts";
+import { Empty, Head } from "../parts.tsx";
+import { Missing } from "../sign-in.tsx";
+import { Detail, NotFound } from "./detail.tsx";
+import { Form } from "./form.tsx";
+import { List, READ_RULE } from "./list.tsx";
+
+export function Access({ name }: { name: string }) {
+  const [given = "", id = ""] = name.split("/");
+  const kind = Object.hasOwn(NOUNS, given) ? (given as Kind) : "tokens";
+  if (!agent.value?.ACLs)
+    return (
+      <div class="pane">
+        <Head title="Access" />
+        <Empty command="acl { enabled = true }">ACLs are off. This setting turns them on:</Empty>
+      </div>
+    );
+  if (place.value.query.has("edit") && may("write", "acl"))
+    return <div class="pane">{id ? <Edit kind={kind} id={id} /> : <Form kind={kind} stored={null} />}</div>;
+  return id ? <Detail kind={kind} id={id} /> : <List kind={kind} />;
+}
+
+/** The form stays once it is open, so that no later read can take a draft away. */
+function Edit({ kind, id }: { kind: Kind; id: string }) {
+  const first = useRef<Promise<AclRecord | null> | null>(null);
+  const read = (): Promise<AclRecord | null> =>
+    (first.current ??= readRecord(kind, id, true).catch((error) => {
+      first.current = null;
+      throw error;
+    }));
+  const state = useRead(id, read);
+  if (state.value) return <Form kind={kind} stored={state.value} />;
+  return (
+    <>
+      <Head title="Access" />
+      {state.isLoaded ? <NotFound kind={kind} /> : <Missing of={state} what={`this ${NOUNS[kind]}`} rule={READ_RULE} />}
+    </>
+  );
+}
