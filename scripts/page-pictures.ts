@@ -37,6 +37,20 @@ try {
   await send(scene.server, "PUT", "kv/config/web/database.json", database(64));
   await visitor.sees("Keep mine");
   await shoot("merge");
+  // The two instances of mail stop for different reasons.
+  for (const [Node, ID, Status, Output] of [
+    ["app-20", "mail-1", "critical", "dial tcp 10.4.2.20:25: connection refused"],
+    ["app-17", "mail-2", "passing", ""],
+  ]) {
+    const [Service, Check] = [
+      { ID, Service: "mail", Port: 25 },
+      { Name: ID, ServiceID: ID, Status, Output },
+    ];
+    await send(scene.server, "PUT", "catalog/register", { Node, SkipNodeUpdate: true, Service, Check });
+  }
+  await visitor.page.fill("textarea", database(32));
+  await open(["now", "mail has no healthy instance"]);
+  await shoot("outage");
 } finally {
   await Promise.all([browser.close(), scene.stop()]);
 }

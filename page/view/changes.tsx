@@ -1,5 +1,6 @@
 // The journal, newest first.
 import { useMemo, useState } from "preact/hooks";
+import { agent } from "../data/agent.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { hasOlderChanges, journal, readOlderChanges } from "../data/store.ts";
 import { authorOf, type Change, type JournalRow } from "../../src/causes/changes.ts";
@@ -71,7 +72,7 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
       </div>
       <p class="foot">
         {rows.length < most &&
-          `${rows.length === 0 ? "No changes" : "These are all the changes"}${kind && " of this kind"} since ${clockTime(state.history.beginsMs)}. ${hasOlderChanges() ? "" : "There is no record of earlier ones."}`}
+          `${rows.length === 0 ? "No changes" : "These are all the changes"}${kind && " of this kind"}${agent.value?.ACLs ? " that you can read" : ""} since ${clockTime(state.history.beginsMs)}. ${hasOlderChanges() ? "" : "There is no record of earlier ones."}`}
         {(rows.length >= most || hasOlderChanges()) && <Button run={showEarlier}>Show earlier changes</Button>}
       </p>
     </section>
@@ -98,7 +99,7 @@ function ChangeRow({ change, isFresh, startsMinute }: { change: Change; isFresh:
   const body = useMemo(() => {
     const lines = linesOf(change);
     const author = change.kind === "health" || change.kind === "catalog" ? "" : authorOf(row);
-    const detail = change.detail || (author && (row.By?.Reason ? author : `by ${author}`));
+    const detail = change.detail || author;
     return (
       <>
         {mark === "+" || mark === "−" || mark === "~" ? (

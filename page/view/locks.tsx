@@ -19,7 +19,7 @@ import { Table } from "./table.tsx";
 type TimesLeft = ReadonlyMap<string, number> | undefined;
 
 /** The columns for a session's TTL and, where the agent knows it, its expiry. */
-function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesLeft) {
+function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesLeft, expiryClass = "") {
   const ttl = (row: T) => sessionOf(row) && ttlText(sessionOf(row)!.TTL);
   const expiry = (row: T) => {
     const ms = left?.get(sessionOf(row)?.ID ?? "");
@@ -27,7 +27,7 @@ function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesL
   };
   return [
     { title: "TTL", class: "xs end dim wide", cell: ttl },
-    ...(left ? [{ title: "Expires", class: "s end dim wide", cell: expiry }] : []),
+    ...(left ? [{ title: "Expires", class: `s end dim ${expiryClass}`, cell: expiry }] : []),
   ];
 }
 
@@ -39,7 +39,11 @@ function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session:
       verb: "End session",
       run: () => put(`session/destroy/${ID}`).then(() => notify(`Ended session ${Name || ID}`)),
     });
-  return canWrite("session", Node) ? <Button run={end}>End session…</Button> : null;
+  return canWrite("session", Node) ? (
+    <Button run={end}>
+      End<span class="wide"> session</span>…
+    </Button>
+  ) : null;
 }
 
 export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: TimesLeft }) => (
@@ -52,7 +56,7 @@ export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: Time
       { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
       { title: "Node", cell: ({ Node }) => <NodeLink name={Node} /> },
       ...timeColumns((session: Session) => session, left),
-      { title: "Actions", class: "m end controls", cell: (session) => <EndSession session={session} /> },
+      { title: "Actions", class: "m brief end controls", cell: (session) => <EndSession session={session} /> },
     ]}
   />
 );
@@ -145,10 +149,10 @@ export function Locks({ name: folder }: { name: string }) {
               ),
             },
             { title: "Held by session", cell: (lock) => <Holder id={lock.Session!} /> },
-            ...timeColumns(holderOf, left),
+            ...timeColumns(holderOf, left, "wide"),
             {
               title: "Actions",
-              class: "m end controls",
+              class: "m brief end controls",
               cell: (lock) =>
                 holderOf(lock) && (
                   <EndSession

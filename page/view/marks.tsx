@@ -58,7 +58,9 @@ export function Marks({ of: { counts, instances } }: { of: Group }) {
 
 export const Passing = ({ of: { counts, instances, status } }: { of: Group }) =>
   counts.passing === instances.length ? (
-    <span class="dim">{counts.passing}</span>
+    <span class="dim">
+      {counts.passing} of {instances.length}
+    </span>
   ) : (
     <span class="dim">
       <b class={status}>{counts.passing}</b> of {instances.length}
@@ -68,13 +70,13 @@ export const Passing = ({ of: { counts, instances, status } }: { of: Group }) =>
 /** Explains the marks. Screen readers get the same from each row. */
 export const Legend = () => (
   <p class="legend dim wide" aria-hidden="true">
-    <span>Each mark is one instance:</span>
-    {(["passing", "warning", "critical", "hit", "maintenance"] as const).map((status) => (
+    <span>Marks for instances:</span>
+    {(["passing", "warning", "critical", "maintenance"] as const).map((status) => (
       <span>
         <svg class="marks" width="3" height="16">
           <path class={status} d={`M0 15v${-HEIGHTS[status]}h3V15z`} />
         </svg>
-        {status === "hit" ? "on a critical node" : status}
+        {status}
       </span>
     ))}
   </p>

@@ -5,7 +5,7 @@ import { useFeed } from "../data/live.ts";
 import { copy, notify } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
-import { catalog, nodes, sessionFeed } from "../data/store.ts";
+import { catalog, nodes, problems, sessionFeed } from "../data/store.ts";
 import type { CatalogNode } from "../../src/causes/catalog.ts";
 import { isSecret } from "../model/keys.ts";
 import { nodeFilter } from "../model/search.ts";
@@ -95,6 +95,7 @@ export function NodeView({ name }: { name: string }) {
       </Split>
     );
   const serf = node.checks.find(({ CheckID }) => CheckID === "serfHealth");
+  const problem = problems.value.find(({ view, name }) => view === "nodes" && name === node.name);
   const side = (
     <>
       <Facts
@@ -117,7 +118,7 @@ export function NodeView({ name }: { name: string }) {
             {node.name}
           </>
         }
-        text={`${node.counts.passing} of ${count(node.instances.length, "instance")} passing`}
+        text={`${problem ? `${problem.name} ${problem.summary}. ` : ""}${node.counts.passing} of ${count(node.instances.length, "instance")} passing.`}
       >
         <Button shortcut="c" run={() => copy(node.address)}>
           Copy address

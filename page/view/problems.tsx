@@ -87,7 +87,9 @@ function ProblemRow({
           {instances.slice(0, INSTANCES_MAX).map((instance) => (
             <li key={instance.key} data-row={instance.key}>
               <a href={instanceHref(instance)}>{instance.id}</a>
-              <NodeLink name={instance.node} />
+              <span class="dim">
+                on <NodeLink name={instance.node} />
+              </span>
               <Copy text={instance.address} />
               <Maintenance of={instance} />
             </li>

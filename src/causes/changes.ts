@@ -36,9 +36,13 @@ export interface Change {
   readonly node?: string;
 }
 
-/** Who made a change, or nothing if that is not known. */
-export const authorOf = ({ By }: JournalRow): string =>
-  By?.Name || By?.Reason || By?.Accessor?.slice(0, 8) || By?.Address || "";
+/** Who made a change, to follow its text: "with the token “deploy”". Empty if that is not known. */
+export function authorOf({ By }: JournalRow): string {
+  if (By?.Name) return `with the token “${By.Name}”`;
+  if (By?.Reason) return `automatically (${By.Reason})`;
+  if (By?.Accessor) return `with the token ${By.Accessor.slice(0, 8)}`;
+  return By?.Address ? `from ${By.Address}` : "";
+}
 
 /** Null for rows that would only be noise, such as the passing check of a new instance. */
 export function changeOf(row: JournalRow): Change | null {

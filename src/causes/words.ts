@@ -15,9 +15,10 @@ export function duration(ms: number): string {
   return seconds < 172_800 ? `${Math.floor(seconds / 3600)} h` : `${Math.floor(seconds / 86_400)} days`;
 }
 
-/** "cart and ledger", or "cart, ledger, search and 6 more". */
-export function someOf(names: readonly string[]): string {
-  const shown = names.length > 3 ? [...names.slice(0, 3), `${numbers(names.length - 3)} more`] : names;
+/** "cart and ledger", or "cart, ledger, search and 6 more". `plural` says what the others are: "6 more services". */
+export function someOf(names: readonly string[], plural: string = ""): string {
+  const more = `${numbers(names.length - 3)} more ${plural}`.trimEnd();
+  const shown = names.length > 4 ? [...names.slice(0, 3), more] : names;
   return shown.length < 2 ? shown.join("") : `${shown.slice(0, -1).join(", ")} and ${shown.at(-1)}`;
 }
 

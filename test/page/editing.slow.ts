@@ -241,7 +241,7 @@ test("web page: rows stay still under the pointer, and a hidden tab closes its s
       document.dispatchEvent(new Event("visibilitychange"));
     }, value);
   await Promise.all([page.waitForEvent("requestfailed", (request) => request.url().includes("/v1/watch")), hide(true)]);
-  await eventually("the pause", async () => (await page.title()).includes("paused"), PATIENCE_MS);
+  await eventually("the pause", async () => (await page.title()).includes("Updates paused"), PATIENCE_MS);
   await fail("third");
   await Promise.all([page.waitForRequest(/\/v1\/watch\?.*since=\d/), hide(false)]);
   await visitor.sees("third", "article");
