@@ -107,8 +107,10 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
   "/v1/history": {
     "{entry}": [STRING, "The entry as kind/name, or only a kind."],
     cas: [COUNT, "The X-Consul-Index of the read that the undo is based on.", "required"],
+    id: [STRING, "Only the instance with this ID. It needs `node`."],
     kind: [STRINGS, "Only changes to these kinds of record, such as kv, service or check."],
     limit: [COUNT, "Ends the page with the write that reaches this many rows. Default: 100."],
+    node: [STRING, "The node of the instance in `id`."],
     of: [COUNT, "The index of the restore.", "required"],
     since: [STRING, "Only changes after this moment: an index, an RFC 3339 time, or an age such as 10m."],
     to: [STRING, "The moment to go back to.", "required"],

@@ -14,7 +14,7 @@ import type { AgentFacts } from "../../src/features/setup/doctor/facts.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
-import type { History, UndoPreview } from "../../src/types/journal.ts";
+import type { Availability, History, UndoPreview } from "../../src/types/journal.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
@@ -235,6 +235,7 @@ export interface Replies {
   "GET /v1/history/catalog/node/{node}": History;
   "GET /v1/history/config/{entry}": History;
   "GET /v1/history/session/{session}": History;
+  "GET /v1/history/availability/{service}": Availability;
   "DELETE /v1/history/kv/{key}": true;
   "GET /v1/history/undo/kv/{key}": UndoPreview;
   "PUT /v1/history/undo/kv/{key}": boolean;

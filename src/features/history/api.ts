@@ -1,6 +1,7 @@
 // The routes and endpoints of the history.
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
+import { historyAvailability } from "./availability/query.ts";
 import * as searches from "./endpoints/search-undo-forget.ts";
 import * as journal from "./endpoints/journal-stream.ts";
 import * as keptKeys from "./endpoints/keys-for-undo.ts";
@@ -12,5 +13,5 @@ import { historyWatches } from "./routes/watches.ts";
 export const historyApi: Api = {
   routes: historyRoutes,
   watches: historyWatches,
-  endpoints: [...endpointsIn(searches, journal, keptKeys), restoreUndo],
+  endpoints: [...endpointsIn(searches, journal, keptKeys), historyAvailability, restoreUndo],
 };

@@ -19,6 +19,7 @@ export const history: Feature = {
     [/^history\.undo-restore$/, "history/undo/restore"],
     [/^history\.undo$/, "history/undo/kv/*"],
     [/^history\.(forget|kept-keys)$/, "history/kv/*"],
+    [/^history\.availability$/, "history/availability/*"],
     [/^history\.read$/, "history"],
     [/^journal\..*/, "watch/changes"],
   ],

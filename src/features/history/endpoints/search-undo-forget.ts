@@ -14,7 +14,7 @@ import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../.
 import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
 import { kindOf, mayBeVisible, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
 import { keyRange } from "./past-queries.ts";
-import { onlySearches, type SearchEndpoint } from "./journal-query.ts";
+import { checkForm, onlySearches, type SearchEndpoint } from "./journal-query.ts";
 
 /** Larger values are withheld from a history. */
 export const HISTORY_VALUE_BYTES_MAX: number = 64 * 1024;
@@ -58,11 +58,6 @@ const historyForm = record<HistoryArgs>({
   until: text,
   limit: integer,
 });
-
-function checkForm(flaw: string | null): void {
-  if (flaw !== null)
-    throw new OperationalError("invalid-request", `malformed request: field ${flaw} is missing or of the wrong type`);
-}
 
 /** Picks the rows of one subject. It must be given the rows newest first. */
 export class HistoryFilter {

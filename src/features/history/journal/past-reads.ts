@@ -262,6 +262,8 @@ export class PastReads {
 const checked = (view: JournalView, check: () => void): JournalView => ({
   start: view.start,
   index: view.index,
+  nowMs: view.nowMs,
+  pause: () => view.pause().then(check),
   indexOf: (moment) => view.indexOf(moment),
   scan: (scan) =>
     view.scan({

@@ -27,6 +27,7 @@ const isIn = ({ table, key, first, last }: Thinned, head: JournalHead): boolean 
 export class JournalReader implements JournalView {
   readonly start: JournalPoint;
   readonly index: number;
+  readonly nowMs: number;
   readonly #host: JournalHost;
   readonly #files: JournalFiles;
   readonly #chain: readonly Segment[];
@@ -36,9 +37,14 @@ export class JournalReader implements JournalView {
     const { index, atMs } = chain.at(-1)!.from;
     this.start = { index, atMs };
     this.index = chain[0]!.to.index;
+    this.nowMs = host.platform.wall();
     this.#host = host;
     this.#files = files;
     this.#chain = chain;
+  }
+
+  pause(): Promise<void> {
+    return pause(this.#host);
   }
 
   async scan(scan: JournalScan): Promise<void> {

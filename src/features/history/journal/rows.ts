@@ -56,6 +56,10 @@ export interface JournalView {
   readonly start: JournalPoint;
   /** The store's index. */
   readonly index: number;
+  /** The server's clock when the view was made. */
+  readonly nowMs: number;
+  /** Lets other work run. A scan does so by itself. */
+  pause(): Promise<void>;
   /** @throws OperationalError if a file cannot be read. */
   scan(scan: JournalScan): Promise<void>;
   /**

@@ -18,6 +18,7 @@ import type { KVEntry } from "../../../types/records.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { equal } from "../../../util/bytes.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
+import { historyAvailability } from "../availability/query.ts";
 import {
   hasNewHolder,
   historyForget,
@@ -57,6 +58,14 @@ export const historyRoutes: readonly RouteRow[] = [
   historyRow("catalog/node", "node", "a node, its services and its checks"),
   historyRow("config", "entry", "configuration entries"),
   historyRow("session", "session", "sessions"),
+  {
+    method: "GET",
+    path: "/v1/history/availability/*",
+    tail: "service",
+    params: ["node", "id", "stale", "consistent"],
+    summary: "Sums up the health of a service or an instance over the last day and the last week",
+    handle: explained(availability),
+  },
   {
     method: "DELETE",
     path: "/v1/history/kv/*",
@@ -106,6 +115,21 @@ async function read(c: Context, of: HistorySubject): Promise<Reply> {
         return c.reply({ Rows: rows.filter(isUnblocked(c)), Begins, Next: next } satisfies History, 200, headers);
       },
     },
+    { shared: false },
+  );
+}
+
+async function availability(c: Context): Promise<Reply> {
+  const service = c.requireTail("Missing service name");
+  const [node, id] = [c.query.get("node") ?? "", c.query.get("id") ?? ""];
+  if ((node === "") !== (id === ""))
+    throw new OperationalError("invalid-request", "Set both ?node= and ?id= for one instance, or neither");
+  // The sums are made of the rows that these paths would hide.
+  for (const area of ["/v1/health/", "/v1/catalog/service"]) refuseBlocked(blockedPaths(c), area, true);
+  return await c.read(
+    historyAvailability,
+    { service, node, id },
+    { form: "", encode: (answer, headers) => c.reply(answer.availability, 200, headers) },
     { shared: false },
   );
 }

@@ -1,0 +1,185 @@
+// The last day and week of a service or an instance. It starts from the present catalog, and takes the journal back.
+import { type Rights, toRead } from "../../../acl/rights.ts";
+import { seesNode, seesService } from "../../../endpoint/acl-filter.ts";
+import { fold, keyOf } from "../../../state/row-key.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { CHECKS_TOPIC } from "../../../state/tables/checks.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { Availability } from "../../../types/journal.ts";
+import type { HealthCheck, NodeService } from "../../../types/records.ts";
+import { record, text } from "../../../util/shape-check.ts";
+import { checkForm, onlySearches, type SearchEndpoint } from "../endpoints/journal-query.ts";
+import { timeOf } from "../endpoints/journal-rows.ts";
+import type { JournalEntry, JournalHead, JournalScan, JournalView } from "../journal/rows.ts";
+import { partsOf, ServiceHealth } from "./service-health.ts";
+import { Strip } from "./strip.ts";
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const WEEK_MS = 7 * DAY_MS;
+/** The work of one pass over the journal. Passing over a row counts as 1. */
+const WORK_MAX = 2_000_000;
+/** A Durable Object cannot pause. */
+const STORED_WORK_MAX = 200_000;
+const DECODE_WORK = 10;
+/** Records of the present to take in between two pauses. */
+const SLICE_RECORDS = 1000;
+
+/** `node` and `id` name one instance. Both are "" for the whole service. */
+export interface AvailabilityArgs {
+  readonly service: string;
+  readonly node: string;
+  readonly id: string;
+}
+
+/** An answer, with what the gate needs to check it. */
+export interface AvailabilityAnswer {
+  readonly availability: Availability;
+  /** The nodes whose instances were counted. */
+  readonly nodes: readonly string[];
+  /** Instances were left out, because the asker may not read them. */
+  readonly hasHidden: boolean;
+}
+
+const argsForm = record<AvailabilityArgs>({ service: text, node: text, id: text });
+
+/** Sums cannot be filtered afterwards, so the search itself leaves out what the asker may not read. */
+export const historyAvailability: SearchEndpoint<AvailabilityArgs, AvailabilityAnswer> = {
+  kind: "query",
+  name: "history.availability",
+  needs(args) {
+    checkForm(argsForm(args));
+    return [toRead("service", args.service), ...(args.node === "" ? [] : [toRead("node", args.node)])];
+  },
+  visible(answer, rights) {
+    if (!answer.nodes.every((node) => seesNode(rights, node)))
+      throw new OperationalError("permission-denied", "Permission denied: the token changed during the read");
+    // A copy makes the gate report the answer as filtered.
+    return answer.hasHidden ? { ...answer } : answer;
+  },
+  ...onlySearches,
+  search: {
+    withoutOldValues: (answer) => answer,
+    run(journal, args, state, rights) {
+      checkForm(argsForm(args));
+      return availabilityOf(journal, args, state, rights, state.isStored ? STORED_WORK_MAX : WORK_MAX);
+    },
+  },
+};
+
+/** `journal` and `state` must be at the same index. Time beyond what `workMax` reaches is unknown. */
+export async function availabilityOf(
+  journal: JournalView,
+  { service, node, id }: AvailabilityArgs,
+  state: StateStore,
+  rights: Rights,
+  workMax: number,
+): Promise<AvailabilityAnswer> {
+  // Both are taken before the first pause.
+  const present = state.serviceNodes(service).value;
+  const catalog = state.catalogSnapshot(CHECKS_TOPIC).value;
+  const nowMs = Math.floor(journal.nowMs);
+  const only = node === "" ? null : keyOf(node, id);
+  const nodes = new Map<string, string>();
+  let hasHidden = false;
+  /** Whether an instance counts. If so, its node is noted. */
+  const counts = (key: string, instance: object | null): boolean => {
+    if (instance === null || (only !== null && key !== only)) return false;
+    const { Node, Service } = instance as NodeService;
+    if (fold(Service) !== fold(service)) return false;
+    const isVisible = seesNode(rights, Node) && seesService(rights, Service);
+    if (isVisible) nodes.set(fold(Node), Node);
+    else hasHidden = true;
+    return isVisible;
+  };
+
+  const health = new ServiceHealth();
+  let records = 0;
+  const isDue = (): boolean => ++records % SLICE_RECORDS === 0;
+  for (const { Service: instance } of present) {
+    const key = keyOf(instance.Node, instance.ID);
+    if (counts(key, instance)) health.setInstance(key, true);
+    if (isDue()) await journal.pause();
+  }
+  // The first pass finds the nodes that the service has left, so that the second decodes no other node's checks.
+  const first = await scanBack(journal, nowMs - WEEK_MS, workMax, {
+    wants: ({ table, key }) => table === "services" && (only === null || key === only),
+    take: ({ key, before, after }) => counts(key, before) || counts(key, after),
+  });
+  for (const name of nodes.keys()) {
+    for (const check of catalog.checksOn(name)) {
+      if (check.Status !== "passing") health.setCheck(keyOf(name, check.CheckID), check);
+      if (isDue()) await journal.pause();
+    }
+    if (isDue()) await journal.pause();
+  }
+
+  const strips = [new Strip(nowMs, DAY_MS, HOUR_MS / 4), new Strip(nowMs, WEEK_MS, 2 * HOUR_MS)] as const;
+  const countBackTo = (atMs: number): void => {
+    for (const strip of strips) strip.extend(Math.ceil(atMs), health.state, health.failing);
+  };
+  const matters = ({ table, key }: Pick<JournalHead, "table" | "key">): boolean =>
+    (table === "checks" || table === "services") && nodes.has(partsOf(key)[0]);
+  /** For each thinned record, the index of the row before its dropped ones. */
+  const thinnedFrom = new Map<string, number>();
+  const second = await scanBack(journal, first.sinceMs, workMax, {
+    wants: matters,
+    take({ table, key, index, atMs, before, after, isThinned }) {
+      countBackTo(atMs);
+      const isUnknown = isThinned === true && index > thinnedFrom.get(table + key)!;
+      if (table === "services")
+        health.setInstance(key, counts(key, before) || (isUnknown && counts(key, after)), isUnknown);
+      else if (isUnknown) health.doubtCheck(key, ((before ?? after) as HealthCheck).ServiceID);
+      else health.setCheck(key, before as HealthCheck | null);
+    },
+    thinned(span, end) {
+      if (!matters(span)) return;
+      thinnedFrom.set(span.table + span.key, span.first);
+      if (span.last < end.index) return;
+      // The span reaches the end of its file, so the row after the dropped ones may be missing too.
+      countBackTo(Math.max(end.atMs, first.sinceMs));
+      if (span.table === "services") health.doubtInstance(span.key);
+      else health.doubtCheck(span.key);
+    },
+  });
+  countBackTo(second.sinceMs);
+  const availability = {
+    Now: timeOf(nowMs),
+    KnownSince: timeOf(Math.min(nowMs, Math.ceil(second.sinceMs))),
+    Truncated: first.isCut || second.isCut,
+    Day: strips[0].finish(),
+    Week: strips[1].finish(),
+  };
+  return { availability, nodes: [...nodes.values()], hasHidden };
+}
+
+type Pass = Pick<JournalScan, "wants" | "thinned"> & { take(entry: JournalEntry): unknown };
+
+/** Takes the wanted rows that are newer than `fromMs`. It returns the time after which it has seen them all. */
+async function scanBack(
+  journal: JournalView,
+  fromMs: number,
+  workMax: number,
+  pass: Pass,
+): Promise<{ sinceMs: number; isCut: boolean }> {
+  let sinceMs = Math.max(fromMs, journal.start.atMs);
+  let [work, isCut, isOver] = [0, false, false];
+  await journal.scan({
+    after: 0,
+    until: journal.index,
+    thinned: (span, end) => pass.thinned?.(span, end),
+    wants(head) {
+      isCut = head.atMs > sinceMs && ++work > workMax;
+      if (isCut) sinceMs = head.atMs;
+      // Only `take` can end a scan.
+      isOver = head.atMs <= sinceMs;
+      return isOver || pass.wants(head);
+    },
+    take(entry) {
+      if (!isOver) pass.take(entry);
+      work += DECODE_WORK;
+      return !isOver;
+    },
+  });
+  return { sinceMs, isCut };
+}
