@@ -13,7 +13,7 @@ import { notify, progress } from "./notices.ts";
 import { journal } from "./store.ts";
 
 /** Slashes are encoded only where a browser or the agent would otherwise rewrite the path to another key's. */
-const pathOf = (key: string): string =>
+export const pathOf = (key: string): string =>
   `kv/${/^\/|\/\/|(?:^|\/)\.\.?(?:\/|$)/.test(key) ? encodeURIComponent(key) : key.split("/").map(encodeURIComponent).join("/")}`;
 
 /** Above this many keys, names are listed one folder at a time. */

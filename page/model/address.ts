@@ -12,7 +12,7 @@ export interface Place {
 
 const CONSUL_VIEWS = new Map([
   ["overview", "cluster"],
-  ["intentions", "config"],
+  ["intentions", "intentions"],
   ["", "now"],
 ]);
 

@@ -19,6 +19,7 @@ import { Button, Head } from "./parts.tsx";
 import { Service, Services } from "./services.tsx";
 import { Missing } from "./sign-in.tsx";
 
+const Intentions = onDemand(async () => (await import("./intentions.tsx")).Intentions);
 const Keys = onDemand(async () => (await import("./keys.tsx")).Keys);
 const Cluster = onDemand(async () => (await import("./cluster.tsx")).Cluster);
 const Config = onDemand(async () => (await import("./config.tsx")).Config);
@@ -61,6 +62,8 @@ function View() {
       return <Now />;
     case "services":
       return name ? <Service name={name} /> : <Services />;
+    case "intentions":
+      return <Intentions />;
     case "nodes":
       return name ? <NodeView name={name} /> : <Nodes />;
     case "kv":

@@ -1,9 +1,9 @@
 // Configuration entries, with the same viewer and editor as keys.
-import { agent, api, get, inTime, messageOf } from "../data/agent.ts";
+import { agent, get, messageOf } from "../data/agent.ts";
+import { type ConfigEntry, lastConfigChange, readEntry, useIsPrimary, writeEntry } from "../data/config.ts";
 import { copy, notify } from "../data/notices.ts";
-import { datacenter, go, href, parameter, place } from "../data/place.ts";
-import { canWrite, isOnline, may, useRead, writes } from "../data/reads.ts";
-import { journal } from "../data/store.ts";
+import { go, href, parameter, place } from "../data/place.ts";
+import { canWrite, isOnline, may, useRead } from "../data/reads.ts";
 import { entryText, isSameEntry } from "../model/config.ts";
 import { isJson } from "../model/json.ts";
 import { textFilter } from "../model/search.ts";
@@ -20,16 +20,7 @@ const KINDS = `api-gateway exported-services file-system-certificate http-route 
   jwt-provider mesh proxy-defaults service-defaults service-intentions service-resolver service-router service-splitter
   tcp-route terminating-gateway`.split(/\s+/);
 
-interface ConfigEntry {
-  Kind: string;
-  Name?: string;
-  ModifyIndex: number;
-}
-
 const nameOf = ({ Kind, Name = Kind }: ConfigEntry): string => `${Kind}/${Name}`;
-const pathOf = (name: string): string => `config/${name.split("/").map(encodeURIComponent).join("/")}`;
-const readEntry = (name: string): Promise<ConfigEntry | null> => get<ConfigEntry | null>(pathOf(name), {}, null);
-const lastConfigChange = (): unknown => journal.value.history.changes.findLast(({ kind }) => kind === "config");
 
 async function readAll(): Promise<ConfigEntry[]> {
   const lists = KINDS.map((kind) =>
@@ -42,36 +33,11 @@ async function readAll(): Promise<ConfigEntry[]> {
   return (await Promise.all(lists)).flatMap((list) => list ?? []);
 }
 
-/** The primary datacenter checks the index, and a secondary's copy has another one. */
-function useIsPrimary(): boolean | undefined {
-  const read = () =>
-    get<{ PrimaryDatacenter: string }>("operator/replication").then(
-      (status) => status.PrimaryDatacenter === datacenter.value,
-      () => true,
-    );
-  return useRead("primary", read, null, 60_000).value;
-}
-
 function mayWriteEntry(name: string): boolean {
   const [kind = "", service] = name.split("/");
   if (kind.startsWith("service-"))
     return may("write", kind === "service-intentions" ? "intention" : "service", service) === true;
   return may("write", agent.value?.isConsul ? "operator" : "mesh") === true;
-}
-
-/** Writes by compare-and-set, or deletes if `text` is null. */
-async function writeEntry(name: string, text: string | null, cas: number): Promise<void> {
-  const changed = new Error(`${name} was changed by someone else. Nothing was written.`);
-  // An older Consul ignores `cas` when deleting.
-  if (text === null && (await readEntry(name))?.ModifyIndex !== cas) throw changed;
-  const request =
-    text === null
-      ? ({ method: "DELETE", path: pathOf(name) } as const)
-      : ({ method: "PUT", path: "config", body: text } as const);
-  const response = await api.send({ ...request, query: { cas }, options: inTime() });
-  if ((await response.text()).trim() !== "false") return;
-  writes.value++;
-  throw changed;
 }
 
 async function saveEntry(name: string, text: string | null, base: Version): Promise<void> {

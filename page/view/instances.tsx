@@ -3,6 +3,7 @@ import { useMemo } from "preact/hooks";
 import { href, parameter } from "../data/place.ts";
 import { catalog, journal, statusSinceMs } from "../data/store.ts";
 import {
+  type Catalog,
   type CheckRow,
   type Group,
   type Instance,
@@ -21,10 +22,14 @@ import { Table } from "./table.tsx";
 
 const VERSIONS_MAX = 6;
 
-export const instanceHref = ({ service, node, id }: Instance): string =>
-  href("services", service, { q: `node:${node} ${id}` });
+/** The filter that opens one instance. */
+export const queryOf = ({ node, id }: Pick<Instance, "node" | "id">): string => `node:${node} ${id}`;
 
-export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean }) {
+export const instanceHref = (instance: Instance, at?: string): string =>
+  href("services", instance.service, { q: queryOf(instance), ...(at && { at }) });
+
+/** `past` is the catalog of the moment in `?at=`. The list then has no times and no controls. */
+export function Instances({ of, onNode = false, past }: { of: Group; onNode?: boolean; past?: Catalog }) {
   const query = parameter("q");
   // A service's instances are sorted already.
   const sorted = useMemo(() => (onNode ? worstFirst(of.instances) : of.instances), [of]);
@@ -39,9 +44,9 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
   }, [sorted]);
   // The address of one instance outlives the instance.
   const namesOne = query.startsWith("node:");
-  const named = namesOne ? sorted.find(({ node, id }) => query === `node:${node} ${id}`) : undefined;
+  const named = namesOne ? sorted.find((each) => query === queryOf(each)) : undefined;
   const left =
-    onNode || named || !namesOne
+    onNode || past || named || !namesOne
       ? undefined
       : journal.value.history.changes.findLast(
           ({ row, name, node, title }) =>
@@ -58,10 +63,10 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
         {versions.length > 1 &&
           versions.map(([term, amount]) => (
             <Chip term={term} amount={amount}>
-              {term.replace(/.*?:/, "")}
+              Version {term.replace(/.*?:/, "")}
             </Chip>
           ))}
-        <Filter what="instances" hint="id, tag:, node:" />
+        <Filter what="instances" hint="ID, tag:NAME or node:NAME" />
       </Bar>
       <Table
         isPure
@@ -69,14 +74,14 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
         rows={rows}
         keyOf={({ key }) => key}
         empty={query ? undefined : <Empty>No service runs here.</Empty>}
-        age={{ title: "Since", kind: "instance", instancesOf: (row) => [row] }}
+        age={past ? undefined : { title: "Changed", kind: "instance", instancesOf: (row) => [row] }}
         columns={[
           {
             title: "Instance",
             cell: (row) => (
               <>
                 <Icon name={row.status} />
-                <a class="name" href={instanceHref(row)}>
+                <a class="name" href={instanceHref(row, past && parameter("at"))}>
                   {row.id}
                 </a>
               </>
@@ -100,10 +105,12 @@ export function Instances({ of, onNode = false }: { of: Group; onNode?: boolean 
             cell: (row) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
           },
           { title: "Version", class: "s wide tags", cell: versionOf },
-          { title: "Actions", class: "m end wide controls", cell: (row) => <Maintenance of={row} /> },
+          ...(past
+            ? []
+            : [{ title: "Actions", class: "m end wide controls", cell: (row: Instance) => <Maintenance of={row} /> }]),
         ]}
       />
-      {rows.length > 0 && !left && <InstanceDetail instance={rows.length === 1 ? rows[0] : named} />}
+      {rows.length > 0 && !left && <InstanceDetail instance={rows.length === 1 ? rows[0] : named} past={past} />}
     </>
   );
 }
@@ -112,7 +119,7 @@ function Departed({ change: { row, title, node, atMs } }: { change: Change }) {
   const { Address, Port, Tags } = row.Before ?? {};
   return (
     <>
-      <Gone what={`${title} left ${node}`} ms={atMs} />
+      <Gone what={`${title} was removed from ${node}`} ms={atMs} />
       <Facts
         title={title}
         facts={Object.entries({ Node: node, Address, Port, Tags: Tags?.join(" ") }).filter(([, value]) => value)}
@@ -121,24 +128,22 @@ function Departed({ change: { row, title, node, atMs } }: { change: Change }) {
   );
 }
 
-function InstanceDetail({ instance }: { instance: Instance | undefined }) {
+function InstanceDetail({ instance, past }: { instance: Instance | undefined; past?: Catalog }) {
   if (instance === undefined) return null;
-  const ofNode = catalog.value.nodes.get(instance.node.toLowerCase())?.checks ?? [];
+  const ofNode = (past ?? catalog.value).nodes.get(instance.node.toLowerCase())?.checks ?? [];
   return (
     <>
       <Bar title={`Checks of ${instance.id}`}>
         <NodeLink name={instance.node} />
-        <span class="narrow">
-          <Maintenance of={instance} />
-        </span>
+        <span class="narrow">{!past && <Maintenance of={instance} />}</span>
       </Bar>
-      <Checks of={[...instance.checks, ...ofNode]} />
+      <Checks of={[...instance.checks, ...ofNode]} isPast={!!past} />
       <Facts title={`Metadata of ${instance.id}`} facts={Object.entries(instance.meta ?? {})} />
     </>
   );
 }
 
-export function Checks({ of }: { of: readonly CheckRow[] }) {
+export function Checks({ of, isPast }: { of: readonly CheckRow[]; isPast?: boolean }) {
   if (of.length === 0) return <Empty>There are no checks.</Empty>;
   const rank = (check: CheckRow): number => STATUSES.indexOf(statusOfCheck(check));
   return (
@@ -146,12 +151,12 @@ export function Checks({ of }: { of: readonly CheckRow[] }) {
       {of
         .toSorted((a, b) => rank(a) - rank(b) || byName(a.CheckID, b.CheckID))
         .map((check) => (
-          <article key={check.CheckID} class={`problem is-${statusOfCheck(check)}`}>
+          <article key={`${check.Node}/${check.CheckID}`} class={`problem is-${statusOfCheck(check)}`}>
             <Icon name={statusOfCheck(check)} />
             <p class="title">
               <b>{check.Name}</b> <span class="dim">{check.Notes || check.CheckID}</span>
             </p>
-            <Age ms={statusSinceMs(check)} before="for " />
+            {!isPast && <Age ms={statusSinceMs(check)} before="for " />}
             {check.Output && <pre class="output">{check.Output}</pre>}
           </article>
         ))}

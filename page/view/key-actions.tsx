@@ -18,7 +18,7 @@ export const askForNewKey = (folder: string): void =>
     title: "New key",
     text: "Slashes in the name make folders.",
     field: { label: "Name", value: folder },
-    verb: "Write its value",
+    verb: "Continue",
     run(name) {
       if (isFolder(checked(name))) throw new Error("Add the key's name after the last slash.");
       closeDialog();
@@ -68,7 +68,7 @@ export function KeyActions({ name, shown }: { name: string; shown?: KeyEntry }) 
     const locks = entries.filter((each) => each.Session).length;
     const run = () => writeKeys(`Deleted ${what}`, entries.map(deletion)).then(() => go(href("kv", parentOf(name))));
     if (!asksFirst) return run();
-    const text = `You can undo this for ten minutes, in this tab.${locks > 0 ? ` ${count(locks, "lock")} will be lost even then.` : ""}`;
+    const text = `You can undo this for ten minutes, in this tab.${locks > 0 ? ` Undo does not bring back locks, and this deletes ${count(locks, "locked key")}.` : ""}`;
     ask({ title: `Delete ${what}`, text, verb: `Delete ${count(entries.length, "key")}`, run });
   };
   return (

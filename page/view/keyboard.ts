@@ -18,7 +18,7 @@ export function selectRow(row: HTMLElement | null | undefined): void {
 
 function goUp(): void {
   const { view, name, query } = place.value;
-  if (query.has("edit") || query.has("q")) go(href(view, name));
+  if (["edit", "q", "at"].some((key) => query.has(key))) go(href(view, name));
   else if (name !== "") go(href(view, view === "kv" ? parentOf(name) : ""));
   else if (view !== "now") go(href("now"));
 }

@@ -22,6 +22,7 @@ import { count, shellWord, size } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
 import { Editor, Viewer } from "./editor.tsx";
 import { askForNewKey, KeyActions } from "./key-actions.tsx";
+import { KeyHistory } from "./key-history.tsx";
 import { Holder } from "./locks.tsx";
 import { Icon } from "./marks.tsx";
 import { Age, Bar, Button, Empty, Filter, Gone, Head, Secret, useLastKnown } from "./parts.tsx";
@@ -107,20 +108,23 @@ function Folder({ name, names }: { name: string; names: Names }) {
     may("read", "key", name) === false ? (
       <Denied what="keys here" rule={rule} />
     ) : (
-      <Empty command={`proconsul kv put ${shellWord(`${name || "app/"}color`)} blue`}>There are no keys here.</Empty>
+      <Empty command={`proconsul kv put ${shellWord(`${name || "app/"}color`)} blue`}>
+        There are no keys here. This command creates one:
+      </Empty>
     );
   return (
     <>
       <Head
         title={name === "" ? "Keys" : <Trail name={name} />}
-        text={names.isLoaded && (names.isWhole ? count(below.length, "key") : "Listed one folder at a time")}
+        text={names.isLoaded && (names.isWhole ? count(below.length, "key") : "Keys are listed one folder at a time")}
       >
         {canWrite("key", name) && <Button run={() => askForNewKey(name)}>New key…</Button>}
         {name !== "" && below.length > 0 && <KeyActions name={name} />}
       </Head>
       <Bar>
         <span class="dim">
-          {names.isLoaded && (query ? count(rows.length, "match", "matches") : `${rows.length} in this folder`)}
+          {names.isLoaded &&
+            (query ? count(rows.length, "match", "matches") : `${count(rows.length, "item")} in this folder`)}
         </span>
         <Filter what="keys" />
       </Bar>
@@ -211,7 +215,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
   const facts = known && (
     <>
       {size(bytesIn(known.Value))}
-      {text === null && ", not UTF-8"} · index {known.ModifyIndex}
+      {text === null && ", binary"} · modify index {known.ModifyIndex}
       {known.Flags > 0 && ` · flags ${known.Flags}`}
       <Age ms={lastChangeMs("kv", name)} before=" · changed " after=" ago" />
     </>
@@ -270,6 +274,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
             ) : (
               <Empty>There is no such key.</Empty>
             )}
+            {may("read", "key", name) && <KeyHistory name={name} stored={stored} />}
             <Changes about={(change) => change.view === "kv" && change.name === name} />
           </>
         )

@@ -16,6 +16,7 @@ import { byName, clockTime, count, someOf } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
 import { Instances } from "./instances.tsx";
 import { Icon, Legend, Marks, Passing } from "./marks.tsx";
+import { onDemand } from "./on-demand.tsx";
 import {
   Bar,
   Button,
@@ -35,9 +36,18 @@ import { Problems } from "./problems.tsx";
 import { CATALOG_RULES, Denied, Missing, seesCatalog } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
 
+const ServiceHistory = onDemand(async () => (await import("./availability.tsx")).ServiceHistory);
+const InstanceHistory = onDemand(async () => (await import("./availability.tsx")).InstanceHistory);
+const Past = onDemand(async () => (await import("./availability.tsx")).Past);
+const ServiceIntentions = onDemand(async () => (await import("./intentions.tsx")).ServiceIntentions);
+
 export const Services = () => (
   <div class="pane">
-    <Head title="Services" text={trafficSummary(catalog.value)} />
+    <Head title="Services" text={trafficSummary(catalog.value)}>
+      <a class="link" href={href("intentions")}>
+        Intentions
+      </a>
+    </Head>
     <ServiceTable />
   </div>
 );
@@ -47,7 +57,12 @@ const remarks = new WeakMap<Group, string>();
 function remarkOn(service: Group): string {
   if (!remarks.has(service)) {
     const lost = new Set(service.instances.filter(({ status }) => status === "hit").map(({ node }) => node));
-    remarks.set(service, lost.size > 0 ? `without ${someOf([...lost])}` : tagsOf(service).slice(0, 20).join("\u2002"));
+    remarks.set(
+      service,
+      lost.size > 0
+        ? `${someOf([...lost])} ${lost.size > 1 ? "are" : "is"} down`
+        : tagsOf(service).slice(0, 20).join("\u2002"),
+    );
   }
   return remarks.get(service)!;
 }
@@ -82,7 +97,7 @@ export function ServiceTable({ title }: { title?: string }) {
         <Chip term={TODAY} amount={changedToday.value.length}>
           Changed today
         </Chip>
-        <Filter what="services" hint="name, tag:, node:" />
+        <Filter what="services" hint="name, tag:NAME or node:NAME" />
       </Bar>
       {rows.length > 0 && <Legend />}
       {all.length > 0 && (
@@ -113,7 +128,7 @@ export function ServiceTable({ title }: { title?: string }) {
       )}
       {all.every(({ name }) => name === "consul") && (
         <Empty command="proconsul services register -name=web -port=8080">
-          Your services appear here once they are registered.
+          Your services appear here once they are registered. This command registers one:
         </Empty>
       )}
     </>
@@ -126,42 +141,63 @@ export function Service({ name }: { name: string }) {
     () => problems.value.filter(({ instances }) => instances.some((each) => each.service === name)),
     [problems.value],
   );
+  const at = parameter("at");
   const side = useMemo(
-    () => (
-      <>
-        {service && <ServiceFacts service={service} />}
-        <ServiceKeys name={name} />
-        <Changes about={(change) => change.view !== "nodes" && mentions(change.name, name)} />
-      </>
-    ),
-    [service],
+    () =>
+      at ? (
+        <p class="dim">DNS names, intentions, keys and changes are shown only for the present.</p>
+      ) : (
+        <>
+          {service && <ServiceFacts service={service} />}
+          <Bar title="Intentions" />
+          <ServiceIntentions name={name} />
+          <ServiceKeys name={name} />
+          <Changes about={(change) => change.view !== "nodes" && mentions(change.name, name)} />
+        </>
+      ),
+    [service, at],
   );
   const dashboard = dashboardUrl(agent.value?.DashboardURL ?? "", name, datacenter.value);
-  if (service === undefined)
-    return (
-      <Split side={side}>
-        <Unknown view="services" name={name} />
-      </Split>
-    );
+  const isShown = service !== undefined || (catalog.value.isLoaded && seesCatalog());
   return (
-    <Split side={side}>
-      <Head
-        title={
+    <Split side={isShown && side}>
+      {at && isShown ? (
+        <Head title={name} text="You are looking at an earlier moment" />
+      ) : service === undefined ? (
+        <Unknown view="services" name={name} />
+      ) : (
+        <Head
+          title={
+            <>
+              <Icon name={service.status} />
+              {name}
+            </>
+          }
+          text={`${service.counts.passing} of ${count(service.instances.length, "instance")} passing`}
+        >
+          {dashboard && <Button run={() => void open(dashboard, "_blank", "noreferrer")}>Open dashboard</Button>}
+          <Button shortcut="c" run={() => copy(dnsName(name))}>
+            Copy DNS name
+          </Button>
+        </Head>
+      )}
+      {isShown && (
+        <section class="strips" aria-label={`Availability of ${name}`}>
+          <ServiceHistory name={name} />
+        </section>
+      )}
+      {at && isShown ? (
+        <Past service={name} at={at} />
+      ) : (
+        service && (
           <>
-            <Icon name={service.status} />
-            {name}
+            <Gone what={`The last instance of ${name} was removed`} ms={goneMs} />
+            <Problems of={own} inFull />
+            <Instances of={service} />
           </>
-        }
-        text={`${service.counts.passing} of ${count(service.instances.length, "instance")} passing`}
-      >
-        {dashboard && <Button run={() => void open(dashboard, "_blank", "noreferrer")}>Open dashboard</Button>}
-        <Button shortcut="c" run={() => copy(dnsName(name))}>
-          Copy DNS name
-        </Button>
-      </Head>
-      <Gone what={`The last instance of ${name} left`} ms={goneMs} />
-      <Problems of={own} inFull />
-      <Instances of={service} />
+        )
+      )}
+      {isShown && parameter("q") !== "" && <InstanceHistory service={name} />}
     </Split>
   );
 }
@@ -195,8 +231,8 @@ function ServiceFacts({ service }: { service: Group }) {
     .filter((tag) => /^[\w.-]+$/.test(tag))
     .slice(0, 6);
   const names = [
-    ["A", name],
-    ["SRV", `_${name}._tcp`],
+    ["A record", name],
+    ["SRV record", `_${name}._tcp`],
     ...tags.map((tag) => ["By tag", `${tag}.${name}`] as const),
   ] as const;
   return (

@@ -1,0 +1,46 @@
+// Reads the earlier values of a key from the journal, and writes one back.
+import type { History } from "../../src/types/journal.ts";
+import type { KeyEntry } from "../model/keys.ts";
+import { clockTime } from "../model/words.ts";
+import { api, get, inTime } from "./agent.ts";
+import { pathOf, writeKeys } from "./keys.ts";
+
+type OldEntry = Omit<KeyEntry, "Value"> & { Value?: string | null; Withheld?: string; Size?: number };
+
+export interface EarlierValue {
+  readonly entry: OldEntry;
+  /** The write that replaced or deleted it. */
+  readonly index: number;
+  readonly untilMs: number;
+  readonly wasDeleted: boolean;
+  readonly isThinned: boolean;
+}
+
+/** Newest first, from the last `limit` changes. Null if the agent has no such route. */
+export async function readEarlierValues(
+  name: string,
+  limit: number,
+): Promise<{ values: EarlierValue[]; beginsMs: number; hasMore: boolean } | null> {
+  const page = await get<History | null>(`history/${pathOf(name)}`, { limit }, null);
+  if (page === null) return null;
+  const values = new Map<number, EarlierValue>();
+  for (const { Before, After, Index, Time, Thinned } of page.Rows) {
+    const [entry, after] = [Before, After] as (OldEntry | null)[];
+    // Taking a lock, or writing the same again, leaves no earlier value.
+    if (!entry || (after && !entry.Withheld && entry.Value === after.Value && entry.Flags === after.Flags)) continue;
+    // Of several writes in one transaction, only the first replaced a value that anyone saw.
+    values.set(Index, { entry, index: Index, untilMs: Date.parse(Time), wasDeleted: !after, isThinned: !!Thinned });
+  }
+  return { values: [...values.values()], beginsMs: Date.parse(page.Begins.Time), hasMore: page.Next !== null };
+}
+
+/** Writes the value with the flags that it had, unless the key is no longer `stored`. */
+export async function restoreValue(key: string, old: EarlierValue, stored: KeyEntry | undefined): Promise<void> {
+  const { entry, index, untilMs } = old;
+  // A list leaves out large values.
+  const { Value = null, Flags } = entry.Withheld
+    ? (await api.read<KeyEntry[]>(pathOf(key), { ...inTime(), at: index - 1 })).value[0]!
+    : entry;
+  const done = `Restored the value that ${key} had until ${clockTime(untilMs)}`;
+  await writeKeys(done, [{ key, before: stored ?? null, after: { Value, Flags } }]);
+}

@@ -1,0 +1,141 @@
+// Which intentions apply to a service, what they say in words, and how one of them changes its entry.
+import type { Intention } from "../../src/types/intention.ts";
+import { isSameEntry } from "./config.ts";
+import { byName } from "./words.ts";
+
+/** The name that stands for every service. */
+export const ANY = "*";
+
+export type Rule = Pick<Intention, "SourceName" | "SourcePeer" | "DestinationName" | "Action" | "Permissions"> &
+  Partial<Pick<Intention, "Description">>;
+
+/** The store ignores the case of a destination, but not that of a source. */
+const isSame = (a: string, b: string): boolean => fold(a) === fold(b);
+const fold = (name: string): string => name.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+
+/** The most specific intention for a connection. An exact destination counts for more than an exact source. */
+export function deciding(rules: readonly Rule[], source: string, destination: string, peer?: string): Rule | undefined {
+  for (const to of [destination, ANY])
+    for (const from of [source, ANY]) {
+      const found = rules.find(
+        (rule) => rule.SourceName === from && rule.SourcePeer === peer && isSame(rule.DestinationName, to),
+      );
+      if (found) return found;
+    }
+  return undefined;
+}
+
+/** A connection, with the intention that decides it. Without one, the default policy does. */
+export interface Connection {
+  readonly source: string;
+  readonly peer?: string;
+  readonly destination: string;
+  readonly rule: Rule | undefined;
+}
+
+/** Whether the deciding intention names exactly this connection, and not a wildcard that covers it. */
+export const isOwn = ({ source, destination, rule }: Connection): boolean =>
+  rule?.SourceName === source && isSame(rule.DestinationName, destination);
+
+export const connectionOf = (rule: Rule): Connection => ({
+  source: rule.SourceName,
+  peer: rule.SourcePeer,
+  destination: rule.DestinationName,
+  rule,
+});
+
+/**
+ * The connections to a service or from it that differ from the rest, by name. The last one stands for all others.
+ * @param rules the service's matches on that side, wildcards included.
+ */
+export function connectionsOf(rules: readonly Rule[], service: string, side: "source" | "destination"): Connection[] {
+  const isCallers = side === "destination";
+  const otherOf = (rule: Rule): string => (isCallers ? rule.SourceName : rule.DestinationName);
+  const connect = (other: string, peer?: string): Connection => {
+    const [source, destination] = isCallers ? [other, service] : [service, other];
+    return { source, peer, destination, rule: deciding(rules, source, destination, peer) };
+  };
+  // A named intention is left out if a more specific one overrides it for this service.
+  const named = rules
+    .filter((rule) => otherOf(rule) !== ANY || rule.SourcePeer)
+    .sort((a, b) => byName(otherOf(a), otherOf(b)))
+    .map((rule) => ({ own: rule, connection: connect(otherOf(rule), rule.SourcePeer) }))
+    .filter(({ own, connection }) => connection.rule === own);
+  return [...named.map(({ connection }) => connection), connect(ANY)];
+}
+
+export const nameOf = (name: string, peer?: string): string =>
+  (name === ANY ? "any service" : name) + (peer ? ` of the peer ${peer}` : "");
+
+/** "from web to any service". */
+export const pairText = ({ source, peer, destination }: Omit<Connection, "rule">): string =>
+  `from ${nameOf(source, peer)} to ${nameOf(destination)}`;
+
+interface Permission {
+  Action: string;
+  HTTP?: Partial<Record<"PathExact" | "PathPrefix" | "PathRegex", string>> & {
+    Methods?: string[];
+    Header?: Record<string, string | boolean>[];
+  };
+  JWT?: { Providers?: { Name: string; VerifyClaims?: unknown[] }[] };
+}
+
+const HEADER_TESTS = { Exact: "equal", Prefix: "start with", Suffix: "end with", Contains: "contain", Regex: "match" };
+
+function headerText(header: Record<string, string | boolean>): string {
+  const [field, verb] = Object.entries(HEADER_TESTS).find(([name]) => header[name]) ?? [];
+  const test = field ? `${verb} “${header[field]}”${header.IgnoreCase ? " in any case" : ""}` : "be present";
+  return `The header ${header.Name} must ${header.Invert ? "not " : ""}${test}.`;
+}
+
+/** One HTTP permission in words. */
+export function permissionText(permission: unknown): string {
+  const { Action, HTTP = {}, JWT } = permission as Permission;
+  const { PathExact, PathPrefix, PathRegex, Methods, Header } = HTTP;
+  const path =
+    PathExact ?? (PathPrefix ? `paths that start with ${PathPrefix}` : PathRegex && `paths that match ${PathRegex}`);
+  const providers = JWT?.Providers?.map(
+    ({ Name, VerifyClaims }) => Name + (VerifyClaims ? " with certain claims" : ""),
+  );
+  return [
+    `${Action === "allow" ? "Allow" : "Deny"} ${Methods?.length ? `${Methods.join(", ")} ` : ""}requests to ${path || "any path"}.`,
+    ...(Header ?? []).map(headerText),
+    ...(providers ? [`They need a JWT from ${providers.join(" or ")}.`] : []),
+  ].join(" ");
+}
+
+/** One source of an entry. Fields that the page does not know are kept. */
+export interface Source {
+  Name: string;
+  Peer?: string;
+  Action?: string;
+  Permissions?: unknown[];
+}
+
+/** A `service-intentions` entry. */
+export interface IntentionsEntry {
+  Kind: string;
+  Name: string;
+  Sources: Source[];
+  ModifyIndex?: number;
+  Meta?: object;
+  JWT?: Permission["JWT"];
+}
+
+export const sourceIn = (entry: IntentionsEntry | null, { source, peer }: Connection): Source | undefined =>
+  entry?.Sources.find(({ Name, Peer }) => Name === source && (Peer || undefined) === peer);
+
+/** Whether two intentions, either of which may be missing, allow and deny the same. */
+export const hasSameEffect = (a: Partial<Source> | undefined, b: Partial<Source> | undefined): boolean =>
+  isSameEntry({ Action: a?.Action, Permissions: a?.Permissions }, { Action: b?.Action, Permissions: b?.Permissions });
+
+/** The entry with one source replaced, added or removed. Null if none is left, because an entry needs one. */
+export function withSource(
+  entry: IntentionsEntry,
+  old: Source | undefined,
+  next: Source | undefined,
+): IntentionsEntry | null {
+  const sources = old ? entry.Sources.map((each) => (each === old ? next : each)) : [...entry.Sources, next];
+  const Sources = sources.filter((each) => each !== undefined);
+  return Sources.length === 0 ? null : { ...entry, Sources };
+}

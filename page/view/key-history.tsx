@@ -1,0 +1,103 @@
+// The earlier values of a key. Each comes back with one click.
+import { useState } from "preact/hooks";
+import { messageOf, statusOf } from "../data/agent.ts";
+import { type EarlierValue, readEarlierValues, restoreValue } from "../data/key-history.ts";
+import { canWrite, useRead } from "../data/reads.ts";
+import { journal } from "../data/store.ts";
+import { bytesIn, type KeyEntry, textOf } from "../model/keys.ts";
+import { clockTime, count, exactTime, size } from "../model/words.ts";
+import { Bar, Button, Secret } from "./parts.tsx";
+import { Missing } from "./sign-in.tsx";
+
+const LIMITS = [10, 100];
+const REFRESH_MS = 600_000;
+
+const WITHHELD: Record<string, string> = {
+  forgotten: "This value was forgotten or never kept, so it cannot be restored.",
+  secret: "This value is hidden, because the key's name suggests a secret. Restore it with “proconsul undo kv”.",
+  permission: "This value is hidden, because your token may not write the key.",
+  size: "This value is too large to show here.",
+};
+
+/** `stored` is the entry on the screen. A deleted key has none. */
+export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | undefined }) {
+  const [limit, setLimit] = useState(LIMITS[0]!);
+  const lastForget = journal.value.history.rows.findLast(({ Kind }) => Kind === "forget")?.Index;
+  const read = () =>
+    readEarlierValues(name, limit).catch((error) => {
+      if (statusOf(error) === 501) return messageOf(error);
+      throw error;
+    });
+  const reading = useRead(name, read, `${stored?.ModifyIndex} ${lastForget} ${limit}`, REFRESH_MS);
+  const { value } = reading;
+  // A Consul has no such route.
+  if (value === null) return null;
+  return (
+    <section aria-label="Earlier values">
+      <Bar title="Earlier values" />
+      {value === undefined ? (
+        <Missing of={reading} what="the earlier values" />
+      ) : typeof value === "string" ? (
+        <p class="dim">They are unknown. {value}.</p>
+      ) : (
+        <>
+          <ul class="entries">
+            {value.values.map((each) => (
+              <Row key={each.index} name={name} of={each} stored={stored} />
+            ))}
+          </ul>
+          <p class="foot">
+            {value.values.some(({ isThinned }) => isThinned) &&
+              "The key changed so often that the journal dropped some values. "}
+            {!value.hasMore ? (
+              `The journal has no ${value.values.length > 0 ? "other" : "earlier"} values. It begins at ${clockTime(value.beginsMs)}.`
+            ) : limit === LIMITS[0] ? (
+              <Button run={() => setLimit(LIMITS[1]!)}>Show more values</Button>
+            ) : (
+              `These are from the last ${count(limit, "change")}. “proconsul history kv” lists the rest.`
+            )}
+          </p>
+        </>
+      )}
+    </section>
+  );
+}
+
+function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: KeyEntry | undefined }) {
+  const { Value = null, Flags, Withheld, Size } = of.entry;
+  const start = textOf(Value)?.slice(0, 400).replace(/\s+/g, " ");
+  const isCurrent = !Withheld && stored?.Value === Value && stored.Flags === Flags;
+  const when = exactTime(of.untilMs);
+  return (
+    <li>
+      <div class="preview">
+        {Withheld ? (
+          <p class="dim">{WITHHELD[Withheld]}</p>
+        ) : (
+          <code>
+            {start ? (
+              <Secret hint={name + start}>{start}</Secret>
+            ) : (
+              <span class="dim">{start === "" ? "empty" : "binary"}</span>
+            )}
+          </code>
+        )}
+      </div>
+      {isCurrent ? (
+        <span class="dim">Same as now</span>
+      ) : (
+        (!Withheld || Withheld === "size") &&
+        canWrite("key", name) && (
+          <Button run={() => restoreValue(name, of, stored)}>
+            Restore<span class="vh"> the value from before {when}</span>
+          </Button>
+        )
+      )}
+      <p class="caption dim">
+        {of.wasDeleted ? "Deleted" : "Replaced"} at {when}
+        {Withheld !== "forgotten" && ` · ${size(Size ?? bytesIn(Value))}`}
+        {Flags > 0 && ` · flags ${Flags}`}
+      </p>
+    </li>
+  );
+}

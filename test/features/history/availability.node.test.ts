@@ -1,0 +1,257 @@
+// /v1/history/availability, against timelines whose answers are known.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ALL_RIGHTS } from "../../../src/acl/rights.ts";
+import { availabilityOf } from "../../../src/features/history/availability/query.ts";
+import type { Journal } from "../../../src/features/history/journal/journal.ts";
+import type { Availability, AvailabilityState, StateTimes } from "../../../src/types/journal.ts";
+import { aclOn, as, manage, newToken, ROOT, statusOf } from "../../agent/acl/fixture.ts";
+import { random } from "../../state/fixtures.ts";
+import { startTestAgent, type TestAgentOptions } from "../../support/agent.ts";
+import { disk, onTables } from "./journal-fixture.ts";
+
+const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
+const START_MS = Date.UTC(2030, 0, 1);
+const iso = (ms: number) => new Date(START_MS + ms).toISOString();
+
+/** A server whose wall clock the test sets, in milliseconds after its start. */
+async function start(options: TestAgentOptions = {}) {
+  const clock = { ms: 0 };
+  const platform = { ...options.platform, wall: () => START_MS + clock.ms };
+  const agent = await startTestAgent({ ...options, platform });
+  const register = (Node: string, fields: object) =>
+    manage(agent, "PUT", "catalog/register", { Node, Address: "127.0.0.1", ...fields });
+  return {
+    agent,
+    clock,
+    journal: agent.agent.server.store.recorder as Journal,
+    add: (node: string, ID: string, Service = "web") => register(node, { Service: { ID, Service } }),
+    check: (node: string, ServiceID: string, Status: string, CheckID = `c-${ServiceID}`, Output = "") =>
+      register(node, { Check: { CheckID, Name: "c", ServiceID, Status, Output } }),
+    remove: (Node: string, what: object = {}) => manage(agent, "PUT", "catalog/deregister", { Node, ...what }),
+    read: async (rest = "web"): Promise<Availability> =>
+      (await manage(agent, "GET", `history/availability/${rest}`)).json(),
+    [Symbol.asyncDispose]: () => agent.stop(),
+  };
+}
+
+for (const [where, options] of [
+  ["files", disk],
+  ["table storage", onTables],
+] as const)
+  test(`a known day adds up, on ${where}`, async () => {
+    await using s = await start(options());
+    const story: [hour: number, step: () => Promise<unknown>][] = [
+      [1, () => s.add("a", "w1")],
+      [1, () => s.add("B", "w2")],
+      [1, () => s.add("a", "db", "db")],
+      [2, () => s.check("a", "db", "critical")],
+      [3, () => s.check("a", "w1", "warning")],
+      [4, () => s.check("a", "w1", "critical")],
+      [5.1, () => s.check("B", "", "critical")],
+      [6.1, () => s.check("a", "w1", "passing")],
+      [7, () => s.remove("B")],
+      [9, () => s.check("a", "", "critical", "_node_maintenance")],
+      [11, () => s.remove("a", { CheckID: "_node_maintenance" })],
+      [12, () => s.remove("a", { ServiceID: "w1" })],
+    ];
+    for (const [hour, step] of story) {
+      s.clock.ms = Math.round(hour * HOUR);
+      await step();
+    }
+    s.clock.ms = 14 * HOUR + 1000;
+    const { Day, Week, Now, KnownSince, Truncated } = await s.read();
+    const known = {
+      Unregistered: 3 * HOUR + 1000,
+      Passing: 5 * HOUR,
+      Degraded: 3 * HOUR,
+      Down: HOUR,
+      Maintenance: 2 * HOUR,
+    };
+    assert.deepEqual(Day.Milliseconds, { ...known, Unknown: 10 * HOUR - 1000 });
+    assert.deepEqual(Week.Milliseconds, { ...known, Unknown: 6 * DAY + 10 * HOUR - 1000 });
+    assert.deepEqual([Day.Availability, Week.Availability], [8 / 9, 8 / 9]);
+    assert.deepEqual([Now, KnownSince, Truncated], [iso(s.clock.ms), iso(0), false]);
+    assert.deepEqual([Day.Slices.length, Week.Slices.length], [97, 85]);
+    assert.deepEqual(Day.Slices[0], {
+      Start: iso(s.clock.ms - DAY),
+      Milliseconds: { Unknown: 15 * MINUTE - 1000 },
+      WorstAt: null,
+    });
+    const WorstAt = iso(306 * MINUTE);
+    assert.deepEqual(
+      Day.Slices.find(({ Start }) => Start === iso(5 * HOUR)),
+      { Start: iso(5 * HOUR), Milliseconds: { Degraded: 6 * MINUTE, Down: 9 * MINUTE }, WorstAt },
+    );
+    assert.deepEqual((await manage(s.agent, "GET", `health/service/web?passing&at=${WorstAt}`)).json(), []);
+
+    // The instance has left, and only its node's check ever failed.
+    const gone = (await s.read("WEB?node=b&id=W2")).Day;
+    assert.deepEqual([gone.Milliseconds.Passing, gone.Milliseconds.Down], [246 * MINUTE, 114 * MINUTE]);
+    assert.equal((await s.read("nothing")).Week.Availability, null);
+
+    s.clock.ms = 7 * DAY + 6 * HOUR;
+    const later = await s.read();
+    assert.deepEqual([later.Day.Milliseconds, later.Week.Milliseconds.Down], [{ Unregistered: DAY }, 6 * MINUTE]);
+    assert.equal(later.Week.Milliseconds.Unknown, undefined);
+  });
+
+interface Row {
+  Node: { Node: string };
+  Service: { ID: string };
+  Checks: { CheckID: string; Status: string }[];
+}
+
+/** The definition in the manual, applied to an ordinary read. */
+function stateOf(rows: Row[]): AvailabilityState {
+  const working = rows.filter(({ Checks }) => !Checks.some(({ CheckID }) => CheckID.includes("_maintenance")));
+  const statuses = working.map(({ Checks }) => Checks.map(({ Status }) => Status));
+  if (working.length === 0) return rows.length === 0 ? "Unregistered" : "Maintenance";
+  if (statuses.every((each) => each.includes("critical"))) return "Down";
+  return statuses.flat().every((status) => status === "passing") ? "Passing" : "Degraded";
+}
+
+test("random timelines add up to what the health route said at each step", async () => {
+  const seen = new Set<string>();
+  for (const seed of [1, 2, 3]) {
+    await using s = await start({ ...disk(), platform: { turnRows: 64 } });
+    const next = random(seed);
+    const pick = (...names: string[]) => names[next(names.length)]!;
+    const [whole, one]: StateTimes[] = [{}, {}];
+    for (let step = 0; step < 250; step++) {
+      const [node, id, status] = [pick("a", "b"), pick("x", "y"), pick("passing", "passing", "warning", "critical")];
+      const exists = (await manage(s.agent, "GET", `catalog/node/${node}`)).json()?.Services[id] !== undefined;
+      const kind = next(12);
+      if (kind === 0) await s.remove(node, next(3) === 0 ? {} : { ServiceID: id });
+      else if (kind < 3 || !exists) await s.add(node, id, pick("web", "web", "db"));
+      else if (kind < 5) await s.check(node, "", status);
+      else if (kind < 8) await s.check(node, id, status, pick("shared", `c-${id}`));
+      else if (kind < 9) await s.check(node, id, "critical", `_service_maintenance:${id}`);
+      else await s.remove(node, { CheckID: pick("shared", `_service_maintenance:${id}`) });
+      const rows: Row[] = (await manage(s.agent, "GET", "health/service/web")).json();
+      const ms = next(4) === 0 ? 0 : 1 + next(30 * MINUTE);
+      s.clock.ms += ms;
+      const own = rows.filter(({ Node, Service }) => Node.Node === "a" && Service.ID === "x");
+      for (const [times, state] of [
+        [whole!, stateOf(rows)],
+        [one!, stateOf(own)],
+      ] as const)
+        if (ms > 0) times[state] = (times[state] ?? 0) + ms;
+    }
+    for (const [path, times] of [
+      ["web", whole!],
+      ["web?node=a&id=x", one!],
+    ] as const) {
+      const { Week } = await s.read(path);
+      assert.deepEqual(Week.Milliseconds, { ...times, Unknown: 7 * DAY - s.clock.ms }, `seed ${seed}`);
+      for (const [state, ms] of Object.entries(times) as [AvailabilityState, number][]) {
+        assert.equal(
+          Week.Slices.reduce((sum, slice) => sum + (slice.Milliseconds[state] ?? 0), 0),
+          ms,
+        );
+        seen.add(state);
+      }
+    }
+  }
+  assert.equal(seen.size, 5);
+});
+
+test("the dropped changes of a hot check are unknown, and never count as up", async () => {
+  await using s = await start({ ...disk(), settings: { journal: { max_size: "1MB" } } });
+  await s.add("a", "w1");
+  await s.add("a", "db", "db");
+  for (let step = 0; step < 300; step++) {
+    await s.check("a", "w1", step % 2 === 0 ? "critical" : "passing", "hot", `${step},`.repeat(1000));
+    s.clock.ms += MINUTE;
+    await s.journal.upkeep();
+  }
+  const { Day, KnownSince } = await s.read();
+  const { Passing = 0, Down = 0, Unknown = 0 } = Day.Milliseconds;
+  const dropped = Unknown - (DAY - s.clock.ms);
+  assert.ok(KnownSince === iso(0) && dropped > 30 * MINUTE && Passing > 10 * MINUTE, JSON.stringify(Day.Milliseconds));
+  assert.equal(Passing + Down + dropped, s.clock.ms);
+  // Each slice has at most the time that it really had in each state.
+  for (const { Start, Milliseconds } of Day.Slices.slice(-20)) {
+    const isEven = ((Date.parse(Start) - START_MS) / MINUTE) % 2 === 0;
+    assert.ok(
+      (Milliseconds.Passing ?? 0) <= (isEven ? 7 : 8) * MINUTE && (Milliseconds.Down ?? 0) <= (isEven ? 8 : 7) * MINUTE,
+    );
+  }
+  assert.equal((await s.read("db")).Day.Milliseconds.Passing, s.clock.ms);
+});
+
+test("a read stops at its limit of work, and what lies before is unknown", async () => {
+  await using s = await start();
+  await s.add("a", "w1");
+  await s.add("b", "db", "db");
+  for (let step = 0; step < 100; step++) {
+    s.clock.ms += MINUTE;
+    await s.check("a", "w1", step % 2 === 0 ? "critical" : "passing");
+  }
+  const read = async (service: string) => {
+    await s.journal.prepare(0);
+    const args = { service, node: "", id: "" };
+    return (await availabilityOf(s.journal.view(0), args, s.agent.agent.server.state, ALL_RIGHTS, 220)).availability;
+  };
+  const { Truncated, KnownSince, Day } = await read("web");
+  assert.deepEqual([Truncated, KnownSince], [true, iso(80 * MINUTE)]);
+  assert.deepEqual(Day.Milliseconds, { Down: 10 * MINUTE, Passing: 10 * MINUTE, Unknown: DAY - 20 * MINUTE });
+  // The checks of other nodes are not decoded, so they cost little.
+  assert.equal((await read("db")).Day.Milliseconds.Passing, 100 * MINUTE);
+});
+
+test("a large service is read in turns, and a write meanwhile does not change the answer", async (t) => {
+  await using s = await start();
+  const operations = Array.from({ length: 2500 }, (_, at) => ({
+    Service: { Verb: "set", Node: "a", Service: { ID: `w${at}`, Service: "web" } },
+  }));
+  await s.check("a", "", "passing");
+  for (let at = 0; at < operations.length; at += 64) await manage(s.agent, "PUT", "txn", operations.slice(at, at + 64));
+  s.clock.ms = HOUR;
+  await s.journal.prepare(0);
+  const view = s.journal.view(0);
+  const pause = t.mock.method(view, "pause", () => s.check("a", "", "critical"));
+  const args = { service: "web", node: "", id: "" };
+  const { availability } = await availabilityOf(view, args, s.agent.agent.server.state, ALL_RIGHTS, Infinity);
+  assert.deepEqual([pause.mock.callCount(), availability.Day.Milliseconds.Passing], [2, HOUR]);
+  s.clock.ms += HOUR;
+  assert.equal((await s.read()).Day.Availability, 0.5);
+});
+
+test("only the instances that the token may read are counted", async () => {
+  await using s = await start({ config: { acl: aclOn() } });
+  await s.add("open", "w1");
+  await s.check("open", "w1", "critical");
+  await s.add("hush", "w2");
+  s.clock.ms = HOUR;
+  const { secret } = await newToken(s.agent, 'service "web" { policy = "read" }\nnode "open" { policy = "read" }');
+  for (const [token, times, filtered] of [
+    [ROOT, { Degraded: HOUR }, null],
+    [secret, { Down: HOUR }, "true"],
+  ] as const) {
+    const reply = await s.agent.fetch("GET", "/v1/history/availability/web", undefined, as(token));
+    assert.deepEqual(reply.json().Day.Milliseconds, { ...times, Unknown: DAY - HOUR });
+    assert.equal(reply.header("x-consul-results-filtered-by-acls"), filtered);
+    assert.doesNotMatch(reply.text, /hush/);
+  }
+  for (const rest of ["db", "web?node=hush&id=w2"])
+    assert.equal(await statusOf(s.agent, `history/availability/${rest}`, secret), 403);
+});
+
+test("bad input, a blocked area and a journal that is off are refused", async () => {
+  for (const [settings, rest, status] of [
+    [{}, "", 400],
+    [{}, "web?node=a", 400],
+    [{}, "web?at=1", 400],
+    [{ journal: { keep: "0" } }, "web", 501],
+    [{ http_config: { block_endpoints: ["/v1/health/service/"] } }, "web", 403],
+    [{ http_config: { block_endpoints: ["/v1/history/health"] } }, "web", 403],
+  ] as const) {
+    await using s = await start({ settings });
+    assert.equal(
+      await statusOf(s.agent, `history/availability/${rest}`, ROOT),
+      status,
+      JSON.stringify(settings) + rest,
+    );
+  }
+});
