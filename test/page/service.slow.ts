@@ -37,7 +37,7 @@ async function tokenWith(Rules: string): Promise<string> {
 async function entryOf(name: string) {
   const text = await read(`config/service-intentions/${name}`);
   if (!text.startsWith("{")) return null;
-  const { CreateIndex: _created, ModifyIndex: _modified, ...entry } = JSON.parse(text);
+  const { CreateIndex: _created, ModifyIndex: _modified, Hash: _hash, ...entry } = JSON.parse(text);
   return entry;
 }
 
@@ -157,7 +157,7 @@ test("web page: intentions by keyboard, from Consul's address, and with tokens t
   assert.equal(await reader.page.getByRole("button", { name: /^(Allow|Deny|Remove)/ }).count(), 0);
   const rules = 'service_prefix "" { policy = "read" intentions = "deny" }\nnode_prefix "" { policy = "read" }';
   await using outsider = await open("services/web", await tokenWith(rules));
-  await outsider.sees("may not read the intentions of web");
+  await outsider.sees("not allowed to read the intentions of web");
 });
 
 test("web page: a strip shows availability, and leads to the past by pointer and by keyboard", async () => {
@@ -208,7 +208,7 @@ test("web page: a strip shows availability, and leads to the past by pointer and
   await using limited = await open("services/web", token);
   await limited.sees(/Last day\s*91\.66% available/);
   await limited.goTo(`services/api?at=${new Date(scene.outageMs).toISOString()}`);
-  await limited.sees("may not read api");
+  await limited.sees("not allowed to read api");
 });
 
 test("web page: an earlier value of a key comes back, unless it is forgotten or hidden", async () => {
