@@ -11,7 +11,7 @@ import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
 import { sharedJson } from "./shared-json.ts";
 import { trimmedLibraries } from "./worker-libraries.ts";
-import { afterStart, withoutMachineCode, withoutSummaries } from "./worker-plugins.ts";
+import { afterStart, trimmedSources } from "./worker-plugins.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -30,7 +30,7 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     external: ["cloudflare:*"],
-    plugins: [afterStart, sharedJson, trimmedLibraries, withoutMachineCode, withoutSummaries],
+    plugins: [afterStart, sharedJson, trimmedLibraries, trimmedSources],
     logLevel: "warning",
   });
   for (const name of readdirSync(outdir)) if (name.endsWith(".js")) minifyAgain(outdir, name);
