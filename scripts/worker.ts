@@ -2,15 +2,14 @@
 // Wrangler's own build makes a single module, which is compiled in full on every cold start.
 //
 //   node scripts/worker.ts       # writes to .wrangler/worker, where wrangler.toml expects it
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import remapping from "@jridgewell/remapping";
 import { build } from "esbuild";
-import { minifySync } from "oxc-minify";
 import { buildPage } from "./page.ts";
 import { sharedJson } from "./shared-json.ts";
 import { trimmedLibraries } from "./worker-libraries.ts";
+import { shrink } from "./worker-modules.ts";
 import { afterStart, trimmedSources } from "./worker-plugins.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -18,14 +17,15 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 /** Writes index.js and what it imports into an empty folder. */
 export async function buildWorker(main: string, outdir: string): Promise<void> {
   await buildPage();
-  await build({
+  const { outputFiles } = await build({
     absWorkingDir: root,
     entryPoints: { index: main },
     outdir,
     bundle: true,
     splitting: true,
-    minify: true,
-    sourcemap: true,
+    minifyIdentifiers: true,
+    write: false,
+    sourcemap: "external",
     format: "esm",
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
@@ -33,20 +33,15 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     plugins: [afterStart, sharedJson, trimmedLibraries, trimmedSources],
     logLevel: "warning",
   });
-  for (const name of readdirSync(outdir)) if (name.endsWith(".js")) minifyAgain(outdir, name);
-}
-
-/** oxc's minifier finds another 2 % after esbuild's. Licence comments and the source map stay. */
-function minifyAgain(folder: string, name: string): void {
-  const path = join(folder, name);
-  const options = { module: true, sourcemap: true, codegen: { legalComments: "eof" } } as const;
-  const { code, map, errors } = minifySync(name, readFileSync(path, "utf8"), options);
-  if (errors.length > 0) throw new Error(`${name}: ${errors[0]?.message}`);
-  writeFileSync(
-    `${path}.map`,
-    String(remapping([JSON.stringify(map), readFileSync(`${path}.map`, "utf8")], () => null)),
+  const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
+  const modules = [...texts].flatMap(([name, code]) =>
+    name.endsWith(".js") ? [{ name, code, map: texts.get(`${name}.map`)! }] : [],
   );
-  writeFileSync(path, `${code}\n//# sourceMappingURL=${name}.map\n`);
+  mkdirSync(outdir, { recursive: true });
+  for (const { name, code, map } of shrink(modules)) {
+    writeFileSync(join(outdir, name), code);
+    writeFileSync(join(outdir, `${name}.map`), map);
+  }
 }
 
 if (import.meta.main) {
