@@ -1,4 +1,5 @@
-// Builds dist/: the library entry points with their types, and the self-contained `proconsul` command.
+// Builds dist/: the library entry points with their types, and the `proconsul` command.
+import type { Plugin } from "esbuild";
 import type { Options } from "tsup";
 import { writeDeclarations } from "./scripts/declarations.ts";
 import { loadedAfter } from "./scripts/loaded-after.ts";
@@ -43,10 +44,18 @@ export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
+/** The web page is the same large text in both builds, so the command imports the library's file. */
+const pageEntry = { "page-built": "src/features/page/page-built.js" };
+const libraryPage: Plugin = {
+  name: "library-page",
+  setup: (bundle) =>
+    bundle.onResolve({ filter: /\/page-built\.js$/ }, () => ({ path: "./page-built.js", external: true })),
+};
+
 const builds = async (): Promise<Options[]> => [
   {
     ...shared,
-    entry: libraryEntries,
+    entry: { ...libraryEntries, ...pageEntry },
     esbuildPlugins: [sharedJson],
     // The chunks import each other thousands of times, so their names are short.
     esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]", lineLimit: LINE_CHARS }),
@@ -58,7 +67,7 @@ const builds = async (): Promise<Options[]> => [
     entry: commandEntry,
     noExternal: [/./],
     // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
-    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), sharedJson],
+    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), sharedJson, libraryPage],
     dts: false,
     esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit: LINE_CHARS }),
   },

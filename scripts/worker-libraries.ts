@@ -5,10 +5,12 @@ import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import type { Plugin } from "esbuild";
+import { RE2JS } from "re2js";
+import { SEARCHED_END } from "../runtimes/cloudflare/unicode-ranges.ts";
 
 const UNICODE_RANGES = fileURLToPath(new URL("../runtimes/cloudflare/unicode-ranges.ts", import.meta.url));
 /** Shorter tables stay. They cost little, and include the new scripts that an older engine does not know. */
-const TABLE_CHARS_MIN = 90;
+const TABLE_CHARS_MIN = 120;
 
 /** The methods of re2js that `Pattern` in src/filter/regex.ts cannot reach. It passes strings, never bytes. */
 const UNUSED_OF_RE2: Record<string, string> = {
@@ -39,14 +41,18 @@ function trimRe2(text: string): string {
 
 /** Replaces the long tables by calls. The engine has no name for the script `Unknown`, so that table is a union. */
 function derived(tables: string, prefix: string): string {
-  return tables.replaceAll(
-    /(\w+): \(\) => new UnicodeRangeTable\(decodeRanges\("(.*)", \w+\)\)/g,
-    (all, name, data) => {
-      const set = name === "Unknown" ? "[\\p{Cn}\\p{Co}\\p{Cs}]" : `\\p{${prefix}${name}}`;
-      const call = `${name}: () => new UnicodeRangeTable(unicodeRanges(${JSON.stringify(set)}), true)`;
-      return data.length < TABLE_CHARS_MIN ? all : call;
-    },
-  );
+  return tables.replaceAll(/(\w+): \(\) => new UnicodeRangeTable\((.*)\)/g, (all, name: string, data: string) => {
+    if (data.length < TABLE_CHARS_MIN) return all;
+    const set = name === "Unknown" ? "[\\p{Cn}\\p{Co}\\p{Cs}]" : `\\p{${prefix}${name}}`;
+    const ranges = `[...unicodeRanges(${JSON.stringify(set)}), ${highRanges(name).join()}]`;
+    return `${name}: () => new UnicodeRangeTable(${ranges}, true)`;
+  });
+}
+
+/** The library's own ranges in the planes that `unicodeRanges` does not search. */
+function highRanges(name: string): number[] {
+  const ends = [...RE2JS.compile(`\\p{${name}}`).re2().prog.inst[1]!.runes] as number[];
+  return ends.filter((_, at) => ends[at | 1]! >= SEARCHED_END).map((point) => Math.max(point, SEARCHED_END));
 }
 
 function trimAsn1(text: string): string {

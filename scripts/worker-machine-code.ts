@@ -75,6 +75,11 @@ const PART_TAKEN = new RegExp(`const \\{ ${PART} \\} = platform;`, "g");
 
 const failure = (name: string): string => `throw new Error("A Worker has no ${name}");`;
 
+/** The files whose methods are listed, from the root. */
+export const FILES: readonly string[] = Object.keys({ ...NEVER_CALLED, ...WITHOUT_EFFECT }).map(
+  (place) => `src/${place.split(" ")[0]}`,
+);
+
 /** The text that replaces each module for machines. */
 export const STUBS: readonly [path: RegExp, contents: string][] = MODULES.map(([path, ...names]) => [
   path,

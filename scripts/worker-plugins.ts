@@ -1,6 +1,6 @@
 // The esbuild plugins that make the Worker smaller.
 import { readFileSync } from "node:fs";
-import { relative } from "node:path";
+import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { Plugin } from "esbuild";
 import { loadedAfter } from "./loaded-after.ts";
@@ -28,6 +28,22 @@ const SUMMARY = /(\bsummary:\s+|\bacl(?:Read)?Route\(\s*[^,()]+,\s+)("[^"\\\n]*"
 const withoutSummaries = (source: string): string =>
   source.replace(SUMMARY, (_, start, text) => start + '""'.padEnd(text.length));
 
+/**
+ * `endpointsIn` takes whole modules, but reads only their constants. As lists of these, the modules need not carry the
+ * names of their exports. The order stays that of the names.
+ */
+function withEndpointLists(path: string, source: string): string {
+  if (!source.includes("endpointsIn(")) return source;
+  return source.replaceAll(/^import \* as (\w+) from "(\..+)";$/gm, (line, list: string, from: string) => {
+    const module = readFileSync(join(path, "..", from), "utf8");
+    const isReadByName = new RegExp(`(?<![\\w/-])${list}[.[]\\w`).test(source);
+    if (isReadByName || /^export (?:[{*]|const \W)/m.test(module)) return line;
+    const names = Array.from(module.matchAll(/^export const (\w+)/gm), ([, name = ""]) => name).sort();
+    const items = names.map((name) => `${list}Module.${name}`);
+    return `import * as ${list}Module from "${from}"; const ${list} = [${items.join()}];`;
+  });
+}
+
 /** Removes from our sources what a Worker never runs or shows. */
 export const trimmedSources: Plugin = {
   name: "trimmed-sources",
@@ -36,7 +52,7 @@ export const trimmedSources: Plugin = {
     bundle.onLoad({ filter: /\.ts$/, namespace: "file" }, ({ path }) => {
       const name = relative(root, path).replaceAll("\\", "/");
       if (!name.startsWith("src/")) return undefined;
-      const source = withoutMachineCode(name, readFileSync(path, "utf8"));
+      const source = withEndpointLists(path, withoutMachineCode(name, readFileSync(path, "utf8")));
       return { contents: /^src\/(?:http|features)\//.test(name) ? withoutSummaries(source) : source, loader: "ts" };
     });
   },

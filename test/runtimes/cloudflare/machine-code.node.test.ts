@@ -1,0 +1,35 @@
+// The Worker's build leaves out code for machines. The routes and settings next to that code must still answer properly.
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import { test } from "node:test";
+import { FILES, withoutMachineCode } from "../../../scripts/worker-machine-code.ts";
+import { bundle, LocalWorker } from "./local-worker.ts";
+
+const KEY = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=";
+
+test("the lists name files and methods that exist", () => {
+  for (const path of FILES) assert.ok(existsSync(new URL(`../../../${path}`, import.meta.url)), path);
+  assert.throws(() => withoutMachineCode(FILES[0]!, "export class Renamed {\n}\n"), /is gone/);
+});
+
+test("routes that need a machine or other servers say why they refuse", async (t) => {
+  const worker = await LocalWorker.start({ code: await bundle() });
+  t.after(() => worker.stop());
+  const cases: [method: string, path: string, body: object | null, reply: RegExp][] = [
+    ["GET", "operator/keyring", null, /keyring is not enabled/],
+    ["POST", "operator/keyring", { Key: KEY }, /keyring is not enabled/],
+    ["GET", "operator/raft/recover", null, /"Refusal":"[^"]/],
+    ["GET", "agent/host", null, /runtime/],
+  ];
+  for (const [method, path, body, reply] of cases)
+    assert.match(
+      await (await worker.fetch(`/v1/${path}`, { method, body: body && JSON.stringify(body) })).text(),
+      reply,
+    );
+});
+
+test("a gossip key is refused", async (t) => {
+  const worker = await LocalWorker.start({ code: await bundle(), bindings: { CONFIG: `encrypt = "${KEY}"` } });
+  t.after(() => worker.stop());
+  assert.match(await (await worker.fetch("/v1/kv/a")).text(), /platform has no `cipher`/);
+});
