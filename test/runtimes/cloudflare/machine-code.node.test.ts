@@ -18,8 +18,8 @@ test("routes that need a machine or other servers say why they refuse", async (t
   const cases: [method: string, path: string, body: object | null, reply: RegExp][] = [
     ["GET", "operator/keyring", null, /keyring is not enabled/],
     ["POST", "operator/keyring", { Key: KEY }, /keyring is not enabled/],
-    ["GET", "operator/raft/recover", null, /"Refusal":"[^"]/],
-    ["GET", "agent/host", null, /runtime/],
+    ["GET", "operator/raft/recovery", null, /"Refusal":"[^"]/],
+    ["GET", "agent/host", null, /not available on this runtime/],
   ];
   for (const [method, path, body, reply] of cases)
     assert.match(
