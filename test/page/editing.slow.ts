@@ -298,7 +298,9 @@ test("the web page shows locks and their remaining time without listing a very l
   await visitor.sees(/Locks [1-9]/, "header");
   await visitor.page.route("**/key-counts*", (route) => route.fulfill({ json: { Keys: 50_001, Locks: 1 } }));
   const lists: string[] = [];
-  visitor.page.on("request", (request) => /\/v1\/kv\/|of=kv/.test(request.url()) && lists.push(request.url()));
+  // A visible row may read its own value. That is not a list.
+  const isList = /\/v1\/kv\/.*[?&](?:recurse|keys)|of=kv/;
+  visitor.page.on("request", (request) => isList.test(request.url()) && lists.push(request.url()));
   await visitor.page.goto(`${agent.base}/ui/dc1/locks`);
   await visitor.sees(/jobs\/leader.*nightly.*1 hin 11\d min/, "tr");
   await visitor.goTo("kv/");
