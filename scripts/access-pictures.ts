@@ -22,7 +22,7 @@ export async function pictureAccess(browser: Browser, folder: string): Promise<v
     page.on("dialog", (question) => void question.accept());
     await visitor.signIn(ROOT_TOKEN);
     await shoot("tokens", "developers");
-    await open("acls/binding-rules").then(() => shoot("rules", "A login with"));
+    await open("acls/binding-rules").then(() => shoot("rules", "the service identity"));
     await open(paths.method).then(() => shoot("method", "CACert"));
     await open(`${paths.method}?edit`).then(() => shoot("method-form", "Display name"));
     await open(`${paths.rule}?edit`).then(() => shoot("rule-form", "Selector"));
@@ -38,7 +38,7 @@ export async function pictureAccess(browser: Browser, folder: string): Promise<v
     await shoot("conflict", "Merge");
     await open(`${paths.token}?edit`);
     await visitor.click("button", "Remove web-team");
-    await shoot("token-form", "Loses");
+    await shoot("token-form", "Loses read");
     await open(paths.role);
     await visitor.click("button", "Delete…");
     await shoot("delete", "Loses");

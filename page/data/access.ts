@@ -4,7 +4,7 @@ import type { AclPreview } from "../../src/types/acl-preview.ts";
 import { changedFields, editable } from "../model/acl-edits.ts";
 import { type AclRecord, idOf } from "../model/acl-records.ts";
 import { GRANT_NOUNS, type Kind, NOUNS } from "../model/acl-words.ts";
-import { agent, api, get, inTime, messageOf, post, put, statusOf } from "./agent.ts";
+import { agent, api, get, inTime, messageOf, put, statusOf } from "./agent.ts";
 
 /** The secret of the token that was just created, until its view takes it. */
 export const newSecret = signal<{ id: string; secret: string } | null>(null);
@@ -79,10 +79,16 @@ export async function readList(kind: Kind, words = ""): Promise<Listing> {
 }
 
 /** Asks what saving `draft` would do, or deleting the record if `draft` is null. */
-export function readPreview(kind: Kind, id: string, draft: AclRecord | null): Promise<AclPreview> {
+export function readPreview(kind: Kind, id: string, draft: AclRecord | null, datacenter?: string): Promise<AclPreview> {
   const fields = ["Rules", "Datacenters", "Local", ...Object.keys(GRANT_NOUNS)];
   const body = Object.fromEntries(Object.entries(draft ?? {}).filter(([field]) => fields.includes(field)));
-  return post("internal/ui/acl-preview", { ...body, Kind: singularOf(kind), ID: id, Delete: draft === null });
+  return api.write(
+    "POST",
+    "internal/ui/acl-preview",
+    { ...inTime(), datacenter },
+    {},
+    { ...body, Kind: singularOf(kind), ID: id, Delete: draft === null },
+  );
 }
 
 /** @throws Changed, or an Error if the record is gone. */

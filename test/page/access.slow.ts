@@ -244,7 +244,7 @@ test("web page: it asks before one's own access goes, and a token without acl:wr
   assert.equal((await read("token/self")).Policies.length, 1);
   for (const path of ["policies/00000000-0000-0000-0000-000000000001", "tokens/00000000-0000-0000-0000-000000000002"]) {
     await root.goTo(`acls/${path}`);
-    await root.sees(new RegExp(`Built in, so it cannot be deleted · ${idIn(path)}Edit$`), ".head");
+    await root.sees(new RegExp(`Built in, so it cannot be deleted.*ID ${idIn(path)}Edit$`), ".head");
   }
 
   const { ID } = await put("policy", { Name: "admin", Rules: 'acl = "write"' });
@@ -260,6 +260,9 @@ test("web page: it asks before one's own access goes, and a token without acl:wr
     await admin.sees(hint);
     assert.equal(await admin.page.locator("main :is(form, .head button)").count(), 0, path);
   }
+  await root.page.goto(`${scene.server.base}/ui/dc1/${scene.paths.role}?edit&look`);
+  await root.sees("Rules of web-team");
+  assert.equal(await root.page.locator("main :is(form, .head button)").count(), 0);
   await put(`policy/${ID}`, { Name: "admin" });
   await admin.goTo("acls/roles?edit");
   await admin.sees(/not allowed to read roles.*acl = "read"/);
@@ -292,6 +295,38 @@ test("web page: a secondary saves in the primary, and compares with the primary'
   await visitor.click("button", "Save policy");
   await visitor.sees("Saved the policy farther in dc1");
   assert.partialDeepStrictEqual(await read(`policy/${ID}`), { Rules: 'keyring = "read"', Datacenters: ["dc2"] });
+
+  const both = await put("policy", { Name: "both", Rules: 'acl = "write"' });
+  const { SecretID } = await put("token", { Policies: [{ ID: both.ID }] });
+  const status = async () =>
+    (await fetch(`${second.base}/v1/acl/roles`, { headers: { "X-Consul-Token": SecretID } })).ok;
+  await eventually("the token in dc2", status, PATIENCE_MS);
+  await using admin = await open(`acls/policies/${both.ID}?edit`, SecretID, `${second.base}/ui/dc2`);
+  await admin.page.getByLabel("Datacenters").fill("dc2");
+  await admin.click("button", "Save policy");
+  await admin.sees("In dc1: Your own token will no longer be able to manage ACLs", "dialog");
+});
+
+test("web page: a save waits until the reader has seen its effect, and ACLs that are off are explained", async () => {
+  const role = await put("role", { Name: "quiet", Policies: [{ Name: "web-team" }] });
+  await using visitor = await open(`acls/roles/${role.ID}?edit`);
+  await visitor.click("button", "Remove web-team");
+  await visitor.sees(/No token uses this role.*Loses/, EFFECT);
+  await put("token", { Description: "latecomer", Roles: [{ ID: role.ID }] });
+  await visitor.click("button", "Save role");
+  await visitor.sees("latecomerLoses read and write access", "dialog");
+  assert.equal((await read(`role/${role.ID}`)).Policies.length, 1);
+  await visitor.click("button", "Save anyway");
+  await visitor.sees("It has no policies");
+
+  const plain = await startPageAgent();
+  try {
+    await visitor.page.goto(`${plain.base}/ui/dc1/acls/tokens?edit`);
+    await visitor.sees("ACLs are off. This setting turns them on:");
+    await visitor.page.goto("about:blank");
+  } finally {
+    await plain.stop();
+  }
 });
 
 test("web page: it filters many tokens on the server, and asks first if an agent has no preview", async () => {

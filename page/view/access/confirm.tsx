@@ -20,11 +20,22 @@ export interface Checked {
 }
 
 /** Asks what saving `draft` would do, or deleting the record if it is null. */
-export const check = (kind: Kind, id: string, draft: AclRecord | null): Promise<Checked> =>
-  readPreview(kind, id, draft).then(
+export const check = (kind: Kind, id: string, draft: AclRecord | null, where?: string): Promise<Checked> =>
+  readPreview(kind, id, draft, where).then(
     (preview) => ({ preview, warnings: warningsOf(preview) }),
     (error: unknown) => ({ warnings: [whyUnchecked(error)] }),
   );
+
+/** The check just before a write. In a secondary, it also warns of access that would be lost in the primary. */
+export async function lastCheck(kind: Kind, base: AclRecord, draft: AclRecord | null): Promise<Checked> {
+  const primary = isGlobal(kind, base) ? await readPrimary() : "";
+  const [here, there] = await Promise.all([
+    check(kind, idOf(base), draft),
+    primary ? check(kind, idOf(base), draft, primary) : null,
+  ]);
+  const more = (there?.warnings ?? []).filter((warning) => !here.warnings.includes(warning));
+  return { ...here, warnings: [...here.warnings, ...more.map((warning) => `In ${primary}: ${warning}`)] };
+}
 
 export const Warnings = ({ of }: { of?: Checked }) => (
   <>
@@ -93,10 +104,22 @@ export function Confirm({ title, verb, children, run }: Question) {
   );
 }
 
+/** The warnings and the effect, for a dialog. */
+export const Outcome = ({ kind, of }: { kind: Kind; of: Checked }) => (
+  <>
+    <Warnings of={of} />
+    {of.preview && (
+      <div class="sheet" tabIndex={0} role="region" aria-label={`What changes in ${datacenter.value}`}>
+        <Effect kind={kind} preview={{ ...of.preview, Alone: null }} />
+      </div>
+    )}
+  </>
+);
+
 async function consequenceOf(kind: Kind, record: AclRecord): Promise<string> {
   if (kind === "binding-rules") return `New logins will no longer get ${bindingOf(record)}. Existing tokens keep it.`;
   if (kind === "tokens") return "Requests with its secret will be refused.";
-  if (kind !== "auth-methods") return `It is removed from every ${kind === "roles" ? "" : "role and "}token.`;
+  if (kind !== "auth-methods") return `It will be removed from every ${kind === "roles" ? "" : "role and "}token.`;
   const name = idOf(record).toLowerCase();
   const rules = (await readList("binding-rules")).rows.filter((rule) => rule.AuthMethod?.toLowerCase() === name);
   return `This also deletes its ${count(rules.length, "binding rule")}, and every token that its logins created.`;
@@ -107,7 +130,7 @@ export async function askToDelete(kind: Kind, record: AclRecord): Promise<void> 
   if (kind === "tokens" && (await get<AclRecord>("acl/token/self").catch(() => null))?.AccessorID === id)
     throw new Error("You cannot delete the token that you are signed in with. Sign in with another one first.");
   const [checked, consequence] = await Promise.all([
-    kind === "binding-rules" ? ({ warnings: [] } as Checked) : check(kind, id, null),
+    kind === "binding-rules" ? ({ warnings: [] } as Checked) : lastCheck(kind, record, null),
     consequenceOf(kind, record),
   ]);
   const run = async (): Promise<void> => {
@@ -118,12 +141,7 @@ export async function askToDelete(kind: Kind, record: AclRecord): Promise<void> 
   dialog.value = (
     <Confirm title={`Delete ${what}`} verb={`Delete ${NOUNS[kind]}`} run={run}>
       <p class="dim">{consequence} This cannot be undone.</p>
-      <Warnings of={checked} />
-      {checked.preview && (
-        <div class="sheet" tabIndex={0} role="region" aria-label={`What changes in ${datacenter.value}`}>
-          <Effect kind={kind} preview={{ ...checked.preview, Alone: null }} />
-        </div>
-      )}
+      <Outcome kind={kind} of={checked} />
     </Confirm>
   );
 }

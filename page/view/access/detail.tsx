@@ -34,6 +34,7 @@ export const Title = ({ kind, children }: { kind: Kind; children: ComponentChild
 
 /** What cannot be changed about a token. */
 export const tokenFacts = ({ Local, ExpirationTime, AuthMethod, AccessorID }: AclRecord): unknown[] => [
+  AccessorID && isBuiltIn(AccessorID) && "Applies to every request that has no token",
   Local && "Valid only in this datacenter",
   ExpirationTime && `Expires at ${exactTime(Date.parse(ExpirationTime))}`,
   AccessorID && AuthMethod && `Created by a login with ${AuthMethod}`,
@@ -53,7 +54,7 @@ export function Detail({ kind, id }: { kind: Kind; id: string }) {
     isBuiltIn(id) && "Built in, so it cannot be deleted",
     record.Datacenters?.length && `Applies only in ${record.Datacenters.join(", ")}`,
     ...tokenFacts(record),
-    id !== record.Name && id,
+    id !== record.Name && `${kind === "tokens" ? "Accessor ID" : "ID"} ${id}`,
     readOnlyHint(),
   ];
   return (
@@ -113,7 +114,7 @@ function Method({ method: { Name = "", Type, MaxTokenTTL, TokenLocality, Config 
         title="Logins"
         facts={[
           ["Type", Type],
-          ["Tokens expire", MaxTokenTTL ? `after ${MaxTokenTTL}` : "never"],
+          ["Tokens expire", MaxTokenTTL ? `after ${MaxTokenTTL.replace(/(?<=[hm])(?:0m)?0s$/, "")}` : "never"],
           ["Tokens are valid", TokenLocality === "global" ? "in all datacenters" : "only in this datacenter"],
           [
             "See also",

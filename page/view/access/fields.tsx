@@ -69,7 +69,7 @@ const Tick = ({ isOn, set, children }: { isOn?: boolean; set(isOn: boolean): voi
 
 const Name = ({ of }: { of: FieldProps }) => <Text of={of} field="Name" label="Name" required />;
 const Description = ({ of }: { of: FieldProps }) => <Text of={of} field="Description" label="Description" />;
-const DURATION_HINT = "Never. Or a time such as 30m or 24h";
+const DURATION_HINT = "For example 30m or 24h. Empty means never.";
 
 const Token = (of: FieldProps) => (
   <>
@@ -117,7 +117,7 @@ function Policy(of: FieldProps) {
           />
           <Input
             label="Datacenters"
-            hint="All. Or names such as dc1, dc2"
+            hint="For example dc1, dc2. Empty means all."
             value={datacenters}
             set={(text) => {
               setDatacenters(text);
@@ -201,7 +201,12 @@ function BindingRule(of: FieldProps) {
           {!methods.isLoaded && <Missing of={methods} what="auth methods" />}
         </>
       )}
-      <Text of={of} field="Selector" label="Selector" hint={`Every login. Or a test such as ${variable} == "web"`} />
+      <Text
+        of={of}
+        field="Selector"
+        label="Selector"
+        hint={`For example ${variable} == "web". Empty means every login.`}
+      />
       <Choice of={of} field="BindType" label="The login gets" also={{ BindVars: null }}>
         <option value="role">a role</option>
         <option value="policy">a policy</option>
@@ -213,13 +218,13 @@ function BindingRule(of: FieldProps) {
         of={of}
         field="BindName"
         label="Its name"
-        hint={isTemplate ? "Such as builtin/service" : `Such as web or \${${variable}}`}
+        hint={isTemplate ? "For example builtin/service" : `For example web or \${${variable}}`}
         required
       />
       {isTemplate && (
         <Input
           label="The name that the template is for"
-          hint={`Such as web or \${${variable}}`}
+          hint={`For example web or \${${variable}}`}
           value={draft.BindVars?.name ?? ""}
           set={(name) => change({ BindVars: name ? { name } : null })}
         />

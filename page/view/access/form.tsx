@@ -10,7 +10,7 @@ import { type Kind, NOUNS } from "../../model/acl-words.ts";
 import { diffLines } from "../../model/diff.ts";
 import { dialog } from "../dialog.tsx";
 import { Button, Diff, Head } from "../parts.tsx";
-import { check, type Checked, Confirm, finish, Warnings } from "./confirm.tsx";
+import { check, type Checked, Confirm, finish, lastCheck, Outcome, Warnings } from "./confirm.tsx";
 import { Title, tokenFacts } from "./detail.tsx";
 import { BLANK, FIELDS } from "./fields.tsx";
 import { Effect, useSettled } from "./preview.tsx";
@@ -20,7 +20,9 @@ const hasEffect = (kind: Kind): boolean => kind === "tokens" || kind === "polici
 
 /** The latest check of the draft, and whether the draft has changed since. */
 function useCheck(kind: Kind, id: string, draft: AclRecord): { checked?: Checked; isOld: boolean } {
-  const text = hasEffect(kind) ? JSON.stringify({ ...draft, Name: undefined, Description: undefined }) : "";
+  const text = hasEffect(kind)
+    ? JSON.stringify({ ...draft, Name: undefined, Description: undefined, ExpirationTTL: undefined })
+    : "";
   const settled = useSettled(text);
   const read = async () => ({ of: settled, checked: settled ? await check(kind, id, JSON.parse(settled)) : undefined });
   const { value } = useRead("preview", read, settled, 30_000);
@@ -41,7 +43,7 @@ export function Form({ kind, stored }: { kind: Kind; stored: AclRecord | null })
   const problem = checked?.preview?.Problem;
   const primary = useRead("primary", readPrimary, null, 60_000).value;
   const isChanged = changedFields(base ?? BLANK[kind], draft).length > 0;
-  const canSave = isOnline.value && (isChanged || base === null);
+  const canSave = isOnline.value && (isChanged || base === null) && !(failure instanceof Changed);
   useLayoutEffect(() => void (hasDraft.value = isChanged), [isChanged]);
   useLayoutEffect(() => () => void (hasDraft.value = false), []);
   useLayoutEffect(() => form.current?.querySelector<HTMLElement>("input, select")?.focus(), [edition]);
@@ -63,11 +65,13 @@ export function Form({ kind, stored }: { kind: Kind; stored: AclRecord | null })
   const save = async (): Promise<void> => {
     // A new record takes nothing away. For others, the preview on the screen may be old.
     if (base === null || !hasEffect(kind)) return write({ warnings: [] });
-    const [latest] = await Promise.all([check(kind, id, draft), requireUnchanged(kind, base)]);
-    if (latest.warnings.length === 0) return write(latest);
+    const [latest] = await Promise.all([lastCheck(kind, base, draft), requireUnchanged(kind, base)]);
+    const groups = latest.preview?.Groups ?? [];
+    const wasShown = groups.length === 0 || JSON.stringify(groups) === JSON.stringify(checked?.preview?.Groups);
+    if (latest.warnings.length === 0 && wasShown) return write(latest);
     dialog.value = (
       <Confirm title={`Save the ${noun} ${titleOf(base)}?`} verb="Save anyway" run={() => attempt(() => write(latest))}>
-        <Warnings of={latest} />
+        <Outcome kind={kind} of={latest} />
       </Confirm>
     );
   };
@@ -115,8 +119,12 @@ export function Form({ kind, stored }: { kind: Kind; stored: AclRecord | null })
             <Warnings of={checked} />
             {!hasEffect(kind) ? (
               <p class="dim">This applies to new logins. Existing tokens keep their permissions.</p>
+            ) : isOld && !checked?.preview?.Groups.length && !checked?.preview?.Alone ? (
+              <p class="dim">Checking…</p>
             ) : problem ? (
-              <p class="critical">{problem.Line ? "Correct the rules to see what changes." : problem.Message}</p>
+              <p class="critical">
+                {problem.Line ? `Correct line ${problem.Line} of the rules to see what changes.` : problem.Message}
+              </p>
             ) : (
               checked?.preview && <Effect kind={kind} preview={checked.preview} />
             )}

@@ -25,7 +25,7 @@ const ABOUT: Record<Kind, [string, (record: AclRecord) => string]> = {
   policies: ["Description", ({ Description = "" }) => Description],
   roles: ["Gets its rules from", grantNames],
   "auth-methods": ["Description", ({ Description, DisplayName }) => Description || DisplayName || ""],
-  "binding-rules": ["Effect", (rule) => `A login with ${rule.AuthMethod} gets ${bindingOf(rule)}`],
+  "binding-rules": ["Gives", bindingOf],
 };
 
 /** Says why there are no buttons, if the token is the reason. */
@@ -82,11 +82,13 @@ export function List({ kind }: { kind: Kind }) {
             { title: aboutTitle, class: "dim", cell: about },
             kind === "auth-methods"
               ? { title: "Type", class: "s dim", cell: (row) => row.Type }
-              : {
-                  title: kind === "tokens" ? "Accessor ID" : "ID",
-                  class: "wide",
-                  cell: (row) => <Copy text={idOf(row)} />,
-                },
+              : kind === "binding-rules"
+                ? { title: "Auth method", class: "m dim wide", cell: (row) => row.AuthMethod }
+                : {
+                    title: kind === "tokens" ? "Accessor ID" : "ID",
+                    class: "wide",
+                    cell: (row) => <Copy text={idOf(row)} />,
+                  },
           ]}
         />
       )}

@@ -56,7 +56,7 @@ export function Effect({ kind, preview: { Alone, Users, Unchanged, Groups } }: {
         const { Tokens, TokenCount, HasYours } = group;
         const names = Tokens.map((token, at) => titleOf(token) + (HasYours && at === 0 ? " (your token)" : ""));
         const more = TokenCount > names.length ? ` and ${count(TokenCount - names.length, "more token")}` : "";
-        return <Changes title={names.join(", ") + more} of={group} />;
+        return <Changes title={(TokenCount > 1 ? "Each of " : "") + names.join(", ") + more} of={group} />;
       })}
       {omitted > 0 && <p>{count(omitted, "more token")} may also be affected. There are too many to show.</p>}
     </div>

@@ -14,7 +14,7 @@ const TOKENS_MAX = 500;
 type Args = ForPrimary & { words: string };
 type Names = ReadonlyMap<string, string>;
 
-/** The first tokens that contain all words, in their description, accessor, auth method or the names of their grants. */
+/** The first tokens that have all words in their description, accessor, auth method or grants. */
 export const uiTokens: QueryEndpoint<Args, TokenListing> = {
   kind: "query",
   name: "ui.acl-tokens",
