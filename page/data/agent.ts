@@ -26,6 +26,9 @@ export let api: Transport;
 const PASS_HEADER = "X-Proconsul-Pass";
 const TIMEOUT_MS = 30_000;
 
+/** Replies hold secrets, so the browser must not keep them on its disk. */
+const uncached = (url: string, init?: RequestInit): Promise<Response> => fetch(url, { ...init, cache: "no-store" });
+
 export const inTime = (): { signal: AbortSignal } => ({ signal: AbortSignal.timeout(TIMEOUT_MS) });
 export const get = async <T>(path: string, query?: Query, missing?: T): Promise<T> =>
   (await api.read<T>(path, inTime(), query, missing)).value;
@@ -63,7 +66,13 @@ export async function connect(): Promise<void> {
   const prefix = root.endsWith(own) ? root.slice(0, -own.length) : root.replace(/\/[^/]*\/$|\/$/, "");
   let self: Self | null = null;
   for (const base of new Set([prefix, ""])) {
-    api = new Transport({ address: location.origin + base, token, headers, datacenter: datacenter.value || undefined });
+    api = new Transport({
+      address: location.origin + base,
+      token,
+      headers,
+      fetch: uncached,
+      datacenter: datacenter.value || undefined,
+    });
     self = await get<Self | null>("internal/ui/self", {}, null).catch((error) => {
       // A proxy may answer unknown paths with a page of its own.
       if (error instanceof SyntaxError) return null;
