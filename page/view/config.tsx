@@ -146,7 +146,7 @@ function EntryView({ name }: { name: string }) {
         text={
           isPrimary === false
             ? "This entry is copied from the primary datacenter. Edit it there."
-            : known && `Modify index ${known.ModifyIndex}`
+            : known && `Last written at index ${known.ModifyIndex}`
         }
       >
         {!isEditing && state.value && (

@@ -52,7 +52,8 @@ export function listenToKeys(): void {
     if (shortcuts.value === "off" || ctrlKey || metaKey || altKey || document.querySelector("dialog[open]")) return;
     if (target.id === "filter" && (key === "Enter" || key === "ArrowDown")) {
       event.preventDefault();
-      selectRow(target.closest(".bar")?.nextElementSibling?.querySelector("[data-row]"));
+      // A legend may stand between the filter and its list.
+      selectRow(target.closest(".pane")?.querySelector<HTMLElement>(".bar:has(#filter) ~ * [data-row]"));
     } else if (target.matches("input, textarea, select")) {
       if (key === "Escape") target.blur();
     } else {

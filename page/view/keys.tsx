@@ -215,7 +215,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
   const facts = known && (
     <>
       {size(bytesIn(known.Value))}
-      {text === null && ", binary"} · modify index {known.ModifyIndex}
+      {text === null && ", binary"} · written at index {known.ModifyIndex}
       {known.Flags > 0 && ` · flags ${known.Flags}`}
       <Age ms={lastChangeMs("kv", name)} before=" · changed " after=" ago" />
     </>

@@ -15,7 +15,7 @@ import { ask } from "./dialog.tsx";
 import { Checks, Instances } from "./instances.tsx";
 import { Sessions } from "./locks.tsx";
 import { Maintenance } from "./maintenance.tsx";
-import { Icon, Marks, Passing } from "./marks.tsx";
+import { Icon, Legend, Marks, Passing } from "./marks.tsx";
 import { Bar, Button, Chip, Copy, Facts, Filter, Gone, Head, Secret, Shown, Split, useLastKnown } from "./parts.tsx";
 import { Unknown } from "./services.tsx";
 import { Denied, Missing, readRule, seesCatalog } from "./sign-in.tsx";
@@ -43,6 +43,7 @@ export function Nodes() {
             </Chip>
             <Filter what="nodes" hint="name or meta.KEY:VALUE" />
           </Bar>
+          {rows.length > 0 && <Legend />}
           <Table
             isPure
             label="Nodes"

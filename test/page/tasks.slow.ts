@@ -102,6 +102,8 @@ test("the web page can be used with only a keyboard", async () => {
   await onCall.sees("postgres", "h1");
   await page.keyboard.press("Escape");
   await onCall.sees("Services", "h1");
+  await page.keyboard.type("fledg\n");
+  await onCall.sees("ledger", "a:focus");
 });
 
 /** Each task starts at the first view. */
