@@ -1,8 +1,7 @@
 // A fast path for simple HTTP/1.1 requests, where the overhead of `node:http` is several times the cost of answering. A
-// plain request arrives complete, with a request line, ordinary headers and a body of known length. On anything else
-// (chunks, `Expect`, an upgrade, a partial or malformed request), `node:http` takes over the connection permanently,
-// from the start of that request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC
-// 9112).
+// plain request has a request line, ordinary headers and a body of known length. On anything else (chunks, `Expect`, an
+// upgrade, a partial or malformed request), `node:http` takes over the connection permanently, from the start of that
+// request. This parser accepts a subset of what `node:http` does, with the same meaning (RFC 9112).
 import type { Socket } from "node:net";
 import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
@@ -31,6 +30,10 @@ const END_OF_HEAD: Buffer = Buffer.from("\r\n\r\n");
 const HEAD_BYTES_MAX = 16 * 1024;
 /** Reading pauses once this many bytes are queued behind the current request. */
 const WAITING_BYTES_MAX = 64 * 1024;
+
+/** Python and Ruby send a body just after its head. It is awaited this long, if it is likely to arrive in one piece. */
+const BODY_WAIT_MS = 50;
+const AWAITED_BYTES_MAX = 16 * 1024;
 
 const METHODS: ReadonlySet<string> = new Set(["GET", "PUT", "POST", "DELETE"]);
 const VERSION = " HTTP/1.1";
@@ -121,6 +124,8 @@ export class PlainConnection {
   /** The reply is a stream that ends only when the client leaves. */
   #isEndless = false;
   #gone: Set<() => void> | null = null;
+  /** A request whose body is awaited. */
+  #begun: { readonly bytes: Buffer; readonly timer: NodeJS.Timeout } | null = null;
 
   constructor(socket: Socket, options: PlainOptions) {
     this.#socket = socket;
@@ -146,10 +151,9 @@ export class PlainConnection {
   readonly #began = (): void => void this.#socket.setTimeout(this.#options.idleMs);
 
   readonly #came = (bytes: Buffer): void => {
-    if (!this.#isBusy) {
-      this.#serve(bytes);
-      return;
-    }
+    const begun = this.#takeBegun();
+    if (begun !== null) return this.#serve(Buffer.concat([begun, bytes]), false);
+    if (!this.#isBusy) return this.#serve(bytes);
     this.#waiting = this.#waiting === null ? bytes : Buffer.concat([this.#waiting, bytes]);
     if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
   };
@@ -159,6 +163,7 @@ export class PlainConnection {
    * the client may be gone: a full close looks the same until something is written.
    */
   readonly #ended = (): void => {
+    this.#takeBegun();
     if (this.#isEndless) this.#socket.destroy();
     else if (this.#isBusy && (this.#gone === null || this.#gone.size === 0)) this.#isHalf = true;
     else this.#socket.end();
@@ -177,6 +182,7 @@ export class PlainConnection {
 
   readonly #closed = (): void => {
     this.#options.open.delete(this.#socket);
+    this.#takeBegun();
     this.#isBusy = true;
     this.#waiting = null;
     const gone = this.#gone;
@@ -185,17 +191,15 @@ export class PlainConnection {
   };
 
   /** Answers the requests in `bytes`, in order. */
-  #serve(bytes: Buffer): void {
+  #serve(bytes: Buffer, mayWait = true): void {
     let at = 0;
     while (at < bytes.length) {
       const end = bytes.indexOf(END_OF_HEAD, at);
       const request = end === -1 || end - at > HEAD_BYTES_MAX ? null : this.#read(bytes, at, end);
       // The connection was refused when it opened, so its requests must not run.
       if (this.#socket.writableEnded) return;
-      if (request === null) {
-        this.#handOn(at === 0 ? bytes : bytes.subarray(at));
-        return;
-      }
+      if (request === "head only" && at === 0 && mayWait && !this.#isHalf) return this.#awaitBody(bytes);
+      if (request === null || request === "head only") return this.#handOn(bytes.subarray(at));
       at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
       const answer = this.#options.handle(request);
       const isPipelined = at < bytes.length;
@@ -214,8 +218,8 @@ export class PlainConnection {
     }
   }
 
-  /** Parses the request whose head spans `at` to `end`. Returns null unless it is plain and complete. */
-  #read(bytes: Buffer, at: number, end: number): PlainRequest | null {
+  /** Parses the request whose head spans `at` to `end`. Returns null unless it is plain. */
+  #read(bytes: Buffer, at: number, end: number): PlainRequest | "head only" | null {
     const head = bytes.toString("latin1", at, end);
     const lineEnd = head.indexOf("\r\n");
     const methodEnd = head.indexOf(" ");
@@ -234,8 +238,23 @@ export class PlainConnection {
     }
     const headers = this.#headers;
     const bodyAt = end + END_OF_HEAD.length;
-    if (headers === null || bytes.length - bodyAt < headers.bodyBytes) return null;
+    if (headers === null) return null;
+    if (bytes.length - bodyAt < headers.bodyBytes)
+      return bodyAt === bytes.length && headers.bodyBytes <= AWAITED_BYTES_MAX ? "head only" : null;
     return new PlainRequest(method, target, headers.values, bytes.subarray(bodyAt, bodyAt + headers.bodyBytes), this);
+  }
+
+  /** Waits once for more bytes. A slow body goes to `node:http`, which enforces the timeouts. */
+  #awaitBody(bytes: Buffer): void {
+    this.#begun = { bytes, timer: setTimeout(() => this.#handOn(this.#takeBegun() as Buffer), BODY_WAIT_MS) };
+  }
+
+  #takeBegun(): Buffer | null {
+    const begun = this.#begun;
+    if (begun === null) return null;
+    clearTimeout(begun.timer);
+    this.#begun = null;
+    return begun.bytes;
   }
 
   /** Hands the connection to `node:http`, putting `bytes` back to be read first. */

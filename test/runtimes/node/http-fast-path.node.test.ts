@@ -1,8 +1,12 @@
 // Requests parsed directly from the socket and those passed to node:http must get the same replies, in order.
 import assert from "node:assert/strict";
-import { connect } from "node:net";
+import { connect, type Socket } from "node:net";
+import { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
+import { setImmediate } from "node:timers/promises";
+import { PlainConnection } from "../../../runtimes/node/http-fast-path.ts";
+import { LastLines } from "../../../runtimes/node/http-fast-reply.ts";
 import { type HttpListener, listenHttp, listenNodeHttp } from "../../../runtimes/node/http.ts";
 import { agedReply, AgedReply, jsonReply, LAST_CONTACT, reply, type Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
@@ -150,6 +154,29 @@ test("HTTP fast path: a request that arrives in two pieces is answered once", as
   client.write(bytes.slice(-2));
   assert.match((await client.next())?.body.toString() ?? "", /"PUT","\/a",null,4/);
   client.close();
+});
+
+test("HTTP fast path: a body that follows its head is served without node:http, unless it is late", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const [seen, handedOn] = [[] as string[], [] as string[]];
+  const socket = Object.assign(new Duplex({ read() {}, write: (_bytes, _encoding, done) => done() }), {
+    setTimeout() {},
+  });
+  void new PlainConnection(socket as unknown as Socket, {
+    handle: async (request) => (seen.push(String(await request.body(9))), jsonReply("1")),
+    others: (taken) => void handedOn.push(String(taken.read())),
+    firstMs: 0,
+    idleMs: 0,
+    lastLines: new LastLines(0),
+    open: new Set(),
+  });
+  const head = requestBytes("PUT", "/a", "body").slice(0, -4);
+  for (const piece of [head, "body", head]) socket.emit("data", Buffer.from(piece));
+  await setImmediate();
+  await setImmediate();
+  assert.deepEqual([seen, handedOn], [["body"], []]);
+  t.mock.timers.tick(50);
+  assert.deepEqual([seen, handedOn], [["body"], [head]]);
 });
 
 test("HTTP fast path: headers are Latin-1, whatever the body's encoding", async () => {
