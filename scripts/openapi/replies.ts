@@ -10,7 +10,7 @@ import type { uiKeyCounts, uiLocks } from "../../src/features/page/endpoints/key
 import type { ServiceSummary } from "../../src/features/page/endpoints/service-summary.ts";
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
 import type { AclPreview, TokenListing } from "../../src/types/acl-preview.ts";
-import type { AgentFacts } from "../../src/features/setup/doctor/facts.ts";
+import type { AgentFacts } from "../../src/client/doctor/facts.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";

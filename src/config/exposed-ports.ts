@@ -1,13 +1,6 @@
 // Decides which of an agent's ports anybody on the network can use. The warning at the start and `doctor` share it.
+import type { Exposure } from "../util/describe-exposure.ts";
 import type { AgentConfig } from "./config-types.ts";
-
-/** The addresses beyond loopback on which an agent listens without protection. */
-export interface Exposure {
-  /** HTTP and HTTPS, unless ACLs deny by default. */
-  readonly API: readonly string[];
-  /** The server port and gossip, unless callers need the gossip key or a certificate. */
-  readonly Agents: readonly string[];
-}
 
 const beyondLoopback = (hosts: readonly string[]): string[] =>
   [...new Set(hosts)].filter((host) => !/^(127\.|::1$|::ffff:127\.)/i.test(host));
@@ -27,26 +20,5 @@ export function exposureOf(config: AgentConfig, hasKey: boolean, { tls }: AgentC
   return {
     API: acl.enabled && acl.defaultPolicy === "deny" ? [] : beyondLoopback(api),
     Agents: hasKey && config.encryptVerifyIncoming ? [] : beyondLoopback(agents),
-  };
-}
-
-/** Says what is open, and which settings close it in a datacenter that runs already. Null if nothing is open. */
-export function describeExposure({ API, Agents }: Exposure): { problem: string; settings: string } | null {
-  const open = [
-    {
-      hosts: API,
-      problem: `The API listens on ${API.join(", ")}, and ACLs do not deny by default: whoever reaches it can read and change data.`,
-      settings: 'acl { enabled = true, default_policy = "deny" }',
-    },
-    {
-      hosts: Agents,
-      problem: `The ports for other agents listen on ${Agents.join(", ")}, and require neither a gossip key nor a certificate: whoever reaches them can act as a server.`,
-      settings: "encrypt (with encrypt_verify_incoming left on), or TLS with verify_incoming and verify_gossip",
-    },
-  ].filter(({ hosts }) => hosts.length > 0);
-  if (open.length === 0) return null;
-  return {
-    problem: open.map(({ problem }) => problem).join(" "),
-    settings: open.map(({ settings }) => settings).join(", and "),
   };
 }

@@ -1,7 +1,8 @@
 // Hints for first-time users who start an agent without a required setting.
+import { describeExposure } from "../util/describe-exposure.ts";
 import type { AgentFlags } from "./agent-flags.ts";
 import type { AgentConfig } from "./config-types.ts";
-import { describeExposure, exposureOf } from "./exposed-ports.ts";
+import { exposureOf } from "./exposed-ports.ts";
 import { type InterfaceAddress, privateIpv4 } from "./address-template/network-interface.ts";
 
 /** Returns hints for these start-up errors, or none if the errors are clear enough. */

@@ -2,11 +2,11 @@
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import type { Installer } from "../../../cli/io.ts";
 import { privateIpv4 } from "../../../config/address-template/network-interface.ts";
+import { forShell } from "../../../client/doctor/finding.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import { agentFlagSpecs, parseAgentFlags } from "../../../config/agent-flags.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
-import { forShell } from "../doctor/finding.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
 import { parseInvitation } from "../invitation-text.ts";
 

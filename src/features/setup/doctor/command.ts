@@ -1,9 +1,11 @@
 // `doctor`: says what an experienced operator would find. Not in Consul.
-import { type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
+import { errorText } from "../../../cli/error-text.ts";
 import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
+import { judge, type Report } from "../../../client/doctor/build-report.ts";
+import { Unknown } from "../../../client/doctor/facts.ts";
+import { gather, GATHER_MS } from "../../../client/doctor/gather-facts.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { gather } from "./gather-facts.ts";
-import { judge, type Report } from "./build-report.ts";
 
 /** The command. */
 export const doctor: Command = {
@@ -22,7 +24,13 @@ there are none, but the agent could not be asked or a check could not be made.`,
     // The report would mix this agent with the servers of another datacenter.
     if (call.flags.has("datacenter"))
       throw new UsageError("-datacenter cannot be used: set -http-addr to an agent of that datacenter");
-    const report = judge(await gather(await call.client(), call.io));
+    const { transport } = await call.client();
+    const deadline = new AbortController();
+    void call.io.sleep(GATHER_MS, deadline.signal).then(() => deadline.abort());
+    const facts = await gather(transport, deadline.signal, errorText);
+    deadline.abort();
+    if (facts instanceof Unknown) throw new CliError(`Error asking the agent: ${facts.why}`);
+    const report = judge(facts);
     if (isJson) call.print(stringifyJson(report, true).trimEnd());
     else print(call, report);
     if (report.Findings.length > 0) return 2;

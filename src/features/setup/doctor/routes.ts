@@ -2,12 +2,12 @@
 import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
+import type { AgentFacts, ServerClock, TokenState } from "../../../client/doctor/facts.ts";
 import { exposureOf } from "../../../config/exposed-ports.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { AgentFacts, ServerClock, TokenState } from "./facts.ts";
 
 const DNS_NEEDS = (["node", "service"] as const).map((resource): Need => ({ ...toRead(resource), scope: "any" }));
 

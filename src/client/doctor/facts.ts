@@ -1,6 +1,6 @@
 // What `doctor` knows before it judges.
-import type { Exposure } from "../../../config/exposed-ports.ts";
-import type { BackupStatus } from "../../../types/backup.ts";
+import type { Exposure } from "../../util/describe-exposure.ts";
+import type { BackupStatus } from "../../types/backup.ts";
 
 /**
  * Whether one of the agent's own tokens does its job. `unused`: ACLs or DNS are off. `invalid`: it does not resolve.

@@ -1,4 +1,4 @@
-// From facts to a report. It is a pure function.
+// From facts to a report. It is a pure function, which the command `doctor` and the web page share.
 import { agentToken, certificates, disk, dnsToken, heap, openFiles, ports } from "./agent-checks.ts";
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";

@@ -1,0 +1,81 @@
+// Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
+import type { BackupStatus } from "../../types/backup.ts";
+import { parseJson } from "../json.ts";
+import { ClientError, type RequestOptions, type Transport } from "../transport.ts";
+import type { AgentMember } from "../types.ts";
+import { type AgentFacts, type Facts, type GroupFacts, type MemberFacts, Unknown } from "./facts.ts";
+
+/** How long to wait for the facts: longer than an agent holds a request while there is no leader. */
+export const GATHER_MS = 20_000;
+const ALIVE = 1;
+const REASON_CHARS_MAX = 300;
+
+/** These routes answer 429, with the same body, if something is unhealthy. */
+async function readHealth<T>(transport: Transport, path: string, options: RequestOptions): Promise<T> {
+  const response = await transport.send({ method: "GET", path, options, outcomes: [429] });
+  return parseJson(await response.text()) as T;
+}
+
+/** Null if backups are off. An agent without the route also answers 404, but that throws. @throws ClientError */
+export const readBackup = (transport: Transport, options: RequestOptions): Promise<BackupStatus | null> =>
+  readHealth<BackupStatus>(transport, "operator/backup", options).catch((error: unknown) => {
+    if (error instanceof ClientError && error.status === 404 && error.body.startsWith("Backups are off")) return null;
+    throw error;
+  });
+
+/**
+ * @param signal aborts after `GATHER_MS`
+ * @param describe words a failure to connect
+ * @returns `Unknown` if the agent answered nothing at all
+ */
+export async function gather(
+  transport: Transport,
+  signal: AbortSignal,
+  describe: (error: unknown) => string,
+): Promise<Facts | Unknown> {
+  const options = { signal };
+  const silences: string[] = [];
+
+  /** `isSound` tells a reply of the route from what a proxy or another program may send. */
+  async function ask<T>(route: string, read: () => Promise<T>, isSound: (value: T) => boolean): Promise<T | Unknown> {
+    const strange = new Unknown(`The reply of /v1/${route} is not that of an agent`);
+    try {
+      const value = await read();
+      return isSound(value) ? value : strange;
+    } catch (error) {
+      const isLate = signal.aborted;
+      if (!isLate && !(error instanceof ClientError)) return strange;
+      const { status = 0, body } = error as ClientError;
+      if (status === 404) return new Unknown(`The agent has no /v1/${route}: it is Consul, or an older version`);
+      if (status > 0) return new Unknown(body.slice(0, REASON_CHARS_MAX) || `Status ${status}`);
+      const why = isLate ? `No answer in ${GATHER_MS / 1000} s` : describe(error);
+      silences.push(why);
+      return new Unknown(why);
+    }
+  }
+
+  const readAgent = async (): Promise<AgentFacts> => (await transport.read<AgentFacts>("agent/doctor", options)).value;
+  const readGroup = (): Promise<GroupFacts> => readHealth(transport, "operator/autopilot/health", options);
+  const readMembers = async (): Promise<MemberFacts> => {
+    const { value, filteredByAcls } = await transport.read<AgentMember[]>("agent/members", options);
+    const alive = value.filter(({ Status }) => Status === ALIVE);
+    return {
+      alive: alive.map(({ Name, Tags }) => ({ name: Name, build: Tags.build ?? "" })),
+      isPartial: filteredByAcls,
+    };
+  };
+
+  const answers = await Promise.all([
+    ask("agent/doctor", readAgent, ({ Clocks }) => Array.isArray(Clocks)),
+    ask("operator/autopilot/health", readGroup, ({ Servers }) => Array.isArray(Servers)),
+    ask("agent/members", readMembers, () => true),
+    ask(
+      "operator/backup",
+      () => readBackup(transport, options),
+      (status) => status === null || typeof status.Healthy === "boolean",
+    ),
+  ]);
+  if (silences.length === answers.length) return new Unknown(silences[0]!);
+  const [agent, group, members, backup] = answers;
+  return { agent, group, members, backup };
+}
