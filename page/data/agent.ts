@@ -15,6 +15,8 @@ interface Self {
   DashboardURL?: string;
   /** A Worker's datacenter, which polling would keep awake. */
   Sleeps: boolean;
+  /** `init` set this agent up. */
+  Managed?: boolean;
   /** The agent has only Consul's routes. */
   isConsul?: boolean;
 }

@@ -113,6 +113,8 @@ export interface PageSettings {
   ReadOnly: string;
   DashboardURL: string;
   Sleeps: boolean;
+  /** `init` set this agent up. */
+  Managed: boolean;
   TokenWrites?: boolean;
 }
 

@@ -21,4 +21,6 @@ export interface BackupStatus {
   ProvenAgeMs: number | null;
   /** Failures since this server became the leader. */
   Failures: number;
+  /** The newest of those, even if it is over. A leader of version 0.2.0 leaves it out. */
+  LastFailure?: { Message: string; AgeMs: number };
 }

@@ -56,7 +56,7 @@ export class Upkeep {
     this.#isDue = false;
     const failed = (error: unknown): number => {
       log("warn", "failed to prove or expire backups", { error: messageOf(error) });
-      countFailure();
+      countFailure(messageOf(error));
       return backoffMs(this.#failures++, RETRY_MS, HOUR_MS);
     };
     void this.#round()
@@ -134,7 +134,7 @@ export class Upkeep {
     if (damage && platform.now() - this.#replacedMs >= HOUR_MS) {
       this.#replacedMs = platform.now();
       log("error", "the backup failed its proof; writing a new snapshot", { error: damage });
-      countFailure();
+      countFailure(damage);
       this.#replaceSnapshot();
     }
     return found;

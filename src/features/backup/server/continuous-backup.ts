@@ -34,6 +34,7 @@ interface Tenure {
   parts: { readonly shipping: Shipping; readonly upkeep: Upkeep; readonly agreement: Agreement } | null;
   error: string;
   failures: number;
+  lastFailure?: { readonly message: string; readonly atMs: number };
   /** Everything that was written before this time has been stored. */
   safeMs: number;
   warnAtLagMs: number;
@@ -139,6 +140,7 @@ export class ContinuousBackup implements ServerPart {
     const error = shipping?.error ?? tenure.error;
     const own = lagMs > this.#lagMsMax ? behind + (error && `: ${error}`) : unread || upkeep?.problem;
     const reason = [own, agreement?.problem].filter(Boolean).join("; ");
+    const { lastFailure: last } = tenure;
     return {
       Healthy: reason === "",
       Reason: reason,
@@ -151,6 +153,7 @@ export class ContinuousBackup implements ServerPart {
       LagMs: lagMs === Infinity ? null : Math.ceil(lagMs),
       ProvenAgeMs: this.#provenAgeMs(tenure),
       Failures: tenure.failures,
+      ...(last && { LastFailure: { Message: last.message, AgeMs: Math.round(platform.now() - last.atMs) } }),
     };
   }
 
@@ -203,7 +206,8 @@ export class ContinuousBackup implements ServerPart {
       ...this.#options,
       archive: this.#archive(),
       timeline: server.state.timeline.ID,
-      countFailure: () => {
+      countFailure: (message) => {
+        tenure.lastFailure = { message, atMs: platform.now() };
         tenure.failures++;
         this.#failures.add(1);
       },

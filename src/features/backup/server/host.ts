@@ -15,7 +15,7 @@ export interface BackupHost extends Pick<ServerOptions, "platform" | "timers" | 
 export interface LeadingHost extends BackupHost {
   readonly archive: Archive;
   readonly timeline: string;
-  countFailure(): void;
+  countFailure(message: string): void;
 }
 
 /** The other servers that may lead one day. A read replica needs no backup settings. */

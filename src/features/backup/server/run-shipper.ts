@@ -201,7 +201,7 @@ export class Shipping {
           { error: messageOf(error) },
         );
       this.error = messageOf(error);
-      this.#host.countFailure();
+      this.#host.countFailure(this.error);
       if (isLost) this.storedIndex = 0;
       outcome = { type: "failed", isLost };
     }
@@ -248,7 +248,7 @@ export class Shipping {
 
   /** The backup is whole without it, and the next audit tries again. */
   #writeHead(writer: RunWriter): Promise<void> {
-    return writer.writeHead().catch(() => this.#host.countFailure());
+    return writer.writeHead().catch((error: unknown) => this.#host.countFailure(messageOf(error)));
   }
 
   async #writePart(writer: RunWriter, { store, records, start }: Captured): Promise<boolean> {
