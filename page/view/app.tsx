@@ -73,7 +73,7 @@ function View() {
     case "config":
       return <Config name={name} />;
     case "cluster":
-      return <Cluster />;
+      return <Cluster name={name} />;
     case "acls":
       return <Access name={name} />;
     default:

@@ -1,11 +1,15 @@
-// Servers, members, datacenters and replication.
+// The Cluster view, and its first part: servers, members, datacenters and replication.
 import { agent, get } from "../data/agent.ts";
 import { useDatacenters, useHealth } from "../data/cluster.ts";
 import { datacenter, href } from "../data/place.ts";
 import { type Reading, useRead } from "../data/reads.ts";
 import { byName, count, duration } from "../model/words.ts";
+import { Backups } from "./backups.tsx";
+import { Doctor } from "./doctor.tsx";
+import { Invitations } from "./invitations.tsx";
 import { Icon } from "./marks.tsx";
-import { Bar, Copy, Empty, Head } from "./parts.tsx";
+import { Bar, Copy, Empty } from "./parts.tsx";
+import { ClusterHead } from "./report-parts.tsx";
 import { summaryOf } from "./server-summary.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
@@ -28,7 +32,13 @@ interface Link {
 
 const MEMBER_STATES = ["unknown", "alive", "leaving", "left", "failed"];
 
-export function Cluster() {
+export function Cluster({ name }: { name: string }) {
+  if (name === "backups") return <Backups />;
+  if (name === "invitations") return <Invitations />;
+  return name === "doctor" ? <Doctor /> : <Servers />;
+}
+
+function Servers() {
   const health = useHealth();
   const { ACLs, Sleeps, Datacenter } = agent.value!;
   const servers = (health.value?.Servers ?? []).toSorted((a, b) => byName(a.Name, b.Name));
@@ -39,7 +49,7 @@ export function Cluster() {
   const newest = Math.max(...servers.map(({ LastIndex }) => LastIndex));
   return (
     <div class="pane">
-      <Head title="Cluster" text={summaryOf(health)} />
+      <ClusterHead tab="" text={summaryOf(health)} />
       {!ACLs && !Sleeps && (
         <p class="note">ACLs are off. Anyone who can reach this port has full access to the datacenter.</p>
       )}
@@ -72,7 +82,7 @@ export function Cluster() {
                     Leader ? <b>leader</b> : Voter ? "voter" : isReadReplica(ID) ? "read replica" : "non-voter",
                 },
                 {
-                  title: "Log",
+                  title: "Raft log",
                   class: "dim",
                   cell: ({ LastIndex, SerfStatus }) =>
                     SerfStatus !== "alive"
@@ -185,7 +195,7 @@ function Datacenters() {
             keyOf={(link) => `${link.ReplicationType}/${link.SourceDatacenter}/${link.Prefix}`}
             columns={[
               {
-                title: "What",
+                title: "Data",
                 cell: (link) => (
                   <>
                     <Icon name={link.Running ? "passing" : "critical"} />
@@ -195,7 +205,7 @@ function Datacenters() {
               },
               { title: "From", cell: (link) => link.SourceDatacenter },
               { title: "State", class: "dim", cell: (link) => link.State },
-              { title: "Lag", class: "wide dim", cell: (link) => duration(link.LagMs) },
+              { title: "Behind by", class: "wide dim", cell: (link) => duration(link.LagMs) },
               {
                 title: "Error",
                 class: "wide dim",

@@ -82,7 +82,7 @@ test("a Worker serves the web page without authentication, and the page then ask
   await using visitor = await Visitor.open(browser, worker.base);
   await visitor.sees("Sign in", "h1");
   await visitor.signIn(ROOT_TOKEN);
-  await visitor.sees(/No problems.*One Durable Object/);
+  await visitor.sees(/No problems.*runs in a Durable Object/);
   await visitor.click("link", "Keys");
   await visitor.sees("There are no keys here");
   await send(worker, "PUT", "kv/color", "blue");

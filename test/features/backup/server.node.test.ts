@@ -225,6 +225,7 @@ test("a failed backup verification is reported and triggers a new full snapshot"
     ],
   );
   assert.partialDeepStrictEqual(await server.status(), { Healthy: true, Failures: 1 });
+  assert.match((await server.status()).LastFailure.Message, /wrong checksum/);
 });
 
 test("old backups expire only after a verification, and an interrupted deletion resumes later", async (t) => {
