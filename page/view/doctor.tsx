@@ -77,7 +77,11 @@ function Findings({ Findings: findings, Unchecked, Passed, node }: Report & { no
           <dl>
             {reasons.map((reason) => (
               <div>
-                <dt>{Unchecked.filter(({ Reason }) => Reason === reason).map(({ Check }) => Check).join(", ")}</dt>
+                <dt>
+                  {Unchecked.filter(({ Reason }) => Reason === reason)
+                    .map(({ Check }) => Check)
+                    .join(", ")}
+                </dt>
                 <dd>{reason}</dd>
               </div>
             ))}

@@ -4,7 +4,7 @@ import type { ShownInvitation } from "../../src/types/invitation.ts";
 import { agent, api, get, inTime, messageOf, put } from "../data/agent.ts";
 import { now } from "../data/connection.ts";
 import { copy, notify } from "../data/notices.ts";
-import { canWrite, may, useRead } from "../data/reads.ts";
+import { canWrite, may, useRead, whyReadOnly } from "../data/reads.ts";
 import { isValid, validFirst, validity, whoMayJoin } from "../model/invitations.ts";
 import { exactTime } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
@@ -79,17 +79,17 @@ function List() {
         <Missing of={list} what="invitations" rule='acl = "read"' />
       ) : (
         <>
+          {!whyReadOnly.value && may("write", "acl") === false && (
+            <p class="dim">
+              To create or revoke an invitation, you need a token with <code>acl = "write"</code>.
+            </p>
+          )}
           <Bar title="Invitations" />
           <Table
             label="Invitations"
             rows={validFirst(list.value, Date.now())}
             keyOf={({ ID }) => ID}
-            empty={
-              <Empty>
-                There are no invitations.{" "}
-                {may("write", "acl") === false && 'Creating one needs a writable page and a token with acl = "write".'}
-              </Empty>
-            }
+            empty={<Empty>There are no invitations.</Empty>}
             columns={[
               {
                 title: "For",
