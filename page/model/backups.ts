@@ -2,17 +2,24 @@
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { count, duration } from "./words.ts";
 
+/** `doctor` may allow more, because it knows how often snapshots are taken. */
+const FRESH_PROOF_MS = 2 * 86_400_000;
+
 interface BackupVerdict {
-  readonly status: "critical" | "warning" | "passing";
+  /** Null if the page cannot say whether it is good. */
+  readonly status: "critical" | "warning" | "passing" | null;
   readonly title: string;
 }
 
-/** The main thing to know. Whether a proof is too old is left to `doctor`, which knows the settings. */
-export function backupVerdict({ Healthy, ProvenAgeMs }: BackupStatus): BackupVerdict {
+/** The main thing to know. */
+export function backupVerdict({ Healthy, ProvenAgeMs, LagMs, LastFailure }: BackupStatus): BackupVerdict {
   if (!Healthy) return { status: "critical", title: "Backups are failing" };
-  return ProvenAgeMs === null
-    ? { status: "warning", title: "No backup has been proven to restore" }
-    : { status: "passing", title: `The last proven backup is ${duration(ProvenAgeMs)} old` };
+  // The leader reports that it is healthy for the first minute of an outage.
+  if (LagMs && LastFailure && LastFailure.AgeMs < LagMs)
+    return { status: "warning", title: "The newest writes have not reached the archive, because of an error" };
+  if (ProvenAgeMs === null) return { status: "warning", title: "No backup has been proven to restore" };
+  const title = `The last proven backup is ${duration(ProvenAgeMs)} old`;
+  return { status: ProvenAgeMs <= FRESH_PROOF_MS ? "passing" : null, title };
 }
 
 /** The details, as names and values. */
@@ -26,10 +33,7 @@ export function backupFacts(status: BackupStatus): [string, string][] {
       "Last proven backup",
       ProvenAgeMs !== null ? `Taken ${duration(ProvenAgeMs)} ago` : LagMs === null ? unknown : "None so far",
     ],
-    [
-      "Archive is behind by",
-      LagMs === null ? unknown : LagMs === 0 ? "Nothing: it has every write" : duration(Math.max(1000, LagMs)),
-    ],
+    ["Archive", LagMs === null ? unknown : LagMs === 0 ? "Up to date" : `${duration(Math.max(1000, LagMs))} behind`],
     [
       "Last error",
       LastFailure
@@ -38,7 +42,7 @@ export function backupFacts(status: BackupStatus): [string, string][] {
           ? "None under the current leader"
           : `See the leader's log (${errors})`,
     ],
-    ["Archive", status.To],
+    ["Storage", status.To],
     ["Encryption", KeyID ? `With the key ${KeyID}` : "None. The archive holds every value and token in plain text."],
   ];
 }

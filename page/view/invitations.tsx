@@ -30,10 +30,16 @@ const NotSetUp = () => (
     <ClusterHead tab="invitations" text="An invitation lets new machines join the datacenter." />
     <div class="empty">
       {agent.value?.Sleeps ? (
-        <p>
-          Invitations need servers that were set up by <code>proconsul init</code>, so a datacenter on Cloudflare has
-          none. A machine joins it with the setting <code>anchor</code>, as the manual describes.
-        </p>
+        <>
+          <p>
+            Invitations need servers that were set up by <code>proconsul init</code>, so a datacenter on Cloudflare has
+            none. To add a machine, give its agent these settings, and the Worker's secret as <code>gateway_token</code>
+            :
+          </p>
+          <Commands
+            of={[`datacenter = "${agent.value.Datacenter}"`, `retry_join = ["https://<the Worker's address>"]`]}
+          />
+        </>
       ) : (
         <>
           <p>
@@ -93,11 +99,11 @@ function List() {
             columns={[
               {
                 title: "For",
-                class: "sentence",
+
                 cell: (row) => <span title={whoMayJoin(row)}>{whoMayJoin(row)}</span>,
               },
               { title: "Used", class: "xs", cell: ({ UsedBy, Uses }) => `${UsedBy.length} of ${Uses}` },
-              { title: "Valid for", class: "l", cell: (row) => <Validity of={row} /> },
+              { title: "Valid for", class: "s", cell: (row) => <Validity of={row} /> },
               {
                 title: "Used by",
                 class: "wide dim",

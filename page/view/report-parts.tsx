@@ -9,12 +9,10 @@ import { Age, Bar, Button, Copy, Head } from "./parts.tsx";
 
 const TABS = { "": "Servers", backups: "Backups", invitations: "Invitations", doctor: "Doctor" };
 
-/** The top of each part of Cluster. */
+/** The top of each part of Cluster. The tabs come before the text, so that they stay in place. */
 export const ClusterHead = (props: { tab: string; text?: ComponentChildren; children?: ComponentChildren }) => (
   <>
-    <Head title="Cluster" text={props.text}>
-      {props.children}
-    </Head>
+    <Head title="Cluster" />
     <Bar>
       {Object.entries(TABS).map(([name, title]) => (
         <a class="chip" href={href("cluster", name)} aria-current={name === props.tab}>
@@ -22,6 +20,10 @@ export const ClusterHead = (props: { tab: string; text?: ComponentChildren; chil
         </a>
       ))}
     </Bar>
+    <div class="head about">
+      <p class="dim">{props.text}</p>
+      <div class="actions">{props.children}</div>
+    </div>
   </>
 );
 

@@ -29,14 +29,19 @@ test("the page tells a proven backup from an unproven, an unknown and a failing 
   assert.deepEqual(shown({}), {
     status: "passing",
     proof: "Taken 2 h ago",
-    lag: "Nothing: it has every write",
+    lag: "Up to date",
     error: "None under the current leader",
   });
   assert.deepEqual(
     [shown({ ProvenAgeMs: null }).status, shown({ ProvenAgeMs: null }).proof],
     ["warning", "None so far"],
   );
-  assert.equal(shown({ LagMs: 20 }).lag, "1 s");
+  assert.equal(shown({ LagMs: 20 }).lag, "1 s behind");
+  assert.equal(shown({ ProvenAgeMs: 3 * 86_400_000 }).status, null);
+  assert.deepEqual(
+    [1000, 60_000].map((AgeMs) => shown({ LagMs: 9000, LastFailure: { Message: "", AgeMs } }).status),
+    ["warning", "passing"],
+  );
   const unreached = shown({ Healthy: false, LagMs: null, ProvenAgeMs: null });
   assert.equal(unreached.status, "critical");
   for (const text of [unreached.proof, unreached.lag]) assert.match(text, /^Unknown/);
@@ -50,19 +55,19 @@ test("the page lists valid invitations first, and says why the others are not", 
     ({
       ID,
       Uses: 2,
-      UsedBy: Array(used).fill({}),
+      UsedBy: Array.from({ length: used }),
       ExpirationTime: new Date(expiresMs).toISOString(),
     }) as ShownInvitation;
   const all = [invitation("a", 600_000, 1), invitation("b", 600_000, 0), invitation("c", 0, 0), invitation("d", 9, 2)];
   assert.deepEqual(
     validFirst(all, 0).map((each) => `${each.ID} ${validity(each, 0)}`),
-    ["b 10 min left", "a 10 min left", "d Used up", "c Expired 0 s ago"],
+    ["b 10 min", "a 10 min", "d Used up", "c Expired"],
   );
   const terms = { Server: false, Datacenter: "", Node: "", Uses: 1 };
   assert.deepEqual(
     [{}, { Server: true, Uses: 2 }, { Node: "app-1" }, { Server: true, Datacenter: "dc2" }].map((more) =>
       whoMayJoin({ ...terms, ...more }),
     ),
-    ["1 client agent", "2 servers", "the client agent app-1", "the first server of dc2"],
+    ["1 client agent", "2 servers", "app-1 (client agent)", "dc2 (new datacenter)"],
   );
 });

@@ -1,16 +1,32 @@
 // A datacenter that `init` set up, with backups to a folder, for the views of alerts, backups, invitations and doctor.
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
 import { join } from "node:path";
+import { text as textOf } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { buildPage } from "../../scripts/page.ts";
-import { Machine } from "../features/setup/machines.ts";
+import { type Answer, Machine } from "../features/setup/machines.ts";
 
 /** It would show as an image, and break the security policy, if the page took it for HTML. */
 export const HOSTILE = "<img src=x onerror=alert(1)>";
 
-export async function startOperations(t: Pick<TestContext, "after">) {
+export interface Operations {
+  readonly server: Machine;
+  /** The management token. */
+  readonly token: string;
+  readonly base: string;
+  /** Sends a request with the management token, and returns the parsed reply. */
+  send(method: string, path: string, body?: object): Promise<Answer["json"]>;
+  tokenWith(rules: string): Promise<string>;
+  /** Puts a file in the archive's place, and returns the function that mends it. */
+  breakArchive(): Promise<() => void>;
+}
+
+export async function startOperations(t: Pick<TestContext, "after">): Promise<Operations> {
   await buildPage();
   const server = await Machine.create(t as TestContext, "server-1");
   const ran = await server.init();
@@ -38,7 +54,6 @@ export async function startOperations(t: Pick<TestContext, "after">) {
       const { Name } = await send("PUT", "acl/policy", { Name: `policy-${++policies}`, Rules });
       return (await send("PUT", "acl/token", { Policies: [{ Name }] })).SecretID;
     },
-    /** Puts a file in the archive's place, and returns the function that mends it. */
     async breakArchive(): Promise<() => void> {
       renameSync(archive, `${archive}.away`);
       writeFileSync(archive, "");

@@ -5,11 +5,11 @@ import type { Browser } from "playwright-core";
 import { Machine } from "../features/setup/machines.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
-import { HOSTILE, startOperations } from "./operations-scene.ts";
+import { HOSTILE, type Operations, startOperations } from "./operations-scene.ts";
 import { ROOT_TOKEN, startPageAgent } from "./scene.ts";
 
 let browser: Browser;
-let scene: Awaited<ReturnType<typeof startOperations>>;
+let scene: Operations;
 const endings: (() => unknown)[] = [];
 
 before(async () => {
@@ -77,7 +77,7 @@ test("invitations: a machine joins with one from the page, and cannot with a rev
 
   const joined = await (await Machine.create(t, "app-1")).init(invitation);
   assert.equal(joined.code, 0, joined.err);
-  await visitor.sees(/2 client agents1 of 2(59|60) min leftapp-1/, "tr");
+  await visitor.sees(/2 client agents1 of 2(59|60) minapp-1/, "tr");
   await visitor.click("button", "Revoke…");
   await visitor.click("button", "Revoke invitation");
   await visitor.sees("There are no invitations");
@@ -111,10 +111,11 @@ test("backups: the page shows a proven backup, and then the storage's error", as
   await press(visitor, "Backups");
   await visitor.sees(/The last proven backup is \d+ \w+ old.*Last errorNone/);
   await checkLooks(visitor);
-  const mend = await scene.breakArchive();
-  await visitor.sees(/Archive is behind by\d+ sLast error\d+ s ago: .*ENOTDIR/).finally(mend);
-
   const real = await scene.send("GET", "operator/backup");
+  const mend = await scene.breakArchive();
+  await visitor.sees(/have not reached the archive.*Archive\d+ s behindLast error\d+ s ago: .*ENOTDIR/).finally(mend);
+
+  // States that take a minute or another setup to reach.
   for (const [status, body, text] of [
     [200, JSON.stringify({ ...real, ProvenAgeMs: null }), "No backup has been proven to restore"],
     [429, JSON.stringify({ ...real, Healthy: false, Reason: HOSTILE }), `Backups are failing${HOSTILE}`],
@@ -157,13 +158,13 @@ test("doctor: the page shows the findings that the command prints, in its order"
 test("a token without the rights is told what it lacks, and gets no controls", async () => {
   const { ID } = await scene.send("PUT", "operator/invitation", {});
   await using visitor = await visit("cluster/backups", await scene.tokenWith('key "a" { policy = "read" }'));
-  await visitor.sees('Your token may not read the state of backups. This would allow it:operator = "read"');
+  await visitor.sees(/not allowed to read the state of backups.*operator = "read"/);
   await visitor.click("link", "Doctor");
   await visitor.sees("0 checks passed, and 12 could not be made");
-  await visitor.sees('This would allow it:operator = "read" agent_prefix');
+  await visitor.sees(/not allowed.*operator = "read" agent_prefix/);
   await checkLooks(visitor);
   await visitor.click("link", "Invitations");
-  await visitor.sees('Your token may not read invitations. This would allow it:acl = "read"');
+  await visitor.sees(/not allowed to read invitations.*acl = "read"/);
   await visitor.signIn(await scene.tokenWith('acl = "read"'));
   await visitor.sees(ID);
   await visitor.sees('acl = "write"');

@@ -25,12 +25,18 @@ export interface Ran {
   err: string;
 }
 
+export interface Answer {
+  status: number;
+  text: string;
+  json: ReturnType<typeof JSON.parse>;
+}
+
 export class Machine {
   readonly name: string;
   readonly runtime: RuntimeName;
-  readonly dir = mkdtempSync(join(tmpdir(), "proconsul-init-"));
-  readonly configDir = join(this.dir, "etc");
-  readonly dataDir = join(this.dir, "data");
+  readonly dir: string = mkdtempSync(join(tmpdir(), "proconsul-init-"));
+  readonly configDir: string = join(this.dir, "etc");
+  readonly dataDir: string = join(this.dir, "data");
   ports: Record<string, number> = {};
   /** What the agent has printed since its last start. */
   log = "";
@@ -48,7 +54,7 @@ export class Machine {
   static async create(t: TestContext, name: string, runtime: RuntimeName = "node"): Promise<Machine> {
     const machine = new Machine(name, runtime);
     const free = await freePorts(PORTS.length);
-    machine.ports = Object.fromEntries(PORTS.map((each, at) => [each, free[at]]));
+    machine.ports = Object.fromEntries(PORTS.map((each, at) => [each, free[at]!]));
     t.after(async () => {
       await machine.kill();
       rmSync(machine.dir, { recursive: true, force: true });
@@ -70,10 +76,13 @@ export class Machine {
     const [program, ...first] = [...this.wrapper, ...runtimeCommand(this.runtime)];
     const clock = this.aheadMs === 0 ? [] : [`--${this.runtime === "node" ? "import" : "preload"}=${MOVED_CLOCK}`];
     const more = { CONSUL_HTTP_ADDR: `127.0.0.1:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
-    return spawn(program, [...first, ...clock, toolFile(), ...words], { cwd: this.dir, env: childEnvironment(more) });
+    return spawn(program!, [...first, ...clock, toolFile(), ...words], { cwd: this.dir, env: childEnvironment(more) });
   }
 
-  async run(words: readonly string[], { input = "", env = {} } = {}): Promise<Ran> {
+  async run(
+    words: readonly string[],
+    { input = "", env = {} }: { input?: string; env?: Record<string, string> } = {},
+  ): Promise<Ran> {
     const child = this.#spawn(words, env);
     const ran: Ran = { code: null, out: "", err: "" };
     child.stdout!.on("data", (chunk) => (ran.out += chunk));
@@ -99,7 +108,7 @@ export class Machine {
     return ran;
   }
 
-  start(words = [`-config-dir=${this.configDir}`], env = {}): void {
+  start(words: string[] = [`-config-dir=${this.configDir}`], env: Record<string, string> = {}): void {
     this.log = "";
     const agent = (this.#agent = this.#spawn(["agent", ...words], env));
     for (const stream of [agent.stdout!, agent.stderr!]) stream.on("data", (chunk) => (this.log += chunk));
@@ -123,7 +132,7 @@ export class Machine {
   }
 
   /** A request to the agent's HTTP port. The status is 0 if nothing listens. */
-  async api(method: string, path: string, token: string, body?: object) {
+  async api(method: string, path: string, token: string, body?: object): Promise<Answer> {
     const options = { method, headers: { "X-Consul-Token": token }, body: body && JSON.stringify(body) };
     const reply = await fetch(`http://127.0.0.1:${this.ports.http}/v1/${path}`, options).catch(() => null);
     const text = (await reply?.text()) ?? "";
@@ -141,7 +150,7 @@ export class Machine {
   untilNodes(token: string, names: readonly string[]): Promise<void> {
     return this.until(`${this.name} sees ${names.join(", ")}`, async () => {
       const { json } = await this.api("GET", "health/state/passing?filter=CheckID==serfHealth", token);
-      return json?.map(({ Node }) => Node).join() === names.toSorted().join();
+      return json?.map(({ Node }: { Node: string }) => Node).join() === names.toSorted().join();
     });
   }
 
