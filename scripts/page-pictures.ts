@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { launchBrowser, Visitor } from "../test/page/browser.ts";
 import { database, ROOT_TOKEN, send, startScene } from "../test/page/scene.ts";
 import { pictureAccess } from "./access-pictures.ts";
+import { pictureOperations } from "./operations-pictures.ts";
 
 const [folder, seconds = "0"] = process.argv.slice(2);
 if (folder === undefined) throw new Error("Usage: node scripts/page-pictures.ts FOLDER [SECONDS]");
@@ -53,6 +54,7 @@ try {
   await open(["now", "mail has no healthy instance"]);
   await shoot("outage");
   await pictureAccess(browser, folder);
+  await pictureOperations(browser, folder);
 } finally {
   await Promise.all([browser.close(), scene.stop()]);
 }

@@ -1,11 +1,7 @@
 // A datacenter that `init` set up, with backups to a folder, for the views of alerts, backups, invitations and doctor.
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { text as textOf } from "node:stream/consumers";
 import type { TestContext } from "node:test";
 import { pathToFileURL } from "node:url";
 import { buildPage } from "../../scripts/page.ts";
