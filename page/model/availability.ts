@@ -6,7 +6,7 @@ import {
   type NodeRow,
   type ServiceRow,
 } from "../../src/causes/catalog.ts";
-import type { AvailabilitySlice, AvailabilityState, StateTimes } from "../../src/types/journal.ts";
+import type { AvailabilitySlice, AvailabilityState, StateTimes } from "../../src/types/availability.ts";
 
 /** The class, the height and the name of each state, worst first. A slice looks like the first one that it has. */
 export const STATE_LOOKS: Readonly<Record<AvailabilityState, readonly [kind: string, height: number, name: string]>> = {

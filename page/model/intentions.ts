@@ -64,6 +64,13 @@ export function connectionsOf(rules: readonly Rule[], service: string, side: "so
   return [...named.map(({ connection }) => connection), connect(ANY)];
 }
 
+/** The connections whose outcome would change if `added` got an intention with this action. */
+export const overriddenBy = (added: Connection, Action: string, others: readonly Connection[]): Connection[] =>
+  others.filter(({ source, destination, peer, rule }) => {
+    const fresh = { SourceName: added.source, DestinationName: added.destination, Action };
+    return rule && rule.Action !== Action && deciding([fresh, rule], source, destination, peer) === fresh;
+  });
+
 export const nameOf = (name: string, peer?: string): string =>
   (name === ANY ? "any service" : name) + (peer ? ` of the peer ${peer}` : "");
 

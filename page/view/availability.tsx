@@ -2,7 +2,12 @@
 import { computed, signal } from "@preact/signals";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import type { Instance } from "../../src/causes/catalog.ts";
-import type { Availability, AvailabilitySlice, AvailabilityState, AvailabilityStrip } from "../../src/types/journal.ts";
+import type {
+  Availability,
+  AvailabilitySlice,
+  AvailabilityState,
+  AvailabilityStrip,
+} from "../../src/types/availability.ts";
 import { agent, api, get, inTime, messageOf, statusOf } from "../data/agent.ts";
 import { now } from "../data/connection.ts";
 import { go, href, parameter, setParameter } from "../data/place.ts";
@@ -27,6 +32,8 @@ import { Missing, readRule } from "./sign-in.tsx";
 const REFRESH_MS = 300_000;
 /** Each read searches the journal, so a check that flaps starts at most one in this time. */
 const SAMPLE_MS = 10_000;
+/** After a slow read, the page waits this many times as long. */
+const REST_FACTOR = 30;
 const sample = computed(() => Math.floor(now.value / SAMPLE_MS));
 const FAILING_MAX = 10;
 
@@ -75,8 +82,19 @@ export function InstanceHistory({ service }: { service: string }) {
 
 /** `health` is any value that changes when the present health does. */
 function Strips({ service, instance, health }: { service: string; instance?: InstanceName; health?: string }) {
-  const sampled = useMemo(() => health, [sample.value]);
-  const reading = useRead(service, () => readAvailability(service, instance), sampled, REFRESH_MS);
+  const last = useRef({ health, restsUntilMs: 0 }).current;
+  const sampled = useMemo(
+    () => (Date.now() < last.restsUntilMs ? last.health : (last.health = health)),
+    [sample.value],
+  );
+  const read = (): Promise<Availability | string> => {
+    const startMs = Date.now();
+    last.restsUntilMs = Infinity;
+    return readAvailability(service, instance).finally(
+      () => (last.restsUntilMs = startMs + (Date.now() - startMs) * REST_FACTOR),
+    );
+  };
+  const reading = useRead(service, read, sampled, REFRESH_MS);
   const [pointed, point] = useState("");
   const { value } = reading;
   const name = instance ? `the instance ${instance.id}` : service;
@@ -94,7 +112,7 @@ function Strips({ service, instance, health }: { service: string; instance?: Ins
       <p class="legend dim" aria-hidden="true">
         {statesIn(value.Week.Milliseconds).map((state) => (
           <span>
-            <svg class="marks" width="8" height="20">
+            <svg class="marks" width="7" height="12" viewBox="0 0 8 20" preserveAspectRatio="none">
               <path class={STATE_LOOKS[state][0]} d={markOf(state, 0)} />
             </svg>
             {STATE_LOOKS[state][2]}
@@ -241,7 +259,8 @@ export function Past({ service, at }: { service: string; at: string }) {
           <b>
             This is the past: {service} at {moment}.
           </b>{" "}
-          {group && `${group.counts.passing} of ${count(group.instances.length, "instance")} passed.`}
+          {group &&
+            `${group.counts.passing} of ${count(group.instances.length, "instance")} ${group.instances.length === 1 ? "was" : "were"} passing.`}
         </p>
         <Button kind="primary" run={() => go(href("services", service, q ? { q } : {}))}>
           Back to now
@@ -257,7 +276,7 @@ export function Past({ service, at }: { service: string; at: string }) {
         <>
           {failing.length > 0 && (
             <>
-              <Bar title="Checks that did not pass">
+              <Bar title="Checks that were not passing">
                 {failing.length > FAILING_MAX && (
                   <span class="dim">
                     {FAILING_MAX} of {failing.length}

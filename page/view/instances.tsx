@@ -66,7 +66,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
               Version {term.replace(/.*?:/, "")}
             </Chip>
           ))}
-        <Filter what="instances" hint="ID, tag:NAME or node:NAME" />
+        <Filter what="instances" hint="ID or tag:NAME" />
       </Bar>
       <Table
         isPure

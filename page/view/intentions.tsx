@@ -23,12 +23,13 @@ import {
   connectionsOf,
   isOwn,
   nameOf,
+  overriddenBy,
   pairText,
   permissionText,
   type Rule,
 } from "../model/intentions.ts";
 import { textFilter } from "../model/search.ts";
-import { count } from "../model/words.ts";
+import { count, someOf } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
 import { Bar, Button, Empty, Filter, Head, Shown, Split } from "./parts.tsx";
 import { Denied, Missing } from "./sign-in.tsx";
@@ -55,20 +56,19 @@ export function ServiceIntentions({ name }: { name: string }) {
   const { value } = reading;
   const side = (title: string, rules: Rule[], fixed: "source" | "destination") => {
     const all = connectionsOf(rules, name, fixed);
-    // The last row stands for all other services, and stays.
-    const hidden = all.splice(SIDE_ROWS_MAX, all.length - 1 - SIDE_ROWS_MAX);
+    const others = all.slice(0, -1);
     return (
       <section aria-label={title}>
         <h3>{title}</h3>
         <ul class="entries">
-          {all.map((each) => (
+          {[...others.slice(0, SIDE_ROWS_MAX), all.at(-1)!].map((each) => (
             <Row
               key={pairText(each)}
               of={each}
               fixed={fixed}
               allows={value?.allows}
               isPrimary={isPrimary}
-              more={hidden.length}
+              others={others}
             />
           ))}
         </ul>
@@ -167,6 +167,20 @@ const ServiceLink = ({ name, peer }: { name: string; peer?: string }) =>
     </a>
   );
 
+/** Asks first if a new intention for "any other service" would also change some of the `others`. */
+function change(connection: Connection, action: "allow" | "deny", others: readonly Connection[]): unknown {
+  const run = () => setIntention(connection, action, true);
+  const names = overriddenBy(connection, action, others).map(({ source }) => source);
+  if (names.length === 0) return run();
+  const verb = action === "allow" ? "Allow" : "Deny";
+  return ask({
+    title: `${verb} calls ${pairText(connection)}`,
+    text: `This also applies to ${someOf(names)}, because it takes precedence over intentions whose destination is any service.`,
+    verb: `${verb} calls`,
+    run,
+  });
+}
+
 async function remove(connection: Connection): Promise<void> {
   const entry = await readIntentionsEntry(connection.destination);
   const losses = [
@@ -191,11 +205,12 @@ interface RowProps {
   /** The default policy, if it is known. */
   allows: boolean | undefined;
   isPrimary: boolean | undefined;
-  /** The number of named connections that the list leaves out. */
-  more?: number;
+  /** The named connections of the same list, including those that it has no room for. */
+  others?: readonly Connection[];
 }
 
-function Row({ of, fixed, allows, isPrimary, more = 0 }: RowProps) {
+function Row({ of, fixed, allows, isPrimary, others = [] }: RowProps) {
+  const more = others.length - SIDE_ROWS_MAX;
   const { source, peer, destination, rule } = of;
   const other = fixed === "source" ? destination : source;
   const isRest = fixed !== undefined && other === ANY && !peer;
@@ -203,7 +218,7 @@ function Row({ of, fixed, allows, isPrimary, more = 0 }: RowProps) {
   const permissions = rule?.Permissions;
   const set = (to: "allow" | "deny") => (
     // One key for both, so that the focus stays when Allow becomes Deny.
-    <Button key={action ? "set" : to} run={() => setIntention(of, to, true)}>
+    <Button key={action ? "set" : to} run={() => change(of, to, isRest ? others : [])}>
       {to === "allow" ? "Allow" : "Deny"}
       <span class="vh"> calls {pairText(of)}</span>
     </Button>
@@ -219,13 +234,15 @@ function Row({ of, fixed, allows, isPrimary, more = 0 }: RowProps) {
       )}
       <li>
         <p>
+          {!fixed && <span class="dim">From </span>}
           {isRest ? "Any other service" : <ServiceLink name={other} peer={peer} />}
           {!fixed && (
             <>
               <span class="dim"> to </span>
               <ServiceLink name={destination} />
             </>
-          )}{" "}
+          )}
+          :{" "}
           <b class={action === "deny" ? "critical" : action ? "good" : "dim"}>
             {permissions ? "depends on the request" : action ? (action === "allow" ? "allowed" : "denied") : "unknown"}
           </b>
@@ -304,7 +321,7 @@ function Question({ isPrimary, ...given }: { source?: string; destination?: stri
         autocomplete="off"
         autocapitalize="off"
         spellcheck={false}
-        size={given.source || given.destination ? 8 : 40}
+        class={given.source || given.destination ? "" : "whole"}
         value={typed[end]}
         onInput={(event) => {
           setTyped({ ...typed, [end]: event.currentTarget.value });

@@ -1,12 +1,13 @@
 // The earlier values of a key. Each comes back with one click.
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { messageOf, statusOf } from "../data/agent.ts";
 import { type EarlierValue, readEarlierValues, restoreValue } from "../data/key-history.ts";
 import { canWrite, useRead } from "../data/reads.ts";
 import { journal } from "../data/store.ts";
+import { diffLines } from "../model/diff.ts";
 import { bytesIn, type KeyEntry, textOf } from "../model/keys.ts";
-import { clockTime, count, exactTime, size } from "../model/words.ts";
-import { Bar, Button, Secret } from "./parts.tsx";
+import { clockTime, count, exactTime, firstLine, size } from "../model/words.ts";
+import { Bar, Button, Diff, Secret } from "./parts.tsx";
 import { Missing } from "./sign-in.tsx";
 
 const LIMITS = [10, 100];
@@ -66,13 +67,22 @@ export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | 
 function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: KeyEntry | undefined }) {
   const { Value = null, Flags, Withheld, Size } = of.entry;
   const start = textOf(Value)?.slice(0, 400).replace(/\s+/g, " ");
+  // The start of a long value says little, so it is shown as what a restore would change.
+  const lines = useMemo(() => {
+    const [now, then] = [stored?.Value ?? null, Value].map(textOf);
+    return now && then?.includes("\n") ? diffLines(now, then) : [];
+  }, [stored?.Value, Value]);
   const isCurrent = !Withheld && stored?.Value === Value && stored.Flags === Flags;
   const when = exactTime(of.untilMs);
   return (
     <li>
-      <div class="preview">
+      <div class={lines.length > 0 ? "" : "preview"}>
         {Withheld ? (
           <p class="dim">{WITHHELD[Withheld]}</p>
+        ) : lines.length > 0 ? (
+          <Secret hint={name + lines.map(({ text }) => text).join()}>
+            <Diff lines={lines.map(({ sign, text }) => ({ sign, text: firstLine(text) }))} most={6} />
+          </Secret>
         ) : (
           <code>
             {start ? (
@@ -97,6 +107,7 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
         {of.wasDeleted ? "Deleted" : "Replaced"} at {when}
         {Withheld !== "forgotten" && ` · ${size(Size ?? bytesIn(Value))}`}
         {Flags > 0 && ` · flags ${Flags}`}
+        {lines.length > 0 && " · compared with the present value"}
       </p>
     </li>
   );

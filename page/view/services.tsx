@@ -97,7 +97,7 @@ export function ServiceTable({ title }: { title?: string }) {
         <Chip term={TODAY} amount={changedToday.value.length}>
           Changed today
         </Chip>
-        <Filter what="services" hint="name, tag:NAME or node:NAME" />
+        <Filter what="services" hint="name or tag:NAME" />
       </Bar>
       {rows.length > 0 && <Legend />}
       {all.length > 0 && (
@@ -134,6 +134,8 @@ export function ServiceTable({ title }: { title?: string }) {
     </>
   );
 }
+
+const mayNameInstance = computed(() => parameter("q").startsWith("node:"));
 
 export function Service({ name }: { name: string }) {
   const { known: service, goneMs } = useLastKnown(catalog.value.services.get(name));
@@ -197,7 +199,7 @@ export function Service({ name }: { name: string }) {
           </>
         )
       )}
-      {isShown && parameter("q") !== "" && <InstanceHistory service={name} />}
+      {isShown && mayNameInstance.value && <InstanceHistory service={name} />}
     </Split>
   );
 }

@@ -68,23 +68,23 @@ test("web page: intentions are shown, changed and undone, and nothing else in th
   const original = await entryOf("web");
   await using visitor = await open("services/web/intentions");
   const { page } = visitor;
-  await visitor.sees(`${HOSTILE} denied`, CALLERS);
+  await visitor.sees(`${HOSTILE}: denied`, CALLERS);
   await visitor.sees(
-    /billing depends on the request.*1\. Deny requests to paths that start with \/admin.*which denies them/,
+    /billing: depends on the request.*1\. Deny requests to paths that start with \/admin.*which denies them/,
     CALLERS,
   );
-  await visitor.sees(/monitor allowed.*The intention from monitor to any service decides/, CALLERS);
-  await visitor.sees(/Any other service denied.*The default policy decides/, CALLERS);
-  await visitor.sees("api allowed", CALLED);
+  await visitor.sees(/monitor: allowed.*The intention from monitor to any service decides/, CALLERS);
+  await visitor.sees(/Any other service: denied.*The default policy decides/, CALLERS);
+  await visitor.sees("api: allowed", CALLED);
   await visitor.checkAccessibility();
 
   await visitor.click("button", "Deny calls from cart to web");
-  await visitor.sees("cart denied", CALLERS);
+  await visitor.sees("cart: denied", CALLERS);
   const denied = structuredClone(original);
   denied.Sources[0].Action = "deny";
   assert.deepEqual(await entryOf("web"), denied);
   await undo(visitor, "Denied calls");
-  await visitor.sees("cart allowed", CALLERS);
+  await visitor.sees("cart: allowed", CALLERS);
   assert.deepEqual(await entryOf("web"), original);
 
   await page.locator(`${CALLERS} input`).fill("billing");
@@ -97,17 +97,23 @@ test("web page: intentions are shown, changed and undone, and nothing else in th
   await visitor.click("button", "Remove intention");
   await visitor.sees("No, billing may not call web. No intention matches, so the default policy decides.");
   await undo(visitor, "Removed");
-  await visitor.sees("billing depends on the request", CALLERS);
+  await visitor.sees("billing: depends on the request", CALLERS);
   assert.deepEqual(new Set((await entryOf("web")).Sources), new Set(original.Sources));
+
+  await put("connect/intentions/exact?source=spy&destination=*", { Action: "deny" });
+  await visitor.sees("spy: denied", CALLERS);
+  await visitor.click("button", "Allow calls from any service to web");
+  await visitor.sees("This also applies to spy,", "dialog");
+  await visitor.click("button", "Cancel");
 
   // The other write lands after the page has read the entry, so only the compare-and-set can catch it.
   const other = () => put("connect/intentions/exact?source=late&destination=web", { Action: "allow" });
   await page.route("**/v1/config?*", (route) => other().then(() => route.continue()), { times: 1 });
   await visitor.click("button", "Deny calls from cart to web");
   await visitor.sees("changed by someone else. Nothing was written.");
-  await visitor.sees(/cart allowed.*late allowed/, CALLERS);
+  await visitor.sees(/cart: allowed.*late: allowed/, CALLERS);
   await visitor.click("button", "Deny calls from late to web");
-  await visitor.sees("late denied", CALLERS);
+  await visitor.sees("late: denied", CALLERS);
   await other();
   await undo(visitor, "Denied calls from late");
   await visitor.sees("The intention from late to web was changed by someone else.");
@@ -133,10 +139,9 @@ test("web page: intentions by keyboard, from Consul's address, and with tokens t
   await visitor.sees("Removed the intention");
   assert.equal(await entryOf("cart"), null);
   await press("Undo");
-  await visitor.sees("api to cart allowed");
+  await visitor.sees("From api to cart: allowed");
   assert.deepEqual(await entryOf("cart"), original);
 
-  await page.keyboard.press("f");
   await tabTo(visitor, page.getByLabel("Calling service"));
   await page.keyboard.type("monitor");
   await page.keyboard.press("Tab");
@@ -150,7 +155,7 @@ test("web page: intentions by keyboard, from Consul's address, and with tokens t
     "services/web",
     await tokenWith('service "web" { policy = "write" }\nnode_prefix "" { policy = "read" }'),
   );
-  await reader.sees("Any other service denied", CALLERS);
+  await reader.sees("Any other service: denied", CALLERS);
   await reader.page.locator(`${CALLED} input`).fill("api");
   await reader.page.keyboard.press("Enter");
   await reader.sees(/No answer\. Permission denied/, CALLED);
@@ -168,7 +173,7 @@ test("web page: a strip shows availability, and leads to the past by pointer and
   const day = page.getByRole("slider", { name: "Last day of web" });
   const { width, height } = (await day.boundingBox())!;
   await day.click({ position: { x: width * (18.25 / 24), y: height / 2 } });
-  await visitor.sees(/This is the past: web at .*0 of 2 instances passed/);
+  await visitor.sees(/This is the past: web at .*0 of 2 instances were passing/);
   await visitor.sees(`503 db pool exhausted ${HOSTILE}`);
   await visitor.sees("app-21: Disk");
   await visitor.checkAccessibility();

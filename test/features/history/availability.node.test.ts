@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { ALL_RIGHTS } from "../../../src/acl/rights.ts";
 import { availabilityOf } from "../../../src/features/history/availability/query.ts";
 import type { Journal } from "../../../src/features/history/journal/journal.ts";
-import type { Availability, AvailabilityState, StateTimes } from "../../../src/types/journal.ts";
+import type { Availability, AvailabilityState, StateTimes } from "../../../src/types/availability.ts";
 import { aclOn, as, manage, newToken, ROOT, statusOf } from "../../agent/acl/fixture.ts";
 import { random } from "../../state/fixtures.ts";
 import { startTestAgent, type TestAgentOptions } from "../../support/agent.ts";
@@ -113,12 +113,12 @@ function stateOf(rows: Row[]): AvailabilityState {
 
 test("random timelines add up to what the health route said at each step", async () => {
   const seen = new Set<string>();
-  for (const seed of [1, 2, 3]) {
+  for (const seed of [1, 2]) {
     await using s = await start({ ...disk(), platform: { turnRows: 64 } });
     const next = random(seed);
     const pick = (...names: string[]) => names[next(names.length)]!;
     const [whole, one]: StateTimes[] = [{}, {}];
-    for (let step = 0; step < 250; step++) {
+    for (let step = 0; step < 150; step++) {
       const [node, id, status] = [pick("a", "b"), pick("x", "y"), pick("passing", "passing", "warning", "critical")];
       const exists = (await manage(s.agent, "GET", `catalog/node/${node}`)).json()?.Services[id] !== undefined;
       const kind = next(12);

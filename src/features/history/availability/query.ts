@@ -5,7 +5,7 @@ import { fold, keyOf } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CHECKS_TOPIC } from "../../../state/tables/checks.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { Availability } from "../../../types/journal.ts";
+import type { Availability } from "../../../types/availability.ts";
 import type { HealthCheck, NodeService } from "../../../types/records.ts";
 import { record, text } from "../../../util/shape-check.ts";
 import { checkForm, onlySearches, type SearchEndpoint } from "../endpoints/journal-query.ts";

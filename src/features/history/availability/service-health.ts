@@ -2,7 +2,7 @@
 // check with thousands of instances behind it.
 import { nodeMaintenanceId } from "../../../check/status-and-thresholds.ts";
 import { fold } from "../../../state/row-key.ts";
-import type { AvailabilityState } from "../../../types/journal.ts";
+import type { AvailabilityState } from "../../../types/availability.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 
 /** An instance has the highest level among its own checks and those of its node. */

@@ -1,5 +1,5 @@
 // Adds up the time in each state, in slices of a period that ends now.
-import type { AvailabilityState, AvailabilityStrip, StateTimes } from "../../../types/journal.ts";
+import type { AvailabilityState, AvailabilityStrip, StateTimes } from "../../../types/availability.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
 
 /** From the least to the most worth looking at. */
