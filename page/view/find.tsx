@@ -38,7 +38,9 @@ function commands(): Result[] {
   const hasDnsName = name !== "" && (view === "services" || view === "nodes");
   return [
     ...(hasDnsName ? [result("command", "Copy DNS name", () => copy(dnsName(name, view.slice(0, -1))))] : []),
-    ...Object.entries(VIEW_TITLES).map(([target, title]) => result("view", title, () => go(href(target)))),
+    ...Object.entries({ ...VIEW_TITLES, intentions: "Intentions" }).map(([target, title]) =>
+      result("view", title, () => go(href(target))),
+    ),
     result("command", "Copy link to this view", () => copy(location.href, "the link")),
     ...Object.entries(THEMES).map(([value, title]) => result("command", `${title} theme`, () => (theme.value = value))),
   ];

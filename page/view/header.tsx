@@ -65,7 +65,8 @@ function DatacenterChoice() {
   );
 }
 
-const currentView = computed(() => place.value.view);
+/** Intentions have no place of their own in the bar. */
+const currentView = computed(() => (place.value.view === "intentions" ? "services" : place.value.view));
 
 function Navigation() {
   const counts: Record<string, number | undefined> = {
