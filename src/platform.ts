@@ -79,6 +79,8 @@ export interface Platform {
   readonly exec?: Exec;
   /** Reads a file of `ui_config.dir`. Returns null if it cannot be read. Absent without a file system. */
   readFile?(path: string): Promise<Uint8Array<ArrayBuffer> | null>;
+  /** Reads a small file that a setting names. It blocks, because a reload cannot wait. @throws Error with the reason */
+  readonly readSecretFile?: (path: string) => string;
   /** Resolves a name to IP addresses, and rejects if it has none. Absent if names resolve only on connect. */
   resolve?(name: string): Promise<readonly string[]>;
   /** Lists addresses for cloud auto-join. Rejects with a message that has no secrets. Absent if unsupported. */
@@ -140,6 +142,8 @@ export interface CertificateExpiry {
   /** Empty for the certificate that was passed to `setCertificate`. */
   readonly file: string;
   readonly expiresAtMs: number;
+  /** When it became valid, if that is known. */
+  readonly startsAtMs?: number;
 }
 
 /** Calls another agent: delivers the bytes to its `peer(path, bytes)` and returns the result. */

@@ -1,6 +1,7 @@
 // The platform of Node, Bun and Deno: clocks, the timer, sockets and subprocesses, all built on `node:*` modules.
 import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { connect, type Socket as NetSocket } from "node:net";
 import { connect as connectTls, type ConnectionOptions } from "node:tls";
@@ -25,6 +26,7 @@ import type {
   RotatedFileOptions,
   TcpProbe,
 } from "../../src/platform.ts";
+import { readableError } from "./file-error.ts";
 import { hostFacts, runtimeFacts } from "./host-facts.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
@@ -93,6 +95,13 @@ export class NodePlatform implements Platform {
     usage: hostUsage,
   };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
+  readonly readSecretFile = (path: string): string => {
+    try {
+      return readFileSync(path, "utf8");
+    } catch (error) {
+      throw readableError(path, error);
+    }
+  };
   readonly accepted: () => number = acceptedCount;
   readonly systemCheck: typeof systemCheck = systemCheck;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;

@@ -152,6 +152,7 @@ const PATH: Record<string, Parameter> = {
   "{policy}": [STRING, "The policy's ID."],
   "{invitation}": [STRING, "The invitation's ID."],
   "{query}": [STRING, "The query's ID. To run or explain a query, its name also works."],
+  "{receiver}": [STRING, "The receiver's name."],
   "{role}": [STRING, "The role's ID."],
   "{rule}": [STRING, "The binding rule's ID."],
   "{service}": [STRING, "The service's name."],

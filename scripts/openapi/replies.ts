@@ -13,6 +13,7 @@ import type { AclPreview, TokenListing } from "../../src/types/acl-preview.ts";
 import type { AgentFacts } from "../../src/client/doctor/facts.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
+import type { AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
 import type { Availability } from "../../src/types/availability.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
@@ -144,6 +145,8 @@ export interface Replies {
   "GET /v1/operator/replication": api.ReplicationStatus;
   "GET /v1/operator/primary": api.PrimaryStatus | api.PrimaryMovePlan;
   "PUT /v1/operator/primary": api.PrimaryMove;
+  "GET /v1/alerts": AlertStatus;
+  "PUT /v1/alerts/test/{receiver}": AlertTest;
   "PUT /v1/operator/invitation": ShownInvitation & Record<"Invitation", string>;
   "GET /v1/operator/invitations": ShownInvitation[];
   "DELETE /v1/operator/invitation/{invitation}": true;

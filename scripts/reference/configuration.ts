@@ -12,6 +12,7 @@ const SECTIONS = [
   "Identity and addresses",
   "Servers",
   "Backups",
+  "Alerts",
   "Joining and gossip",
   "Other datacenters",
   "Services, checks and watches",

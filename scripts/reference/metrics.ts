@@ -19,6 +19,7 @@ const SECONDARY = {
   remote_datacenters: [{ name: "dc2", address: "https://dc2.invalid", token: "0123456789abcdef" }],
   kv_replication: [{ from: "dc2", prefix: "shared/" }],
   backup: { to: "s3://bucket" },
+  alerts: { receivers: [{ name: "ops", url: "https://alerts.invalid" }] },
   audit: { enabled: true, sink: { main: { path: "audit.json" } } },
   telemetry: { enable_host_metrics: true, otlp_endpoint: "https://metrics.invalid" },
   acl: { enabled: true, enable_token_replication: true },

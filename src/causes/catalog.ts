@@ -93,6 +93,9 @@ function statusOnNode(own: Status, node: Status): Status {
   return own === "passing" ? node : own;
 }
 
+/** The number of instances. A group may count passing ones that it does not list. */
+export const sizeOf = ({ counts }: Group): number => STATUSES.reduce((sum, status) => sum + counts[status], 0);
+
 /** The number of instances that get no traffic. DNS still returns those that warn. */
 export const outOf = ({ counts }: Group): number => counts.critical + counts.hit + counts.maintenance;
 

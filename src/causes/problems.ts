@@ -7,6 +7,7 @@ import {
   type Group,
   type Instance,
   outOf,
+  sizeOf,
   type Status,
   STATUSES,
   statusOfCheck,
@@ -54,12 +55,10 @@ type Since = (check: CheckRow) => number | undefined;
 /** The problems, most urgent first. Maintenance comes last. */
 export function problemsOf(catalog: Catalog, since: Since): Problem[] {
   const problems: Problem[] = [];
-  for (const node of catalog.nodes.values()) if (node.status !== "passing") problems.push(ofNode(node, catalog, since));
-  for (const service of catalog.services.values()) {
-    if (service.status === "passing" || isLostWithOneNode(service)) continue;
-    if (isDown(service)) problems.push(ofOutage(service, catalog, since));
-    else for (const problem of ofService(service, since)) problems.push(problem);
-  }
+  for (const node of catalog.nodes.values())
+    if (node.status !== "passing") problems.push(problemOfNode(node, catalog, since));
+  for (const service of catalog.services.values())
+    for (const problem of problemsOfService(service, catalog, since)) problems.push(problem);
   return problems.sort(
     (a, b) =>
       +b.isOutage - +a.isOutage ||
@@ -68,6 +67,12 @@ export function problemsOf(catalog: Catalog, since: Since): Problem[] {
       (b.sinceMs ?? 0) - (a.sinceMs ?? 0) ||
       byName(a.key, b.key),
   );
+}
+
+/** The problems that belong to one service, worst first. */
+export function problemsOfService(service: Group, catalog: Catalog, since: Since): Problem[] {
+  if (service.status === "passing" || isLostWithOneNode(service)) return [];
+  return isDown(service) ? [ofOutage(service, catalog, since)] : ofService(service, since);
 }
 
 /** The whole problem as plain text. It never contains a check's output. */
@@ -81,11 +86,11 @@ const REASONS_MAX = 3;
 
 /** No instance gets traffic. A service that is wholly in maintenance was taken out on purpose, and does not count. */
 const isDown = (service: Group): boolean =>
-  outOf(service) === service.instances.length && service.counts.maintenance < service.instances.length;
+  outOf(service) === sizeOf(service) && service.counts.maintenance < sizeOf(service);
 
-/** Such an outage belongs to the node's problem. Otherwise, one dead node would be a problem for each of its services. */
-const isLostWithOneNode = ({ instances, counts }: Group): boolean =>
-  counts.hit === instances.length && instances.every(({ node }) => node === instances[0]!.node);
+/** Such an outage belongs to the node's problem. Otherwise, each service of a dead node would be a problem. */
+const isLostWithOneNode = (service: Group): boolean =>
+  service.counts.hit === sizeOf(service) && service.instances.every(({ node }) => node === service.instances[0]!.node);
 
 const haveNoHealthyInstance = (names: readonly string[]): string =>
   `${someOf(names)} ${names.length === 1 ? "has" : "have"} no healthy instance`;
@@ -108,7 +113,8 @@ function stateOfNode(check: CheckRow, isOne = true): string {
   return `${isOne ? "fails" : "fail"} the node check “${check.Name}”`;
 }
 
-function ofNode(node: CatalogNode, { services }: Catalog, since: Since): Problem {
+/** The problem of a node that does not pass. */
+export function problemOfNode(node: CatalogNode, { services }: Catalog, since: Since): Problem {
   const { name, status, checks, instances } = node;
   const check = mainCheckOf(node);
   const hit = new Map<Group, number>();
@@ -137,7 +143,7 @@ function ofNode(node: CatalogNode, { services }: Catalog, since: Since): Problem
     ),
     outages,
     isOutage: outages.length > 0,
-    share: Math.max(0, ...[...hit].map(([service, amount]) => amount / service.instances.length)),
+    share: Math.max(0, ...[...hit].map(([service, amount]) => amount / sizeOf(service))),
   };
 }
 
@@ -172,7 +178,7 @@ const outputOf = (check: CheckRow): string =>
   statusOfCheck(check) === "maintenance" ? "" : check.Output.trim() || `The check “${check.Name}” gave no output.`;
 
 function ofService(service: Group, since: Since): Problem[] {
-  const total = service.instances.length;
+  const total = sizeOf(service);
   return causesOf(service).map(([key, { instances, checks }]) => {
     const { status } = instances[0]!;
     const where = ` on ${total === 1 ? "its only instance" : `${numbers(instances.length)} of ${count(total, "instance")}`}`;

@@ -1,6 +1,8 @@
 // What an agent refuses only as it starts, although its configuration is well formed. `validate` reports it too.
 import { checkRegistration, sidecarId } from "../agent/local/registration.ts";
+import { withSecrets } from "../config/alerts.ts";
 import type { AgentConfig } from "../config/config-types.ts";
+import { text } from "../util/bytes.ts";
 import { quote } from "../util/quote.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo } from "./io.ts";
@@ -11,6 +13,7 @@ export async function checkStart(io: CliIo, config: AgentConfig): Promise<string
   const data = await io.stat(dataDir).catch(() => "unreadable" as const);
   if (data !== null && data !== "unreadable" && !data.isDirectory)
     throw new CliError(`data_dir ${quote(dataDir)} is not a directory`);
+  await checkAlertFiles(io, config);
   const ids = new Set([""]);
   const allChecks = [...checks];
   for (const { id, name, checks: own, connect } of services) {
@@ -29,4 +32,16 @@ export async function checkStart(io: CliIo, config: AgentConfig): Promise<string
   // An existing data directory may hold a service that was registered over the API.
   if (data === null && strays.length > 0) throw new CliError(strays.join("\n"));
   return strays.map((stray) => `${stray}, so the agent starts only if it is already registered`);
+}
+
+async function checkAlertFiles(io: CliIo, { alerts }: AgentConfig): Promise<void> {
+  if (alerts === null) return;
+  const contents = new Map<string, unknown>();
+  for (const { file } of [alerts.heartbeatUrl, ...alerts.receivers.flatMap(({ url, secret }) => [url, secret])])
+    if (file !== "") contents.set(file, await io.readFile(file).then(text, (error: unknown) => error));
+  withSecrets(alerts, (path) => {
+    const content = contents.get(path);
+    if (typeof content !== "string") throw content;
+    return content;
+  });
 }

@@ -70,3 +70,9 @@ export const seesInstance = (rights: Rights, row: ServiceInstance): boolean =>
 /** True if the asker may read the check's node, and its service if it has one. */
 export const seesCheck = (rights: Rights, row: Pick<HealthCheck, "Node" | "ServiceName">): boolean =>
   seesNode(rights, row.Node) && (row.ServiceName === "" || seesService(rights, row.ServiceName));
+
+/** An alert is shown to whoever may read its node or its service. The datacenter's own alerts are for operators. */
+export const seesAlert = (rights: Rights, { Kind, Name }: { Kind: string; Name: string }): boolean =>
+  Kind === "datacenter"
+    ? rights.allows("operator", "", "read")
+    : (Kind === "node" ? seesNode : seesService)(rights, Name);

@@ -2,6 +2,7 @@
 import type { CoreOptions } from "../agent/agent-options.ts";
 import type { Feature } from "../http/feature.ts";
 import { lazy } from "../util/lazy.ts";
+import { alerts } from "./alerts/index.ts";
 import { backup, type BackupOptions } from "./backup/index.ts";
 import { ca, type CaOptions } from "./ca/index.ts";
 import { history } from "./history/index.ts";
@@ -26,5 +27,6 @@ export const features: readonly Feature<AgentOptions>[] = [
   backup,
   history,
   setup,
+  alerts,
   onDemand,
 ];

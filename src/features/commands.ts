@@ -4,6 +4,7 @@ import type { CliFeatures } from "../cli/command.ts";
 /** Each module is loaded only by a command line that needs it. */
 export const cliFeatures: CliFeatures = {
   commands: [
+    ["alerts", async () => (await import("./alerts/commands.ts")).alertCommands],
     ["backup", async () => (await import("./backup/commands/index.ts")).backupCommands],
     ["connect", async () => (await import("./ca/commands/connect-ca.ts")).connectCa],
     ["tls", async () => (await import("./ca/commands/tls.ts")).tls],

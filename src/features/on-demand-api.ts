@@ -1,6 +1,7 @@
 // The routes and endpoints that a lean agent loads on demand. They share this one module, because each further one
 // would split the code that they have in common with the core into more files.
 import type { Api } from "../http/feature.ts";
+import { alertsApi } from "./alerts/api.ts";
 import { caApi } from "./ca/api.ts";
 import { historyApi } from "./history/api.ts";
 import { loginApi } from "./login/api.ts";
@@ -10,4 +11,4 @@ import { pageApi } from "./page/api.ts";
 import { setupApi } from "./setup/api.ts";
 
 /** In the order of all.ts. */
-export const apis: readonly Api[] = [loginApi, caApi, meshApi, pageApi, migrationApi, historyApi, setupApi];
+export const apis: readonly Api[] = [loginApi, caApi, meshApi, pageApi, migrationApi, historyApi, setupApi, alertsApi];

@@ -1,6 +1,7 @@
 // The list of commands. See "How to add a command" in DESIGN.md.
 
 export * from "./acl/commands.ts";
+export { alertRecordCommand, alertSentCommand } from "./alert.ts";
 export { autopilotSetCommand } from "./autopilot.ts";
 export { caSetCommand } from "./ca.ts";
 export { deregisterCommand, registerCommand } from "./catalog.ts";

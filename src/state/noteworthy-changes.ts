@@ -2,6 +2,7 @@
 import type { HealthCheck } from "../types/records.ts";
 import { sameRecord } from "./deep-equal.ts";
 import type { TableName } from "./schema.ts";
+import type { StoredAlert } from "./tables/alerts.ts";
 
 /** The tables besides `kv` that can be read at an earlier moment. */
 export const PAST_TABLES: readonly TableName[] = [
@@ -21,7 +22,7 @@ export const PAST_TABLES: readonly TableName[] = [
 ];
 
 /** The changes of other tables never count. */
-export const KEPT_TABLES: readonly TableName[] = [...PAST_TABLES, "aclTokens", "kv"];
+export const KEPT_TABLES: readonly TableName[] = [...PAST_TABLES, "aclTokens", "alerts", "kv"];
 
 /** True if the change counts. */
 export function isNoteworthy({
@@ -34,6 +35,8 @@ export function isNoteworthy({
   after: object | null;
 }): boolean {
   if (table === "checks") return !isRoutine(before as HealthCheck | null, after as HealthCheck | null);
+  // An alert counts when it opens, closes or changes its severity.
+  if (table === "alerts") return (before as StoredAlert | null)?.Severity !== (after as StoredAlert | null)?.Severity;
   return KEPT_TABLES.includes(table as TableName);
 }
 

@@ -2,6 +2,8 @@
 import type { Migration } from "../types/migration.ts";
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
+import type { QueuedMessage } from "./tables/alert-messages.ts";
+import type { StoredAlert } from "./tables/alerts.ts";
 import type { Timeline } from "./tables/timeline.ts";
 
 /** What a storage-backed store needs, besides its rows, to resume after a restart. */
@@ -20,6 +22,8 @@ export interface Lasting {
   federation: Federation | null;
   migration: Migration | null;
   timeline: Timeline | null;
+  alerts: readonly StoredAlert[];
+  alertMessages: readonly QueuedMessage[];
   writes: readonly SenderRecord[];
   level: number;
 }

@@ -13,6 +13,7 @@ import type {
 } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import { readableLevel } from "../version.ts";
+import { alertsRestored } from "./alert.ts";
 import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
 import { type Change, topicsOfAll } from "./change.ts";
@@ -29,6 +30,8 @@ import { StatusTimes } from "./status-times.ts";
 import type { Lasting, StateMark } from "./store-metadata.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import type { Tables } from "./tables.ts";
+import type { QueuedMessage } from "./tables/alert-messages.ts";
+import type { StoredAlert } from "./tables/alerts.ts";
 import { AUTOPILOT_TOPIC } from "./tables/autopilot.ts";
 import { CA_TOPIC } from "./tables/ca.ts";
 import { CHECKS_TOPIC } from "./tables/checks.ts";
@@ -152,13 +155,16 @@ export class StateStore extends AclReads {
       federation: this.tables.federation.record,
       migration: this.migration,
       timeline: this.timeline,
+      alerts: this.alerts(),
+      alertMessages: this.alertMessages(),
       writes: this.#writes.records(),
       level: this.level,
     };
   }
 
   /** Records that entry `index` replaced the previous store with this one, whose own index may be higher. */
-  restored(index: number, { federation, migration, timeline, writes, level }: Lasting): void {
+  restored(index: number, lasting: Lasting): void {
+    const { federation, migration, timeline, writes, level } = lasting;
     this.tables.level = level;
     if (index > this.appliedIndex) this.skip(index);
     this.#writes.load(writes);
@@ -167,6 +173,7 @@ export class StateStore extends AclReads {
     if (migration !== this.migration)
       tx.write({ table: "migration", key: "", before: this.migration, after: migration });
     timelineRestored(tx, timeline);
+    alertsRestored(tx, lasting.alerts, lasting.alertMessages);
     this.#settle(tx);
   }
 
@@ -273,6 +280,17 @@ export class StateStore extends AclReads {
   }
   ca(): Read<CaRecord | null> {
     return this.read(this.tables.ca.record, CA_TOPIC);
+  }
+
+  // Alerts. Only the leader reads them, so these reads have no topics.
+
+  alerts(): StoredAlert[] {
+    return this.tables.alerts.all();
+  }
+  /** The messages that wait for one receiver, or for all. Each receiver's are oldest first. */
+  alertMessages(receiver?: string): QueuedMessage[] {
+    const { alertMessages } = this.tables;
+    return receiver === undefined ? alertMessages.all() : alertMessages.queue(receiver);
   }
 
   // The store itself.

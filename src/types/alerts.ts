@@ -15,7 +15,7 @@ export interface AlertDelivery {
   Receiver: string;
   /** `pending` is still being tried. `failed` was refused, dropped, or tried for a day. */
   State: "pending" | "delivered" | "failed";
-  /** Attempts at a pending message are counted by the current leader only. */
+  /** For a pending message, the failed attempts at the first one in its queue. */
   Attempts: number;
   /** Why the last attempt failed, or "". It never contains the receiver's URL. */
   LastError: string;
@@ -28,9 +28,9 @@ export interface OpenAlert {
   Kind: AlertKind;
   /** The node or the service. For the datacenter: `failure-tolerance`, `backup` or `certificate`. */
   Name: string;
-  /** The highest severity that it has had. */
+  /** The highest severity that a receiver currently knows of. */
   Severity: AlertSeverity;
-  /** One or more sentences, from when it opened or its severity last rose. */
+  /** One or more sentences. They name other nodes and services only if the token may read all of them. */
   Summary: string;
   /** When the problem began, in RFC 3339. */
   Since: string;

@@ -12,6 +12,7 @@ export type JournalKind =
   | "token"
   | "policy"
   | "role"
+  | "alert"
   | "forget"
   | "restore";
 

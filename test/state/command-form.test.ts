@@ -12,6 +12,7 @@ import { OperationalError } from "../../src/types/error.ts";
 import type { PreparedQuery } from "../../src/types/records.ts";
 import { LEVELS } from "../../src/version.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
+import { ALERT_COMMANDS } from "./alert-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { bytes, check, deregister, kv, node, op, query, register, service, session } from "./fixtures.ts";
 import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
@@ -112,6 +113,7 @@ const VALID: { readonly [T in Command["type"]]: Extract<Command, { type: T }> } 
   "virtual-ip.assign": { type: "virtual-ip.assign", service: "web", addresses: ["10.0.0.1"] },
   "timeline.start": { type: "timeline.start", id: "0123456789ab" },
   ...INVITATION_COMMANDS,
+  ...ALERT_COMMANDS,
   "level.set": { type: "level.set", level: 2 },
 };
 
@@ -142,6 +144,7 @@ function commandsBefore({ type }: Command): readonly Command[] {
   if (type === "virtual-ip.start") return [...BEFORE, VALID["level.set"]];
   if (type === "virtual-ip.assign") return [...BEFORE, VALID["level.set"], VALID["virtual-ip.start"]];
   if (type === "timeline.start") return [VALID["level.set"]];
+  if (type.startsWith("alert.")) return [{ type: "level.set", level: 3 }, VALID["alert.record"]];
   if (type === "invitation.create") return [{ type: "level.set", level: 3 }];
   if (type.startsWith("invitation.")) return [{ type: "level.set", level: 3 }, VALID["invitation.create"]];
   const at = Object.keys(ACL_COMMANDS).indexOf(type);

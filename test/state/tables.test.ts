@@ -20,6 +20,7 @@ import { LEVELS } from "../../src/version.ts";
 import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
 import { loadRelease } from "../system/upgrades/released.ts";
 import { ACL_COMMANDS } from "./acl-fixtures.ts";
+import { ALERT_COMMANDS } from "./alert-fixtures.ts";
 import { CA_SET } from "./ca-fixtures.ts";
 import { canonical, check, kv, Log, query, register, service, session } from "./fixtures.ts";
 import { INVITATION_COMMANDS } from "./invitation-fixtures.ts";
@@ -68,6 +69,7 @@ const COMMANDS: Command[] = [
   { type: "timeline.start", id: "0123456789ab" },
   INVITATION_COMMANDS["invitation.create"],
   INVITATION_COMMANDS["invitation.use"],
+  ALERT_COMMANDS["alert.record"],
 ];
 
 const log = new Log();

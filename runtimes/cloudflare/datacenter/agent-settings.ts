@@ -85,7 +85,7 @@ function build(environment: Environment, datacenter: string, defaults: object): 
 }
 
 /** Returns errors for settings that are valid elsewhere but cannot work on Cloudflare. */
-function unusable({ kvMaxValueBytes, remoteDatacenters, watches }: AgentConfig): string[] {
+function unusable({ alerts, kvMaxValueBytes, remoteDatacenters, watches }: AgentConfig): string[] {
   const errors: string[] = [];
   if (kvMaxValueBytes > VALUE_BYTES_MAX) errors.push(`limits.kv_max_value_size is at most ${VALUE_BYTES_MAX} here`);
   for (const { name, address } of remoteDatacenters) {
@@ -96,6 +96,9 @@ function unusable({ kvMaxValueBytes, remoteDatacenters, watches }: AgentConfig):
     const refusal = handler?.type === "http" ? fetchRefusal(handler.path) : null;
     if (refusal !== null) errors.push(`watches[${at}]: ${refusal}`);
   }
+  for (const { key, value } of alerts === null ? [] : [alerts.heartbeatUrl, ...alerts.receivers.map(({ url }) => url)])
+    // The refusal itself would show a part of the secret URL.
+    if (value !== "" && fetchRefusal(value) !== null) errors.push(`${key}: a Worker cannot reach this address`);
   return errors;
 }
 

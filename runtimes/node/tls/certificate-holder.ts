@@ -77,8 +77,13 @@ export class Certificates {
     for (const block of ["internalRpc", "https"] as const) {
       const { pair, settings } = this.#state[block];
       const { roots } = this.#state.files[block];
-      const add = (kind: CertificateExpiry["kind"], file: string, { validTo }: X509Certificate): void =>
-        void found.set(`${kind} ${file}`, { kind, file, expiresAtMs: Date.parse(validTo) });
+      const add = (kind: CertificateExpiry["kind"], file: string, { validFrom, validTo }: X509Certificate): void =>
+        void found.set(`${kind} ${file}`, {
+          kind,
+          file,
+          expiresAtMs: Date.parse(validTo),
+          startsAtMs: Date.parse(validFrom),
+        });
       if (pair === null) continue;
       add("cert", settings.certFile, pair.leaf);
       // A bundle may hold retired or renewed roots. Only the latest one that signed this chain matters.

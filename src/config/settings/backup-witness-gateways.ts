@@ -1,5 +1,6 @@
-// The rows of what an agent shares with others: gateways, backups, a witness, a migration, and the gossip key.
+// The rows of what an agent shares with others: gateways, backups, alerts, a witness, a migration, and the gossip key.
 import { decodeBase64 } from "../../util/base64.ts";
+import { type AlertsConfig, alertsOf, type SecretSetting } from "../alerts.ts";
 import { type BackupConfig, backupOf } from "../backup.ts";
 import { type MigrationConfig, migrationOf } from "../migration.ts";
 import { type RemoteDatacenter, remoteDatacenters } from "../remote-datacenters.ts";
@@ -10,7 +11,7 @@ import { atLeast, bool, computed, duration, objects, reload, secret, shown, stri
 
 const HOUR_MS = 3_600_000;
 
-/** The cluster and its neighbours. Consul has none of the first five fields. */
+/** The cluster and its neighbours. Consul has none of the first six fields. */
 export class ClusterRows {
   // ---- Other datacenters
   /** [Datacenters behind a gateway](../operating/multi-datacenter.md): `name`, `address`, `token` and `sleeps`. */
@@ -32,6 +33,25 @@ export class ClusterRows {
     string("backup.key_file"),
     /** With `off`, the servers run no proofs. */
     string("backup.verify", { default: "on" }),
+  ]);
+  /** Null if alerts are off. */
+  alerts: Row<AlertsConfig<SecretSetting> | null> = computed(alertsOf, [
+    // ---- Alerts
+    /**
+     * Who gets [alerts](../operating/alerts.md). Each has `name`, `url` or `url_file`, `format`, `secret` or
+     * `secret_file`, `severity`, `services` and `include_output`. Client agents ignore the block.
+     */
+    objects("alerts.receivers", { reload }),
+    /** How long a problem must last before it is sent. */
+    duration("alerts.after", { default: "30s", reload }),
+    /** How long a problem must be gone before its alert closes. */
+    duration("alerts.clear_after", { default: "60s", reload }),
+    /** The public address of the web page. With it, each message links to its cause. */
+    string("alerts.page_url", { reload }),
+    /** The leader calls this URL every minute while alerts work. */
+    secret("alerts.heartbeat_url", { reload }),
+    /** A file that contains that URL. */
+    string("alerts.heartbeat_url_file", { reload }),
   ]);
   /** The witness of a two-server datacenter, or null. */
   witness: Row<WitnessConfig | null> = computed(witness, [

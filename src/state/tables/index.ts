@@ -25,3 +25,5 @@ export { virtualIps } from "./virtual-ips.ts";
 export { migration } from "./migration.ts";
 export { timeline } from "./timeline.ts";
 export { invitations } from "./invitations.ts";
+export { alerts } from "./alerts.ts";
+export { alertMessages } from "./alert-messages.ts";

@@ -85,6 +85,16 @@ export class ContinuousBackup implements ServerPart {
     return parts?.shipping.isBusy === true || parts?.upkeep.isBusy === true;
   }
 
+  /** Whether the archive lags or cannot be written. Null if this leader cannot know yet. It makes no request. */
+  get isBehind(): boolean | null {
+    const tenure = this.#tenure;
+    if (tenure === null) return null;
+    const shipping = tenure.parts?.shipping;
+    if (this.#lagMs(tenure) > this.#lagMsMax || shipping?.error) return true;
+    const isNew = this.#options.platform.now() - tenure.sinceMs <= this.#lagMsMax;
+    return isNew && shipping?.lagMs !== 0 ? null : false;
+  }
+
   /** Reads the keys again. Returns the function that starts using them. @throws OperationalError */
   prepareReload(): () => void {
     const keys = this.#place.readKeys();

@@ -1,7 +1,7 @@
 // The journal's rows as the API shows them. A row is shown to whoever may read its record now.
 import { type Resource, type Rights, toList, toRead } from "../../../acl/rights.ts";
 import { entryNeeds } from "../../../endpoint/config-entries.ts";
-import { seesCheck, seesKey, seesNode, seesService, withFields } from "../../../endpoint/acl-filter.ts";
+import { seesAlert, seesCheck, seesKey, seesNode, seesService, withFields } from "../../../endpoint/acl-filter.ts";
 import type { Author } from "../../../state/command.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/journal.ts";
@@ -26,6 +26,8 @@ const SHOWN = new Map<string, readonly [kind: JournalKind, names: readonly strin
   ["aclTokens", ["token", ["AccessorID"]]],
   ["aclPolicies", ["policy", ["Name"]]],
   ["aclRoles", ["role", ["Name"]]],
+  // These fields name other nodes, services and keys.
+  ["alerts", ["alert", ["Kind", "Name"], ["Summary", "Instances", "Change", "Output", "Told"]]],
   ["forget", ["forget", ["Key"]]],
   ["restore", ["restore", []]],
 ]);
@@ -131,6 +133,7 @@ const SEES: Record<JournalKind, (rights: Rights, record: never) => boolean> = {
   token: seesAcls,
   policy: seesAcls,
   role: seesAcls,
+  alert: seesAlert,
 };
 
 /** Builds a test that is false for rows that are certainly hidden. It needs no decoded records. */

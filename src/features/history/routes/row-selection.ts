@@ -23,6 +23,7 @@ const AREAS: Readonly<Record<JournalKind, string>> = {
   forget: "/v1/kv/",
   restore: "/v1/snapshot",
   role: "/v1/acl/role",
+  alert: "/v1/alerts",
 };
 
 /** Parses `limit`. @throws OperationalError */

@@ -1,0 +1,79 @@
+// The routes and actions of alerts. Not in Consul.
+import { type Rights, toRead, toWrite } from "../../acl/rights.ts";
+import type { AgentAction } from "../../agent/actions/action.ts";
+import { seesAlert } from "../../endpoint/acl-filter.ts";
+import { anyToken } from "../../endpoint/endpoint.ts";
+import type { Api } from "../../http/feature.ts";
+import type { AlertStatus, AlertTest } from "../../types/alerts.ts";
+import { OperationalError } from "../../types/error.ts";
+import { quote } from "../../util/quote.ts";
+import { alertings } from "./index.ts";
+import type { LeaderStatus } from "./server/status.ts";
+
+const SHOWN_MAX = 1000;
+const OFF: LeaderStatus = {
+  State: "off",
+  Reason: "The leader has no receivers. Add an alerts block to the configuration of every server.",
+  Alerts: [],
+  Receivers: [],
+};
+
+const seesAll = (rights: Rights): boolean =>
+  rights.meets({ ...toRead("node"), scope: "prefix" }) && rights.meets({ ...toRead("service"), scope: "prefix" });
+
+const alertsStatus: AgentAction<null, LeaderStatus> = {
+  kind: "action",
+  at: "leader",
+  isWrite: false,
+  name: "alerts.status",
+  needs: anyToken,
+  run: async (agent) => (await alertings.get(agent))?.status() ?? OFF,
+  visible(status, rights) {
+    const shown = status.Alerts.filter((alert) => seesAlert(rights, alert));
+    return {
+      ...status,
+      Alerts: seesAll(rights) ? shown : shown.map((alert) => ({ ...alert, Summary: alert.Headline })),
+      Receivers: rights.allows("operator", "", "read") ? status.Receivers : null,
+    };
+  },
+};
+
+const alertsTest: AgentAction<string, AlertTest> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "alerts.test",
+  timeoutMs: 15_000,
+  needs: () => [toWrite("operator")],
+  async run(agent, name) {
+    const result = await (await alertings.get(agent))?.test(name);
+    if (result) return result;
+    throw new OperationalError("not-found", `The leader has no receiver ${quote(String(name))}: see alerts.receivers`);
+  },
+};
+
+/** Listed in features/on-demand-api.ts. */
+export const alertsApi: Api = {
+  endpoints: [alertsStatus, alertsTest],
+  routes: [
+    {
+      method: "GET",
+      path: "/v1/alerts",
+      params: [],
+      summary: "Lists the open alerts, their deliveries and the receivers; not in Consul",
+      async handle(c) {
+        const { State, Reason, Alerts: all, Receivers } = await c.act(alertsStatus, null);
+        const Alerts = all.slice(0, SHOWN_MAX).map(({ Headline: _headline, ...alert }) => alert);
+        return c.reply({ State, Reason, Alerts, More: all.length - Alerts.length, Receivers } satisfies AlertStatus);
+      },
+    },
+    {
+      method: "PUT",
+      path: "/v1/alerts/test/*",
+      tail: "receiver",
+      params: [],
+      summary: "Sends a test message to a receiver of alerts; not in Consul",
+      handle: (c) => c.replyOf(alertsTest, c.requireTail("Missing receiver name")),
+    },
+  ],
+};

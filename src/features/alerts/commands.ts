@@ -1,0 +1,73 @@
+// `alerts`: lists the open alerts, and tests a receiver. Not in Consul.
+import { count, duration } from "../../causes/words.ts";
+import { CliError, type Command } from "../../cli/command.ts";
+import { attempt } from "../../cli/error-text.ts";
+import { printableLine } from "../../cli/escape-control-characters.ts";
+import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
+import { columns } from "../../cli/table.ts";
+import { segment } from "../../client/transport.ts";
+import type { AlertDelivery, AlertStatus, AlertTest } from "../../types/alerts.ts";
+
+const deliveryText = ({ Receiver, State, LastError }: AlertDelivery): string =>
+  State === "delivered" ? Receiver : `${Receiver} (${State}${LastError && `: ${LastError}`})`;
+
+const list: Command = {
+  name: "alerts list",
+  synopsis: "Lists the open alerts, and who got them",
+  help: `Shows the alerts that the token may see. Trouble with a receiver goes to
+standard error. The exit code is 2 if the leader has receivers but cannot send
+alerts.`,
+  http: true,
+  flags: [formatFlag],
+  async run(call) {
+    const isJson = wantsJson(call.flags);
+    const { transport } = await call.client();
+    const { value } = await attempt("Failed to list the alerts", () => transport.read<AlertStatus>("alerts", {}));
+    const { State, Reason, Alerts, More, Receivers } = value;
+    const rows = Alerts.map(({ Since, Severity, Kind, Name, Summary, Deliveries }) =>
+      [
+        `${duration(call.io.now() - Date.parse(Since))} ago`,
+        Severity,
+        `${Kind} ${Name}`,
+        Summary,
+        Deliveries.map(deliveryText).join(", "),
+      ].map(printableLine),
+    );
+    if (isJson) call.print(JSON.stringify(value, null, 4));
+    else {
+      if (State !== "on") call.warn(`Alerts are ${State}. ${Reason}`);
+      if (rows.length > 0) call.print(columns([["Since", "Severity", "What", "Summary", "Delivered"], ...rows]));
+      else if (State === "on") call.warn("There are no open alerts.");
+      if (More > 0) call.warn(`${count(More, "more alert is", "more alerts are")} not shown.`);
+      for (const { Name, LastError, Pending } of Receivers ?? [])
+        if (LastError !== "")
+          call.warn(`Receiver ${Name}: ${LastError}. ${count(Pending, "message is", "messages are")} waiting.`);
+    }
+    return State === "blocked" ? 2 : 0;
+  },
+};
+
+const test: Command = {
+  name: "alerts test",
+  synopsis: "Sends a test message to a receiver",
+  operands: "[options] RECEIVER",
+  help: 'The leader sends it once, without retries. It needs operator = "write".',
+  http: true,
+  async run(call) {
+    const name = call.operand("RECEIVER");
+    const { transport } = await call.client();
+    const result = await attempt("Failed to test the receiver", () =>
+      transport.write<AlertTest>("PUT", `alerts/test/${segment(name)}`),
+    );
+    if (!result.Delivered) throw new CliError(`The test message did not reach ${name}: ${result.Error}`);
+    call.print(`${name} answered ${result.Status} in ${result.DurationMs} ms.`);
+    return 0;
+  },
+};
+
+/** The group and its commands. */
+export const alertCommands: readonly Command[] = [
+  { name: "alerts", synopsis: "Shows alerts and tests their receivers" },
+  list,
+  test,
+];

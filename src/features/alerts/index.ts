@@ -1,0 +1,44 @@
+// Tells receivers when a service, a node or the datacenter is in trouble, and when that is over. See DESIGN.md.
+import type { Agent } from "../../agent/agent.ts";
+import { type AlertsConfig, withSecrets } from "../../config/alerts.ts";
+import type { AgentConfig } from "../../config/config-types.ts";
+import type { Feature, FeaturePart } from "../../http/feature.ts";
+import { lazy } from "../../util/lazy.ts";
+import type { Alerting } from "./server/alerting.ts";
+
+const loadServer = lazy(() => import("./server/alerting.ts"));
+
+/** By agent. Only a server that has had receivers or a heartbeat has one. */
+export const alertings: WeakMap<object, Promise<Alerting>> = new WeakMap();
+
+/** The feature. */
+export const alerts: Feature = {
+  gatewayRoutes: [
+    [/^alerts\.status$/, "alerts"],
+    [/^alerts\.test$/, "alerts/test/*"],
+  ],
+  attach: (agent) => (agent.config.server ? attachServer(agent) : null),
+};
+
+async function attachServer(agent: Agent): Promise<FeaturePart> {
+  const settingsOf = ({ alerts: block }: AgentConfig): AlertsConfig | null =>
+    block && withSecrets(block, agent.platform.readSecretFile);
+  const use = async (settings: AlertsConfig | null): Promise<void> => {
+    if (settings !== null && !alertings.has(agent))
+      alertings.set(
+        agent,
+        loadServer().then(({ Alerting }) => new Alerting(agent)),
+      );
+    const alerting = await alertings.get(agent);
+    if (!isStopped) alerting?.use(settings);
+  };
+  let isStopped = false;
+  await use(settingsOf(agent.config));
+  return {
+    prepareReload(config) {
+      const settings = settingsOf(config);
+      return () => void use(settings).catch((error: unknown) => agent.log.error("alerts failed to start", { error }));
+    },
+    stop: () => void (isStopped = true),
+  };
+}

@@ -1,0 +1,165 @@
+// Finds the problems of nodes and services with the page's model (src/causes). The model gets only the rows that do not
+// pass, and a count of the others, so its memory and its work grow with the trouble and not with the catalog.
+import { type Catalog, CatalogBuilder, type CatalogRow, type CheckRow, entry } from "../../../causes/catalog.ts";
+import { type Group, outOf, sizeOf } from "../../../causes/catalog.ts";
+import { type Problem, problemOfNode, problemsOfService, sentencesOf } from "../../../causes/problems.ts";
+import type { ReceiverConfig } from "../../../config/alerts.ts";
+import type { Change } from "../../../state/change.ts";
+import { fold } from "../../../state/row-key.ts";
+import type { StateStore } from "../../../state/store.ts";
+import type { HealthCheck, NodeService } from "../../../types/records.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
+import { type Finding, type Found, plain, wantedBy } from "./finding.ts";
+
+/** The rows that the model takes in one step. */
+const ROWS_AT_ONCE = 250;
+/** The failing instances that an alert remembers. */
+const INSTANCES_MAX = 10;
+
+interface TimedCheck extends CheckRow {
+  readonly sinceMs: number | undefined;
+}
+
+const since = (check: CheckRow): number | undefined => (check as TimedCheck).sinceMs;
+const fails = (check: HealthCheck | null): boolean => check !== null && check.Status !== "passing";
+const gistOf = (check: HealthCheck | null): string => (fails(check) ? `${check!.Status} ${check!.ServiceID}` : "");
+
+/** The problems of one store. */
+export class CatalogFindings {
+  readonly #state: StateStore;
+  readonly #builder = new CatalogBuilder();
+  /** What the builder has of each node. */
+  readonly #rows = new Map<string, CatalogRow[]>();
+  /** Names of services ignore case in the store, but not in the model. */
+  readonly #spellings = new Map<string, string>();
+  readonly #changed = new Set<string>();
+  #isRead = false;
+
+  constructor(state: StateStore) {
+    this.#state = state;
+  }
+
+  /** Notes a write. Returns true if it may have changed a finding. */
+  note(changes: readonly Change[]): boolean {
+    let matters = false;
+    for (const change of changes) {
+      const isHealth = change.table === "checks" && gistOf(change.before) !== gistOf(change.after);
+      const isInstance = change.table === "services" && change.before?.Service !== change.after?.Service;
+      if (!isHealth && !isInstance) continue;
+      const node = fold(((change.after ?? change.before) as HealthCheck | NodeService).Node);
+      if (isHealth || this.#rows.has(node)) this.#changed.add(node);
+      matters ||= isHealth || !this.#isRead || this.#rows.size > 0;
+    }
+    return matters;
+  }
+
+  /** Catches up with the store, and calls `take` for each node and service that is not wholly healthy. */
+  *find(receivers: readonly ReceiverConfig[], take: (found: Found) => void): Work<void> {
+    const { nodes, services: listed } = yield* this.#update();
+    const services = new Map<string, Group>();
+    for (const [folded, name] of this.#spellings) {
+      const group = listed.get(name);
+      if (group === undefined) this.#spellings.delete(folded);
+      else {
+        const others = Math.max(0, this.#state.countInstances(name, false) - group.instances.length);
+        services.set(name, { ...group, counts: { ...group.counts, passing: group.counts.passing + others } });
+      }
+      yield 1;
+    }
+    const catalog = { nodes, services };
+    const patterns = new Map(receivers.map((receiver) => [receiver, patternOf(receiver)]));
+    for (const service of services.values()) {
+      const problem = problemsOfService(service, catalog, since).find(({ status }) => status !== "maintenance");
+      take([
+        `service/${fold(service.name)}`,
+        problem ? findingOf(problem, patterns) : isHidden(service) ? "held" : null,
+      ]);
+      yield 8 + service.instances.length;
+    }
+    for (const node of nodes.values()) {
+      if (node.status === "critical" || node.status === "warning")
+        take([`node/${fold(node.name)}`, findingOf(problemOfNode(node, catalog, since), patterns)]);
+      yield 8 + node.instances.length;
+    }
+  }
+
+  *#update(): Work<Catalog> {
+    if (!this.#isRead)
+      for (const check of this.#state.checksSnapshot("any")) {
+        if (fails(check)) this.#changed.add(fold(check.Node));
+        yield 1;
+      }
+    this.#isRead = true;
+    let amount = 0;
+    // A copy, so that the work ends even if writes never do.
+    for (const node of Array.from(this.#changed)) {
+      this.#changed.delete(node);
+      const [before, after] = [this.#rows.get(node) ?? [], this.#rowsOf(node)];
+      for (const row of before) this.#builder.change(row, undefined);
+      for (const row of after) this.#builder.change(undefined, row);
+      if (after.length === 0) this.#rows.delete(node);
+      else this.#rows.set(node, after);
+      if ((amount += 1 + before.length + after.length) < ROWS_AT_ONCE) continue;
+      this.#builder.read();
+      yield amount;
+      amount = 0;
+    }
+    return this.#builder.read();
+  }
+
+  /** A node, its failing checks and the instances that they affect. Without outputs, one status is one problem. */
+  #rowsOf(name: string): CatalogRow[] {
+    const state = this.#state;
+    const failing = state.nodeChecks(name).value.filter(fails);
+    const node = failing.length === 0 ? null : state.node(name).value;
+    if (node === null) return [];
+    const { Node } = node;
+    const instances = new Set(
+      failing.some(({ ServiceID }) => ServiceID === "") ? state.nodeServices(name).value!.Services : [],
+    );
+    const rows: CatalogRow[] = [node];
+    for (const check of failing) {
+      const instance = check.ServiceID === "" ? null : state.instance(Node, check.ServiceID);
+      if (instance !== null) instances.add(instance);
+      const { CheckID, Name, Status, Notes } = check;
+      const [ServiceID, sinceMs] = [instance?.ID ?? check.ServiceID, state.statusTimes.get(check)];
+      rows.push({ Node, CheckID, Name, Status, Notes, ServiceID, Output: "", sinceMs } as TimedCheck);
+    }
+    for (const { ID, Service } of instances)
+      rows.push({ Node, ID, Service: entry(this.#spellings, fold(Service), () => Service) });
+    return rows;
+  }
+}
+
+/** A node's failure has taken over the service's problem. That is no recovery. */
+const isHidden = (service: Group): boolean =>
+  service.instances.some(({ status, checks }) => status === "hit" && checks.length > 0) ||
+  (service.counts.hit > 0 && outOf(service) === sizeOf(service));
+
+/** Null if the receiver wants all services. */
+function patternOf({ services }: ReceiverConfig): RegExp | null {
+  const sources = services.map((name) => name.replace(/[^\w*]/g, "\\$&").replace(/\*+/g, ".*"));
+  return sources.length === 0 ? null : new RegExp(`^(?:${sources.join("|")})$`, "is");
+}
+
+function findingOf(problem: Problem, patterns: ReadonlyMap<ReceiverConfig, RegExp | null>): Finding {
+  const { name, view, summary, status, instances, outages } = problem;
+  const isNode = view === "nodes";
+  const services = isNode ? instances.map(({ service }) => service) : [name];
+  const wanted = wantedBy([...patterns.keys()], (receiver) => {
+    const pattern = patterns.get(receiver);
+    const isOwn = (service: string): boolean => pattern?.test(service) ?? true;
+    if (pattern !== null && !services.some(isOwn)) return "";
+    return outages.some(isOwn) ? "outage" : status === "warning" ? "warning" : "critical";
+  });
+  const failing = isNode ? [] : instances.filter((instance) => instance.status !== "maintenance");
+  return {
+    Kind: isNode ? "node" : "service",
+    Name: name,
+    Summary: plain(sentencesOf(problem)),
+    Headline: plain(`${name} ${summary.split(", so ")[0]}.`),
+    Instances: failing.slice(0, INSTANCES_MAX).map(({ node, id }) => [node, id]),
+    wanted,
+    problem,
+  };
+}

@@ -1,0 +1,49 @@
+// What is wrong with one node, one service or the datacenter right now, and which receivers want to hear of it.
+import type { Problem } from "../../../causes/problems.ts";
+import type { ReceiverConfig } from "../../../config/alerts.ts";
+import type { StoredAlert } from "../../../state/tables/alerts.ts";
+import type { AlertSeverity } from "../../../types/alerts.ts";
+
+/** A problem, before it has lasted long enough for an alert. */
+export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" | "Headline" | "Instances"> {
+  /** Its severity for each receiver that wants it. */
+  readonly wanted: ReadonlyMap<string, AlertSeverity>;
+  /** Absent for the datacenter's own trouble. */
+  readonly problem?: Problem;
+}
+
+/** Null if nothing is wrong. `held` leaves an alert as it is, because something else hides the problem for now. */
+export type Found = readonly [key: string, finding: Finding | "held" | null];
+
+/** 0 for no severity, and 3 for an outage. */
+export const rankOf = (severity: AlertSeverity | "" = ""): number =>
+  ["", "warning", "critical", "outage"].indexOf(severity);
+
+/** The given severities, for the receivers that ask for so much. */
+export function wantedBy(
+  receivers: readonly ReceiverConfig[],
+  severityFor: (receiver: ReceiverConfig) => AlertSeverity | "",
+): Map<string, AlertSeverity> {
+  const wanted = new Map<string, AlertSeverity>();
+  for (const receiver of receivers) {
+    const severity = severityFor(receiver);
+    if (severity !== "" && rankOf(severity) >= rankOf(receiver.severity)) wanted.set(receiver.name, severity);
+  }
+  return wanted;
+}
+
+/** The datacenter's own trouble, or its end if `text` is "". A receiver that names services does not get it. */
+export function ownTrouble(Name: string, text: string, receivers: readonly ReceiverConfig[]): Found {
+  const wanted = wantedBy(receivers, ({ services }) =>
+    services.length > 0 ? "" : Name === "leader" ? "outage" : "critical",
+  );
+  const Summary = plain(text);
+  const finding: Finding = { Kind: "datacenter", Name, Summary, Headline: Summary, Instances: [], wanted };
+  return [`datacenter/${Name}`, text === "" ? null : finding];
+}
+
+/** One line without control characters or marks that reverse the writing, cut to a length. */
+export function plain(text: string, lengthMax: number = 600): string {
+  const cut = text.length > lengthMax ? `${text.slice(0, lengthMax - 1)}…` : text;
+  return cut.replace(/[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_C}]+/gu, " ").trim();
+}

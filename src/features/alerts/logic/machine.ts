@@ -1,0 +1,186 @@
+// Decides when an alert opens, changes and closes. It compares what is wrong with what each receiver was told. Each
+// difference starts a clock, and is recorded if it still exists when that clock runs out.
+import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
+import type { AlertSeverity } from "../../../types/alerts.ts";
+import { type Finding, type Found, rankOf } from "./finding.ts";
+
+/** The most nodes and services that are followed at one time. Further ones wait until there is room. */
+export const SUBJECTS_MAX = 5000;
+/** One entry of the log settles about this many clocks, so that applying it is quick. */
+const CLOCKS_AT_ONCE = 100;
+/** The pause between two writes, which leaves room for those of clients. */
+const WRITE_GAP_MS = 20;
+/** The pause after a write that failed. */
+export const WRITE_RETRY_MS = 5000;
+
+/** The settings that the machine needs. */
+export interface Timing {
+  readonly afterMs: number;
+  readonly clearAfterMs: number;
+  readonly receivers: readonly string[];
+}
+
+/** What happens to the machine. `stored` comes in the middle of an apply, so only `timeout` ever leads to a write. */
+export type AlertInput =
+  | { type: "found"; found: readonly Found[] }
+  | { type: "stored"; alerts: readonly (readonly [key: string, alert: StoredAlert | null])[] }
+  | { type: "settings"; timing: Timing }
+  | { type: "recorded"; isOk: boolean }
+  | { type: "timeout" };
+
+/** A change to one alert. */
+export interface Decision {
+  readonly alert: StoredAlert | null;
+  readonly finding: Finding | null;
+  /** The new severity for each receiver whose clock ran out. "" closes the alert for it. */
+  readonly tell: ReadonlyMap<string, AlertSeverity | "">;
+  /** How long ago the difference began. */
+  readonly waitedMs: number;
+}
+
+/** `record` must be answered with `recorded`. `clock` saves a start, or with null forgets it. */
+export type AlertEffect =
+  | { type: "record"; decisions: readonly Decision[] }
+  | { type: "clock"; name: string; sinceMs: number | null };
+
+interface Subject {
+  /** Undefined until it has been looked at. Its clocks cannot run out before that. */
+  finding: Found[1] | undefined;
+  alert: StoredAlert | null;
+  /** The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock. */
+  readonly clocks: Map<string, number>;
+  dueMs: number;
+}
+
+/** The clock for an open alert whose text is out of date. It sends nothing. */
+const REWRITE = "text  0";
+
+const isIdle = ({ alert, clocks }: Subject): boolean => alert === null && clocks.size === 0;
+
+/** The alerts of one leader. */
+export class AlertMachine {
+  readonly #subjects = new Map<string, Subject>();
+  #timing: Timing;
+  /** Infinity while a write is under way. */
+  #notBeforeMs = -Infinity;
+
+  /** @param clocks those that `clock` effects have saved. */
+  constructor(timing: Timing, open: readonly StoredAlert[], clocks: Iterable<readonly [string, number]> = []) {
+    this.#timing = timing;
+    for (const alert of open) this.#subject(alertKey(alert)).alert = alert;
+    for (const [name, sinceMs] of clocks) {
+      const [, clock, key] = /^(\S* \S* \d) (.*)$/s.exec(name) ?? [];
+      if (key !== undefined) this.#subject(key).clocks.set(clock!, sinceMs);
+    }
+  }
+
+  get deadline(): number | null {
+    let dueMs = Infinity;
+    for (const subject of this.#subjects.values()) dueMs = Math.min(dueMs, subject.dueMs);
+    dueMs = Math.max(dueMs, this.#notBeforeMs);
+    return dueMs === Infinity ? null : dueMs;
+  }
+
+  /** Everything that has a finding, an alert or a clock, by key. */
+  get subjects(): ReadonlyMap<string, { readonly clocks: ReadonlyMap<string, number> }> {
+    return this.#subjects;
+  }
+
+  step(nowMs: number, input: AlertInput): AlertEffect[] {
+    const effects: AlertEffect[] = [];
+    if (input.type === "timeout") return this.#decide(nowMs);
+    if (input.type === "recorded") {
+      this.#notBeforeMs = nowMs + (input.isOk ? WRITE_GAP_MS : WRITE_RETRY_MS);
+      for (const [key, subject] of this.#subjects) if (isIdle(subject)) this.#subjects.delete(key);
+    } else if (input.type === "stored")
+      for (const [key, alert] of input.alerts) {
+        this.#subject(key).alert = alert;
+        this.#compare(nowMs, key, effects);
+      }
+    else if (input.type === "found")
+      for (const [key, finding] of input.found) {
+        const isWanted = finding !== null && finding !== "held" && finding.wanted.size > 0;
+        const hasRoom = isWanted && (this.#subjects.size < SUBJECTS_MAX || finding.Kind === "datacenter");
+        if (!hasRoom && !this.#subjects.has(key)) continue;
+        this.#subject(key).finding = finding;
+        this.#compare(nowMs, key, effects);
+      }
+    else {
+      // The findings say what the old receivers wanted.
+      this.#timing = input.timing;
+      for (const subject of this.#subjects.values()) Object.assign(subject, { finding: undefined, dueMs: Infinity });
+    }
+    return effects;
+  }
+
+  #subject(key: string): Subject {
+    let subject = this.#subjects.get(key);
+    if (subject === undefined)
+      this.#subjects.set(key, (subject = { finding: undefined, alert: null, clocks: new Map(), dueMs: Infinity }));
+    return subject;
+  }
+
+  /** Starts and stops the clocks of one subject. */
+  #compare(nowMs: number, key: string, effects: AlertEffect[]): void {
+    const subject = this.#subject(key);
+    const { finding, alert, clocks } = subject;
+    if (finding === undefined) return;
+    const needed = finding === "held" ? [] : this.#differences(finding, alert);
+    for (const clock of clocks.keys()) {
+      if (needed.includes(clock)) continue;
+      clocks.delete(clock);
+      effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs: null });
+    }
+    subject.dueMs = Infinity;
+    for (const clock of needed) {
+      // A saved start lies ahead if the wall clock was set back.
+      if ((clocks.get(clock) ?? Infinity) > nowMs) {
+        clocks.set(clock, nowMs);
+        effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs: nowMs });
+      }
+      subject.dueMs = Math.min(subject.dueMs, clocks.get(clock)! + this.#waitMs(clock));
+    }
+    // A subject whose write is under way gets its alert soon, and must not lose its finding before that.
+    if (isIdle(subject) && this.#notBeforeMs !== Infinity) this.#subjects.delete(key);
+  }
+
+  #differences(finding: Finding | null, alert: StoredAlert | null): string[] {
+    const clocks: string[] = [];
+    const told = new Map(alert?.Told.map(({ Receiver, Severity }) => [Receiver, rankOf(Severity)]));
+    for (const receiver of new Set([...told.keys(), ...(finding?.wanted.keys() ?? [])])) {
+      // Another leader may have this receiver. It keeps what it was told until the problem ends.
+      if (finding !== null && !this.#timing.receivers.includes(receiver)) continue;
+      const [was, is] = [told.get(receiver) ?? 0, rankOf(finding?.wanted.get(receiver))];
+      if (was !== is) clocks.push(`${is > was ? "up" : "down"} ${receiver} ${was}`);
+    }
+    if (clocks.length > 0 || finding === null || alert === null) return clocks;
+    return finding.Summary === alert.Summary && String(finding.Instances) === String(alert.Instances) ? [] : [REWRITE];
+  }
+
+  #waitMs(clock: string): number {
+    return clock.startsWith("down") ? this.#timing.clearAfterMs : this.#timing.afterMs;
+  }
+
+  #decide(nowMs: number): AlertEffect[] {
+    if (nowMs < this.#notBeforeMs) return [];
+    const decisions: Decision[] = [];
+    let settled = 0;
+    for (const { finding, alert, clocks, dueMs } of this.#subjects.values()) {
+      if (dueMs > nowMs || finding === undefined || finding === "held") continue;
+      const tell = new Map<string, AlertSeverity | "">();
+      let waitedMs = 0;
+      for (const [clock, sinceMs] of clocks) {
+        if (sinceMs + this.#waitMs(clock) > nowMs) continue;
+        const receiver = clock.split(" ")[1]!;
+        if (clock !== REWRITE) tell.set(receiver, finding?.wanted.get(receiver) ?? "");
+        waitedMs = Math.max(waitedMs, nowMs - sinceMs);
+        settled++;
+      }
+      decisions.push({ alert, finding, tell, waitedMs });
+      if (settled >= CLOCKS_AT_ONCE) break;
+    }
+    if (decisions.length === 0) return [];
+    this.#notBeforeMs = Infinity;
+    return [{ type: "record", decisions }];
+  }
+}

@@ -1,0 +1,240 @@
+// The feature on a server that has receivers or a heartbeat. Other agents never load this.
+import type { Agent } from "../../../agent/agent.ts";
+import type { AlertsConfig } from "../../../config/alerts.ts";
+import { StoredTimes } from "../../../host/stored-times.ts";
+import type { Timer } from "../../../host/timers.ts";
+import type { PeerDoor } from "../../../rpc/peer-door.ts";
+import type { ServerPart } from "../../../server/server-part.ts";
+import type { Change } from "../../../state/change.ts";
+import { StateStore } from "../../../state/store.ts";
+import { alerts as alertsTable } from "../../../state/tables/alerts.ts";
+import type { AlertTest } from "../../../types/alerts.ts";
+import { uuid } from "../../../util/bytes.ts";
+import { messageOf } from "../../../util/error-reason.ts";
+import type { Counter, GaugeSource } from "../../../util/metric-instruments.ts";
+import { ownTrouble } from "../logic/finding.ts";
+import { postOf } from "../logic/formats.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import type { AlertHost } from "./host.ts";
+import { Leading } from "./leading.ts";
+import { encodedReport, REPORT_PATH, votersOf } from "./own-trouble.ts";
+import { send } from "./send.ts";
+import { type LeaderStatus, statusOf } from "./status.ts";
+
+const { level: LEVEL } = alertsTable;
+const MINUTE_MS = 60_000;
+const POLL_MS = 2000;
+const LEVEL_RETRY_MS = 10_000;
+const NO_SETTINGS: AlertsConfig = { receivers: [], afterMs: 0, clearAfterMs: 0, pageUrl: "", heartbeatUrl: "" };
+
+/** The alerts of one server. */
+export class Alerting implements ServerPart {
+  readonly #host: AlertHost;
+  readonly #missedBeats: Counter;
+  readonly #stopping = new AbortController();
+  readonly #timers: { beat?: Timer; poll?: Timer } = {};
+  #leading: Leading | null = null;
+  /** Set while this server leads, but the group's level has no alerts yet. */
+  #waiting: { reason: string } | null = null;
+  /** Sends what the log cannot take. Null until that first happens. */
+  #unrecorded: Dispatcher | null = null;
+  #isStarted = false;
+  #hadThree = false;
+  #beatAtMs: number;
+
+  constructor(agent: Agent) {
+    const dropped = agent.metrics.counter("alerts.dropped", "Messages that were dropped from a full queue of alerts");
+    this.#missedBeats = agent.metrics.counter("alerts.heartbeat_failed", "Failed calls of the heartbeat's URL");
+    this.#host = { agent, dropped, log: agent.logs.logger("agent.server.alerts"), settings: NO_SETTINGS };
+    this.#beatAtMs = StoredTimes.of(agent.platform, "alert-times")?.get("heartbeat") ?? -Infinity;
+    // After a reload, the server is running already.
+    this.#isStarted = agent.reloaded !== agent.config;
+    agent.server.add(this);
+    agent.metrics.gauges((gauge) => this.#gauges(gauge));
+  }
+
+  /** Takes the settings, at the start and after each reload. */
+  use(settings: AlertsConfig | null): void {
+    this.#host.settings = settings ?? NO_SETTINGS;
+    if (this.#host.settings.receivers.length === 0) {
+      this.lost();
+      this.#unrecorded?.stop();
+      this.#unrecorded = null;
+    }
+    this.#leading?.reload();
+    this.#unrecorded?.reload();
+    if (this.#isStarted) this.started();
+    if (this.#host.agent.server.leading) this.led();
+  }
+
+  serve(door: PeerDoor): void {
+    door.serve(REPORT_PATH, () => encodedReport(this.#host));
+  }
+
+  started(): void {
+    const { agent, settings } = this.#host;
+    this.#isStarted = true;
+    agent.timers.cancel(this.#timers.poll ?? null);
+    // A server that sleeps is alone, and so always leads.
+    if (settings.receivers.length > 0 && agent.platform.alarmAt === undefined) this.#poll();
+  }
+
+  led(): void {
+    const { agent, settings } = this.#host;
+    if (agent.server.writes.isReadOnly) return;
+    this.#planBeat();
+    if (settings.receivers.length === 0 || this.#leading !== null || this.#waiting !== null) return;
+    if (agent.server.state.level >= LEVEL) this.#leading = new Leading(this.#host, () => this.#hadThree);
+    else void this.#reachLevel();
+  }
+
+  lost(): void {
+    this.#leading?.stop();
+    this.#leading = this.#waiting = null;
+    this.#host.agent.timers.cancel(this.#timers.beat ?? null);
+  }
+
+  changed(changes: readonly Change[]): void {
+    this.#leading?.changed(changes);
+  }
+
+  fenceMoved(): void {
+    this.#leading?.look();
+  }
+
+  replaced(): void {
+    this.#leading?.replaced();
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.lost();
+    this.#unrecorded?.stop();
+    this.#host.agent.timers.cancel(this.#timers.poll ?? null);
+  }
+
+  /** Null without receivers. */
+  status(): LeaderStatus | null {
+    const { agent, settings } = this.#host;
+    if (settings.receivers.length === 0) return null;
+    const frozen = "Consul leads in this phase of the migration, so nodes and services get no alerts.";
+    const reason = this.#blocked || (agent.server.state.isFrozen ? frozen : "");
+    return statusOf(this.#host, this.#leading?.dispatcher.outboxes, reason);
+  }
+
+  /** Sends a test message past the queue. Null if there is no such receiver. */
+  async test(name: string): Promise<AlertTest | null> {
+    const { agent, settings } = this.#host;
+    const { platform, datacenter } = agent;
+    const receiver = settings.receivers.find((each) => each.name === name);
+    if (receiver === undefined) return null;
+    const [ID, wallMs, startedMs] = [uuid(platform.random(16)), platform.wall(), platform.now()];
+    const message = {
+      ...({ Event: "test", Kind: "datacenter", Name: "test", Was: "", Ending: "", Change: "", Output: "" } as const),
+      ID,
+      Alert: ID,
+      Receiver: name,
+      Severity: receiver.severity,
+      Summary: `This is a test of the receiver ${name}. Nothing is wrong.`,
+      Since: wallMs,
+      Time: wallMs,
+    };
+    const post = postOf(receiver, [message], 0, { datacenter, pageUrl: settings.pageUrl, wallMs });
+    const { outcome, status, error } = await send(agent, post, this.#stopping.signal);
+    const DurationMs = Math.round(platform.now() - startedMs);
+    return { Receiver: name, Delivered: outcome === "delivered", Status: status, DurationMs, Error: error };
+  }
+
+  /** Why the leader cannot open or close alerts, or "". */
+  get #blocked(): string {
+    const failure = this.#leading?.dispatcher.failure;
+    return this.#waiting?.reason ?? (failure ? `The leader cannot record alerts: ${failure}` : "");
+  }
+
+  async #reachLevel(): Promise<void> {
+    const { timers, serverRole } = this.#host.agent;
+    const waiting = (this.#waiting = { reason: "The leader is checking that all servers support alerts." });
+    // A part may not write while an entry is applied.
+    await timers.sleep(0, this.#stopping.signal);
+    while (this.#waiting === waiting) {
+      const failure = await serverRole.forming.reachLevel(LEVEL, "Alerts").then(() => "", messageOf);
+      if (this.#waiting !== waiting) return;
+      if (failure === "") {
+        this.#waiting = null;
+        return this.led();
+      }
+      if (waiting.reason !== `${failure}.`) this.#host.log.warn("no alerts are sent", { reason: failure });
+      waiting.reason = `${failure}.`;
+      await timers.sleep(LEVEL_RETRY_MS, this.#stopping.signal);
+    }
+  }
+
+  #planBeat(): void {
+    const { agent, settings, log } = this.#host;
+    const { timers, platform } = agent;
+    const beat = async (): Promise<void> => {
+      this.#beatAtMs = timers.now + (this.#blocked === "" ? MINUTE_MS : LEVEL_RETRY_MS);
+      StoredTimes.of(platform, "alert-times")?.set("heartbeat", this.#beatAtMs);
+      this.#planBeat();
+      // Its silence must reveal that alerts do not work.
+      if (this.#blocked !== "") return;
+      const { error } = await send(agent, { url: settings.heartbeatUrl, headers: [], body: "" }, this.#stopping.signal);
+      if (error === "" || this.#stopping.signal.aborted) return;
+      this.#missedBeats.add(1);
+      log.warn("failed to call the heartbeat's URL", { error });
+    };
+    timers.cancel(this.#timers.beat ?? null);
+    const waitMs = Math.min(MINUTE_MS, this.#beatAtMs - timers.now);
+    if (settings.heartbeatUrl !== "") this.#timers.beat = timers.after(waitMs, () => void beat(), true);
+  }
+
+  /** Looks for trouble that keeps alerts out of the log. The server then sends it by itself. */
+  #poll(): void {
+    const { agent, settings } = this.#host;
+    const { server, config, timers } = agent;
+    this.#hadThree ||= votersOf(server) >= 3;
+    // A new server that waits for the others has never had a leader.
+    const isAdrift = server.leader === null && !server.isVirgin;
+    const failure = this.#leading?.dispatcher.failure;
+    if (isAdrift || failure) this.#unrecorded ??= inMemory(this.#host);
+    const adrift = `${config.nodeName} has had no leader for a minute. Without one, the datacenter takes no writes and sends no other alerts.`;
+    this.#unrecorded?.found([
+      ownTrouble("leader", isAdrift ? adrift : "", settings.receivers),
+      ownTrouble(
+        "storage",
+        failure ? `The leader ${config.nodeName} cannot record alerts: ${failure}` : "",
+        settings.receivers,
+      ),
+    ]);
+    this.#timers.poll = timers.after(POLL_MS, () => this.#poll());
+  }
+
+  #gauges(gauge: Parameters<GaugeSource>[0]): void {
+    const { agent, settings } = this.#host;
+    const { leading, state } = agent.server;
+    if (!leading || settings.receivers.length === 0) return;
+    gauge("alerts.open", state.alerts().length, "Open alerts");
+    gauge("alerts.blocked", +(this.#blocked !== ""), "Tracks if the leader has receivers but cannot record alerts");
+    for (const { name } of settings.receivers)
+      gauge("alerts.pending", state.alertMessages(name).length, "Messages that wait for a receiver of alerts", [
+        ["receiver", name],
+      ]);
+  }
+}
+
+/** A dispatcher with a store of its own, which is lost with the process. */
+function inMemory(host: AlertHost): Dispatcher {
+  const state = new StateStore();
+  state.apply(2, { type: "level.set", level: LEVEL });
+  const dispatcher: Dispatcher = new Dispatcher(host, {
+    state: () => state,
+    async write(command) {
+      const { result, changes } = state.apply(state.lastIndex + 1, command);
+      dispatcher.changed(changes);
+      return result.ok && result.value;
+    },
+    times: null,
+    afterMs: MINUTE_MS,
+  });
+  return dispatcher;
+}

@@ -1,0 +1,29 @@
+// What the parts of alerts share.
+import type { Agent } from "../../../agent/agent.ts";
+import type { Logger } from "../../../agent/telemetry/logger.ts";
+import type { AlertsConfig } from "../../../config/alerts.ts";
+import type { StoredTimes } from "../../../host/stored-times.ts";
+import type { AlertRecord, AlertSent } from "../../../state/alert.ts";
+import type { StateStore } from "../../../state/store.ts";
+import type { Counter } from "../../../util/metric-instruments.ts";
+
+/** The server that sends alerts. */
+export interface AlertHost {
+  readonly agent: Agent;
+  readonly log: Logger;
+  /** Messages that were dropped from a full queue. */
+  readonly dropped: Counter;
+  /** A reload replaces them. */
+  settings: AlertsConfig;
+}
+
+/** A store in which alerts and their messages are kept. */
+export interface Ledger {
+  state(): StateStore;
+  /** @throws OperationalError */
+  write(command: AlertRecord | AlertSent): Promise<unknown>;
+  /** Keeps deadlines while the server sleeps. Null if it never does. */
+  readonly times: StoredTimes | null;
+  /** Replaces the setting `after`. */
+  readonly afterMs?: number;
+}

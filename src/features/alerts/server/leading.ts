@@ -1,0 +1,164 @@
+// Alerts on the leader: it follows the catalog and the datacenter, and keeps the alerts in the replicated store.
+import { turnsOf } from "../../../host/long-work-turns.ts";
+import { StoredTimes } from "../../../host/stored-times.ts";
+import type { Timer } from "../../../host/timers.ts";
+import type { Change } from "../../../state/change.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
+import { continuousBackups } from "../../backup/status.ts";
+import { CatalogFindings } from "../logic/catalog-findings.ts";
+import { type Found, ownTrouble } from "../logic/finding.ts";
+import { SUBJECTS_MAX } from "../logic/machine.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import type { AlertHost } from "./host.ts";
+import { ServerReports, toleranceTrouble } from "./own-trouble.ts";
+
+/** The least time between two looks at the catalog. */
+const LOOK_MS = 500;
+const FOUND_AT_ONCE = 100;
+const POLL_MS = 2000;
+const REPORTS_MS = 60_000;
+const BACKUP_BEHIND =
+  'The backup is behind, so a restore would lack recent writes. Run "proconsul doctor" for the reason.';
+
+/** One leadership, at a level that has alerts. */
+export class Leading {
+  readonly dispatcher: Dispatcher;
+  readonly #host: AlertHost;
+  readonly #hadThree: () => boolean;
+  readonly #reports: ServerReports;
+  /** Has a row while the alerts reflect the catalog and the settings, so that a wake-up need not read the catalog. */
+  readonly #looked: StoredTimes | null;
+  readonly #timers: { look?: Timer; poll?: Timer } = {};
+  #findings: CatalogFindings;
+  #isStale = false;
+  #isLooking = false;
+  #isStopped = false;
+  #isFull = false;
+  #lookAtMs = -Infinity;
+  #reportsAtMs = -Infinity;
+
+  /** @param hadThree says if this server has seen the group with three voters. */
+  constructor(host: AlertHost, hadThree: () => boolean) {
+    const { platform, server, timers } = host.agent;
+    this.#host = host;
+    this.#hadThree = hadThree;
+    this.#reports = new ServerReports(host);
+    this.#looked = StoredTimes.of(platform, "alerts-looked");
+    this.#findings = new CatalogFindings(server.state);
+    this.dispatcher = new Dispatcher(host, {
+      state: () => server.state,
+      write: (command) => server.write(command, "alerts"),
+      times: StoredTimes.of(platform, "alert-times"),
+    });
+    const hasClocks = [...this.dispatcher.machine.subjects.values()].some(({ clocks }) => clocks.size > 0);
+    if (hasClocks || (this.#looked?.get(this.#wishes) ?? null) === null) this.look();
+    this.#timers.poll = timers.after(0, () => this.#poll());
+  }
+
+  changed(changes: readonly Change[]): void {
+    const isOwn = changes[0]?.table.startsWith("alert") === true;
+    if (isOwn) this.dispatcher.changed(changes);
+    // An alert that closes makes room for another.
+    if (isOwn ? this.#isFull : this.#findings.note(changes)) this.look();
+  }
+
+  /** A restore has replaced the catalog. The alerts have stayed. */
+  replaced(): void {
+    this.#findings = new CatalogFindings(this.#host.agent.server.state);
+    this.look();
+  }
+
+  reload(): void {
+    this.dispatcher.reload();
+    this.#reportsAtMs = -Infinity;
+    this.look();
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.dispatcher.stop();
+    for (const timer of Object.values(this.#timers)) this.#host.agent.timers.cancel(timer);
+  }
+
+  /** Compares the catalog with the alerts soon. */
+  look(): void {
+    if (this.#isStale) return;
+    this.#isStale = true;
+    this.#looked?.clear();
+    if (!this.#isLooking) this.#plan();
+  }
+
+  /** What decides which alerts exist. It has no secrets. */
+  get #wishes(): string {
+    return JSON.stringify(
+      this.#host.settings.receivers.map(({ name, severity, services }) => [name, severity, services]),
+    );
+  }
+
+  #plan(): void {
+    const { timers } = this.#host.agent;
+    this.#timers.look = timers.at(Math.max(timers.now, this.#lookAtMs), () => void this.#run(), true);
+  }
+
+  async #run(): Promise<void> {
+    const { agent, log } = this.#host;
+    const { timers } = agent;
+    [this.#isStale, this.#isLooking] = [false, true];
+    // This wakes a server that is evicted in the meantime.
+    const guard = (this.#timers.look = timers.after(10 * LOOK_MS, () => {}, true));
+    try {
+      await turnsOf(timers).run(this.#whileCurrent(this.#compare()), { asker: "\0alerts", name: "alerts" });
+      if (!this.#isStale && !this.#isStopped) this.#looked?.set(this.#wishes, timers.now);
+    } catch (error) {
+      log.error("failed to look for alerts: this is a bug", { error });
+    }
+    timers.cancel(guard);
+    [this.#isLooking, this.#lookAtMs] = [false, timers.now + LOOK_MS];
+    if (this.#isStale && !this.#isStopped) this.#plan();
+  }
+
+  /** Ends the work early if its store or its settings are replaced. Another look follows then. */
+  *#whileCurrent(work: Work<void>): Work<void> {
+    const [findings, { settings }] = [this.#findings, this.#host];
+    while (!this.#isStopped && findings === this.#findings && settings === this.#host.settings) {
+      const step = work.next();
+      if (step.done === true) return;
+      yield step.value;
+    }
+  }
+
+  *#compare(): Work<void> {
+    const { agent, settings, log } = this.#host;
+    const { subjects } = this.dispatcher.machine;
+    const found = new Map<string, Found[1]>();
+    // The catalog of a frozen store is only an old copy.
+    const { isFrozen } = agent.server.state;
+    if (!isFrozen) yield* this.#findings.find(settings.receivers, ([key, finding]) => found.set(key, finding));
+    const ended = [...subjects.keys()].filter((key) => !found.has(key) && !key.startsWith("datacenter/"));
+    const all = ended.map((key): Found => [key, isFrozen ? "held" : null]).concat([...found]);
+    for (let at = 0; at < all.length; at += FOUND_AT_ONCE) {
+      this.dispatcher.found(all.slice(at, at + FOUND_AT_ONCE));
+      yield FOUND_AT_ONCE * settings.receivers.length;
+    }
+    const isFull = subjects.size >= SUBJECTS_MAX;
+    if (isFull && !this.#isFull) log.warn(`only ${SUBJECTS_MAX} nodes and services can have alerts at one time`);
+    this.#isFull = isFull;
+  }
+
+  /** These timers do not wake a sleeping server, which polls whenever it wakes. */
+  #poll(): void {
+    const { agent } = this.#host;
+    const isBehind = continuousBackups.get(agent)?.isBehind;
+    this.#report("failure-tolerance", toleranceTrouble(agent, this.#hadThree()));
+    if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");
+    if (agent.timers.now >= this.#reportsAtMs) {
+      this.#reportsAtMs = agent.timers.now + REPORTS_MS;
+      void this.#reports.ask().then((text) => this.#report("certificate", text));
+    }
+    this.#timers.poll = agent.timers.after(isBehind === null ? LOOK_MS : POLL_MS, () => this.#poll());
+  }
+
+  #report(name: string, text: string): void {
+    this.dispatcher.found([ownTrouble(name, text, this.#host.settings.receivers)]);
+  }
+}

@@ -1,0 +1,114 @@
+// The datacenter's own trouble: its failure tolerance, its backup and its servers' certificates.
+import type { Agent } from "../../../agent/agent.ts";
+import { count, someOf } from "../../../causes/words.ts";
+import { decode, encode } from "../../../codec/value.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { Ending } from "../logic/record.ts";
+import type { AlertHost } from "./host.ts";
+
+/** The leader asks the other servers for a `ServerReport` here. */
+export const REPORT_PATH = "/rpc/1/alert-report";
+const CALL_MS = 5000;
+const WEEK_MS = 7 * 86_400_000;
+
+interface ServerReport {
+  /** When its certificate expires, if that is soon. Otherwise 0. */
+  readonly expiresAtMs: number;
+  /** Its receivers' names. */
+  readonly receivers: string;
+}
+
+/** Every way of renewing a certificate has done so before its last tenth. */
+function reportOf({ agent: { platform }, settings }: AlertHost): ServerReport {
+  const soon = (platform.tls?.expiries() ?? [])
+    .filter(
+      ({ expiresAtMs: endMs, startsAtMs = 0 }) =>
+        endMs - platform.wall() < Math.min(WEEK_MS, (endMs - startsAtMs) / 10),
+    )
+    .map(({ expiresAtMs }) => expiresAtMs);
+  const receivers = settings.receivers
+    .map(({ name }) => name)
+    .sort()
+    .join(", ");
+  return { expiresAtMs: soon.length === 0 ? 0 : Math.min(...soon), receivers };
+}
+
+/** This server's answer to the leader. */
+export const encodedReport = (host: AlertHost): Uint8Array => encode(reportOf(host));
+
+/** What the leader knows about the servers. One that does not answer keeps its last report. */
+export class ServerReports {
+  readonly #host: AlertHost;
+  readonly #reports = new Map<string, ServerReport>();
+
+  constructor(host: AlertHost) {
+    this.#host = host;
+  }
+
+  /** Asks all servers, and warns of those with other receivers. Returns a sentence about their certificates, or "". */
+  async ask(): Promise<string> {
+    const { agent, log } = this.#host;
+    const { raft, group } = agent.server;
+    const own = reportOf(this.#host);
+    const servers = raft.configuration.servers.filter(({ witness }) => witness !== true);
+    const asking = servers.map(async ({ id, address }) => {
+      if (id === raft.id) return void this.#reports.set(id, own);
+      const peer = { id, address: agent.server.addressOf(id) ?? address };
+      const report = await agent.network.client.call(peer, REPORT_PATH, new Uint8Array(0), CALL_MS).then(
+        (reply) => decode(reply) as ServerReport,
+        (error: unknown) =>
+          error instanceof OperationalError && error.code === "unsupported" ? { expiresAtMs: 0, receivers: "" } : null,
+      );
+      if (report === null) return;
+      const { receivers } = report;
+      if (receivers !== own.receivers && receivers !== this.#reports.get(id)?.receivers && !group.isReadReplica(id))
+        log.warn("a server has other receivers of alerts than the leader: give all servers the same alerts block", {
+          server: group.nameOf(id) || id,
+          receivers: receivers || "none",
+        });
+      this.#reports.set(id, report);
+    });
+    await Promise.allSettled(asking);
+    const late = servers.filter(({ id }) => this.#reports.get(id)?.expiresAtMs);
+    if (late.length === 0) return "";
+    const firstMs = Math.min(...late.map(({ id }) => this.#reports.get(id)!.expiresAtMs));
+    const names = someOf(late.map(({ id }) => group.nameOf(id) || id).sort());
+    return `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
+  }
+}
+
+/**
+ * A sentence if one more failure would stop the datacenter, or "". One or two servers never had any tolerance, unless
+ * the two are what autopilot has left of three.
+ */
+export function toleranceTrouble({ server, config }: Agent, hadThree: boolean): string {
+  const voters = votersOf(server);
+  if (voters < (hadThree || config.bootstrapExpect >= 3 ? 2 : 3)) return "";
+  const { failureTolerance, servers } = server.group.health;
+  if (failureTolerance > 0) return "";
+  const down = servers.filter(({ voter, healthy }) => voter && !healthy).map(({ name, id }) => name || id);
+  const why =
+    down.length === 0
+      ? `It has only ${voters} servers.`
+      : `${someOf(down.sort())} ${down.length === 1 ? "is" : "are"} not healthy.`;
+  return `The datacenter stops if one more server fails. ${why}`;
+}
+
+/** The number of voters in the group. */
+export const votersOf = ({ raft }: Agent["server"]): number =>
+  raft.configuration.servers.filter(({ voter }) => voter).length;
+
+/** How an alert about the datacenter ended. */
+export function ownEnding({ server, config }: Agent, name: string, after: string): Ending {
+  if (name === "failure-tolerance" && votersOf(server) < 3)
+    return ["gone", `The datacenter now has ${count(votersOf(server), "server")}, and cannot survive a failure.`];
+  if (name === "backup" && config.backup === null) return ["gone", `Backups were turned off ${after}.`];
+  const sentences: Record<string, string> = {
+    "failure-tolerance": "The datacenter can survive the failure of a server again",
+    backup: "The backup is up to date again",
+    certificate: "No server's certificate is about to expire any more,",
+    leader: `${config.nodeName} has a leader again`,
+    storage: `${config.nodeName} no longer fails to record alerts,`,
+  };
+  return ["recovered", `${sentences[name]} ${after}.`];
+}

@@ -1,0 +1,70 @@
+// Makes one request to a receiver or to the heartbeat's URL, and says how it went without showing the URL.
+import type { Agent } from "../../../agent/agent.ts";
+import { exchange } from "../../../agent/http-exchange.ts";
+import { encodeBase64 } from "../../../util/base64.ts";
+import { utf8 } from "../../../util/bytes.ts";
+import { reasonOf } from "../../../util/error-reason.ts";
+import { plain } from "../logic/finding.ts";
+import type { Post } from "../logic/formats.ts";
+
+/** How long a receiver may take. */
+export const SEND_MS = 10_000;
+const RETRY_AFTER_MS_MAX = 3_600_000;
+
+/** The result of one request. */
+export interface Attempt {
+  readonly outcome: "delivered" | "failed" | "retry";
+  /** 0 without a reply. */
+  readonly status: number;
+  readonly error: string;
+  /** What `Retry-After` asks for, or 0. */
+  readonly pauseMs: number;
+}
+
+/** Sends a GET if the body is empty. Never rejects. The reply's body is ignored, because it may repeat the URL. */
+export async function send(
+  means: Pick<Agent, "platform" | "timers">,
+  { url, headers, body }: Post,
+  signal: AbortSignal,
+): Promise<Attempt> {
+  let parsed: URL | undefined;
+  try {
+    parsed = new URL(url);
+    const login = decodeURIComponent(`${parsed.username}:${parsed.password}`);
+    parsed.username = parsed.password = "";
+    const asked = {
+      url: parsed.href,
+      method: body === "" ? "GET" : "POST",
+      headers: login === ":" ? headers : headers.concat([["Authorization", `Basic ${encodeBase64(utf8(login))}`]]),
+      body,
+      followRedirects: false,
+      tlsServerName: "",
+      tlsSkipVerify: false,
+      withoutAgentTls: true,
+    };
+    const { status, retryAfter = "" } = await exchange(asked, { timeoutMs: SEND_MS, bodyBytesMax: 0 }, means, signal);
+    if (status >= 200 && status < 300) return { outcome: "delivered", status, error: "", pauseMs: 0 };
+    const askedMs = /^\d+$/.test(retryAfter)
+      ? 1000 * Number(retryAfter)
+      : Date.parse(retryAfter) - means.platform.wall();
+    return {
+      outcome: status === 429 || status >= 500 ? "retry" : "failed",
+      status,
+      error: `it answered ${status}${status >= 300 && status < 400 ? ", and redirects are not followed" : ""}`,
+      pauseMs: Math.min(RETRY_AFTER_MS_MAX, askedMs || 0),
+    };
+  } catch (thrown) {
+    if (parsed === undefined) return { outcome: "failed", status: 0, error: "its URL is invalid", pauseMs: 0 };
+    // Some services put the secret in the host's name.
+    const reason = reasonOf(thrown)
+      .replace(/https?:\/\/\S+/gi, "<hidden>")
+      .replaceAll(parsed.hostname, "<hidden>");
+    // A browser hides the status of a redirect.
+    return {
+      outcome: reason.startsWith("redirected") ? "failed" : "retry",
+      status: 0,
+      error: plain(reason, 200),
+      pauseMs: 0,
+    };
+  }
+}

@@ -1,0 +1,82 @@
+// Alerts in a group of servers: a new leader, a lost quorum, and servers that differ.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Api } from "../../agent/acl/fixture.ts";
+import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
+import { alertsBlock, HOOK, Receivers, setInstance, statusAt } from "./support.ts";
+
+const api = (node: Node): Api => ({ fetch: (...request) => node.cluster.run(node.fetch(...request)) });
+const alerts = alertsBlock([HOOK], { after: "5s", clear_after: "5s" });
+
+async function started(size: number, options: ClusterOptions = {}) {
+  const got = new Receivers();
+  const cluster = await Cluster.start(size, {
+    config: { alerts },
+    platformOf: () => ({ fetch: got.fetch }),
+    ...options,
+  });
+  const leader = await cluster.untilLeader();
+  const about = (name: string): string[] => got.events().filter((event) => event.split(" ")[1] === name);
+  return { cluster, leader, got, about, followers: cluster.nodes.filter((node) => node !== leader) };
+}
+
+test("a new leader repeats a message whose delivery was not recorded, and closes the alert", async () => {
+  const { cluster, leader, got, about, followers } = await started(3);
+  got.replies.set("hook", () => new Promise(() => {}));
+  await setInstance(api(leader), "web-1", "critical");
+  await cluster.until(() => got.all.length === 1, "the first attempt");
+  await leader.crash();
+  got.replies.clear();
+  await cluster.until(() => about("failure-tolerance").length === 1, "the lost server is reported");
+  assert.equal(got.all[0]!.headers.get("webhook-id"), got.all[1]!.headers.get("webhook-id"));
+  await leader.restart();
+  await setInstance(api(followers[0]!), "web-1", "passing");
+  await cluster.until(() => about("failure-tolerance").length === 2, "the server is back", 60_000);
+  await cluster.advance(10_000);
+  assert.deepEqual(about("web"), ["opened web outage", "opened web outage", "closed web recovered"]);
+  assert.deepEqual(about("failure-tolerance"), [
+    "opened failure-tolerance critical",
+    "closed failure-tolerance recovered",
+  ]);
+  assert.deepEqual((await statusAt(api(followers[1]!))).Alerts, []);
+  await cluster.untilEqual();
+  await cluster.stop();
+});
+
+for (const size of [1, 2])
+  test(`a group of ${size} never had a failure tolerance, and sends nothing about it`, async () => {
+    const { cluster, leader, got } = await started(size);
+    await cluster.advance(12_000);
+    assert.deepEqual([got.all, (await statusAt(api(leader))).State], [[], "on"]);
+    await cluster.stop();
+  });
+
+test("a server without a leader reports that by itself after a minute", async () => {
+  const { cluster, leader, about, followers } = await started(3);
+  await cluster.advance(5000);
+  for (const node of [leader, followers[0]!]) await node.crash();
+  await cluster.advance(55_000);
+  assert.deepEqual(about("leader"), []);
+  await cluster.until(() => about("leader").length === 1, "the report");
+  await leader.restart();
+  await cluster.until(() => about("leader").length === 2, "its end");
+  assert.deepEqual(about("leader"), ["opened leader outage", "closed leader recovered"]);
+  await cluster.stop();
+});
+
+test("alerts wait until all servers can take the level, and the leader says why and who differs", async () => {
+  const { cluster, leader, got, about, followers } = await started(3, { config: {} });
+  await followers[0]!.crash();
+  leader.running!.reload({ ...leader.running!.agent.config, alerts });
+  await setInstance(api(leader), "web-1", "critical");
+  const logged = (text: string) => (): boolean => leader.logs.some(({ message }) => message.startsWith(text));
+  await cluster.until(logged("no alerts are sent"), "the warning");
+  const { State, Reason } = await statusAt(api(followers[1]!));
+  assert.match(`${State}: ${Reason}`, /^blocked: Alerts cannot start until all servers are up and run version/);
+  assert.deepEqual([leader.server.state.level, got.all], [1, []]);
+  await followers[0]!.restart();
+  await cluster.until(() => about("web").length === 1, "the alert", 60_000);
+  assert.ok(logged("a server has other receivers")());
+  await cluster.untilEqual();
+  await cluster.stop();
+});
