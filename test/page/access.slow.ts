@@ -308,9 +308,10 @@ test("web page: a secondary saves in the primary, and compares with the primary'
 });
 
 test("web page: a save waits until the reader has seen its effect, and ACLs that are off are explained", async () => {
-  const role = await put("role", { Name: "quiet", Policies: [{ Name: "web-team" }] });
+  await put("policy", { Name: "spare", Rules: WEB_RULES });
+  const role = await put("role", { Name: "quiet", Policies: [{ Name: "spare" }] });
   await using visitor = await open(`acls/roles/${role.ID}?edit`);
-  await visitor.click("button", "Remove web-team");
+  await visitor.click("button", "Remove spare");
   await visitor.sees(/No token uses this role.*Loses/, EFFECT);
   await put("token", { Description: "latecomer", Roles: [{ ID: role.ID }] });
   await visitor.click("button", "Save role");
@@ -344,7 +345,7 @@ test("web page: it filters many tokens on the server, and asks first if an agent
   await visitor.click("button", "Edit");
   await visitor.page.getByLabel("Description").fill("unchecked");
   await visitor.click("button", "Save token");
-  await visitor.sees("could not check who gains or loses access. That needs a newer Proconsul.", "dialog");
+  await visitor.sees("could not check who gains or loses access. Consul and older versions", "dialog");
   await visitor.click("button", "Save anyway");
   await visitor.sees("Saved the token unchecked");
 });

@@ -24,7 +24,17 @@ function useCheck(kind: Kind, id: string, draft: AclRecord): { checked?: Checked
     ? JSON.stringify({ ...draft, Name: undefined, Description: undefined, ExpirationTTL: undefined })
     : "";
   const settled = useSettled(text);
-  const read = async () => ({ of: settled, checked: settled ? await check(kind, id, JSON.parse(settled)) : undefined });
+  const queue = useRef<{ wanted?: string; last?: Promise<unknown> }>({}).current;
+  // With many tokens a check is long work for the server. So one runs at a time, and outdated drafts are skipped.
+  const read = (): Promise<{ of: string; checked?: Checked }> => {
+    queue.wanted = settled;
+    const next = Promise.resolve(queue.last).then(async () => ({
+      of: settled,
+      checked: settled && queue.wanted === settled ? await check(kind, id, JSON.parse(settled)) : undefined,
+    }));
+    queue.last = next;
+    return next;
+  };
   const { value } = useRead("preview", read, settled, 30_000);
   return { checked: value?.checked, isOld: value?.of !== text };
 }

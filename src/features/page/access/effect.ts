@@ -70,6 +70,7 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
   for (const users of alike) {
     const first = users[0]!;
     const before = engine.policiesOf(first, proposal.before);
+    yield 4;
     const after = engine.policiesOf(proposal.grantsAfter(first), proposal.after);
     const [managed, manages] = [engine.manages(before), engine.manages(after)];
     const HasYours = first.AccessorID === yours;
@@ -77,10 +78,10 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
     effect.LocksYouOut ||= HasYours && managed && !manages;
     losesManager ||= managed && !manages && users.some(isLasting);
     keepsManager ||= manages && users.some(isLasting);
-    yield 8;
+    yield 4;
     if (comparedRules > COMPARED_RULES_MAX) continue;
 
-    const changes = engine.changes(before, after);
+    const changes = yield* engine.changes(before, after);
     const rules = [...(before ?? []), ...(after ?? [])].reduce((sum, policy) => sum + policy.length, 16);
     comparedRules += rules;
     yield rules;
@@ -108,7 +109,7 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
   const { standIn, before, after } = proposal;
   if (effect.Users === 0 && standIn !== null)
     effect.Alone = firstOf(
-      engine.changes(engine.policiesOf(standIn.before, before), engine.policiesOf(standIn.after, after)),
+      yield* engine.changes(engine.policiesOf(standIn.before, before), engine.policiesOf(standIn.after, after)),
     );
   return effect;
 }
@@ -159,7 +160,7 @@ class Engine {
   }
 
   /** A token that does not exist is refused everything, even if the default policy allows. */
-  changes(before: Policies, after: Policies): PermissionChange[] {
+  changes(before: Policies, after: Policies): Work<PermissionChange[]> {
     const side = (policies: Policies): Side => ({
       policies: policies ?? [],
       settings: policies === null ? { ...this.#place, defaultPolicy: "deny" } : this.#place,

@@ -4,6 +4,7 @@ import { type ParsedPolicy, RESOURCES } from "../../../acl/policy.ts";
 import type { Resource } from "../../../acl/rights.ts";
 import { RuleSet, type RuleSettings } from "../../../acl/rule-set.ts";
 import type { AccessLevel, AccessTarget, PermissionChange } from "../../../types/acl-preview.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 
 const EXCEPTIONS_MAX = 3;
 const LEVELS: readonly AccessLevel[] = ["none", "read", "list", "write"];
@@ -17,11 +18,13 @@ export interface Side {
 }
 
 /** What a token gains and loses. Losses come first. */
-export function permissionChanges(before: Side, after: Side): PermissionChange[] {
+export function* permissionChanges(before: Side, after: Side): Work<PermissionChange[]> {
+  const rules = [...before.policies, ...after.policies].flat();
   const old = new RuleSet(before.policies, before.settings);
+  yield rules.length;
   const next = new RuleSet(after.policies, after.settings);
   if (old.fingerprint === next.fingerprint) return [];
-  const rules = [...before.policies, ...after.policies].flat();
+  yield rules.length;
   const unused = unusedCharacter(rules.map(({ name }) => name));
   const levelOf = (set: RuleSet, resource: Resource, { Name, IsPrefix }: AccessTarget): AccessLevel => {
     // No longer rule matches this name, so it stands for the rest of the prefix.
