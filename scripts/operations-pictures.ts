@@ -21,6 +21,9 @@ export async function pictureOperations(browser: Browser, folder: string): Promi
       }
     };
     await visitor.signIn(scene.token);
+    for (const service of ["postgres", "mail"]) await scene.report(service, "critical");
+    await shoot("alerts", "alerts", /it answered 503.*it answered 404/);
+    await shoot("alerts-note", "now", "See why");
     for (const terms of [{ TTL: "1ms" }, { Server: true, Uses: 2 }, { Node: "app-04", TTL: "168h" }])
       await scene.send("PUT", "operator/invitation", terms);
     await shoot("invitations", "cluster/invitations", "app-04");

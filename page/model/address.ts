@@ -52,6 +52,7 @@ function decode(segment: string): string {
 /** The views, in the order of the navigation. */
 export const VIEW_TITLES: Readonly<Record<string, string>> = {
   now: "Now",
+  alerts: "Alerts",
   services: "Services",
   nodes: "Nodes",
   kv: "Keys",

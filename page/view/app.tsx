@@ -21,6 +21,7 @@ import { Missing } from "./sign-in.tsx";
 
 const Intentions = onDemand(async () => (await import("./intentions.tsx")).Intentions);
 const Keys = onDemand(async () => (await import("./keys.tsx")).Keys);
+const Alerts = onDemand(async () => (await import("./alerts.tsx")).Alerts);
 const Cluster = onDemand(async () => (await import("./cluster.tsx")).Cluster);
 const Config = onDemand(async () => (await import("./config.tsx")).Config);
 const Access = onDemand(async () => (await import("./access/index.tsx")).Access);
@@ -60,6 +61,8 @@ function View() {
   switch (view) {
     case "now":
       return <Now />;
+    case "alerts":
+      return <Alerts />;
     case "services":
       return name ? <Service name={name} /> : <Services />;
     case "intentions":

@@ -129,11 +129,15 @@ function List() {
   );
 }
 
-const Validity = ({ of }: { of: ShownInvitation }) => (
-  <time class={isValid(of, now.value) ? "" : "dim"} title={`Until ${exactTime(Date.parse(of.ExpirationTime))}`}>
-    {validity(of, now.value)}
-  </time>
-);
+function Validity({ of }: { of: ShownInvitation }) {
+  // The signal ticks only once a second, and the row's button goes by the exact time.
+  const nowMs = Math.max(now.value, Date.now());
+  return (
+    <time class={isValid(of, nowMs) ? "" : "dim"} title={`Until ${exactTime(Date.parse(of.ExpirationTime))}`}>
+      {validity(of, nowMs)}
+    </time>
+  );
+}
 
 function Create({ show }: { show(created: Created): void }) {
   const [terms, setTerms] = useState({ role: "client", uses: "1", ttl: "1h", name: "" });

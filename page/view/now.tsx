@@ -6,6 +6,7 @@ import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
 import { count } from "../model/words.ts";
+import { AlertNote } from "./alert-note.tsx";
 import { Changes } from "./changes.tsx";
 import { Head, Split } from "./parts.tsx";
 import { Problems } from "./problems.tsx";
@@ -34,6 +35,7 @@ export function Now() {
       >
         <Spark />
       </Head>
+      <AlertNote />
       <Problems of={problems.value} />
       <ServiceTable title="Services" />
       {shortcuts.value !== "off" && (

@@ -1,12 +1,14 @@
-// The web page in Chromium: backups, invitations and the findings of doctor.
+// The web page in Chromium: alerts, backups, invitations and the findings of doctor.
 import assert from "node:assert/strict";
+import { mkdtemp, writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { Machine } from "../features/setup/machines.ts";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { launchBrowser, Visitor } from "./browser.ts";
-import { HOSTILE, type Operations, startOperations } from "./operations-scene.ts";
-import { ROOT_TOKEN, startPageAgent } from "./scene.ts";
+import { HOSTILE, type Operations, startOperations, startReceivers } from "./operations-scene.ts";
+import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 let browser: Browser;
 let scene: Operations;
@@ -48,8 +50,11 @@ async function press(visitor: Visitor, text: string): Promise<void> {
 async function checkLooks(visitor: Visitor): Promise<void> {
   const { page } = visitor;
   await visitor.checkAccessibility();
-  await page.setViewportSize({ width: 390, height: 844 });
-  assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 390);
+  // 1181 is the narrowest window in which the top bar is one line.
+  for (const width of [390, 1181]) {
+    await page.setViewportSize({ width, height: 844 });
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), width);
+  }
   await page.setViewportSize({ width: 1440, height: 900 });
 }
 
@@ -119,6 +124,7 @@ test("backups: the page shows a proven backup, and then the storage's error", as
   for (const [status, body, text] of [
     [200, JSON.stringify({ ...real, ProvenAgeMs: null }), "No backup has been proven to restore"],
     [429, JSON.stringify({ ...real, Healthy: false, Reason: HOSTILE }), `Backups are failing${HOSTILE}`],
+    [404, "", "It is Consul, or an older version"],
     [500, "No cluster leader", "Cannot read the state of backups. No cluster leader"],
   ] as const) {
     await visitor.goTo("cluster");
@@ -155,6 +161,46 @@ test("doctor: the page shows the findings that the command prints, in its order"
   await visitor.sees(/Passed.*dns-token/);
 });
 
+test("alerts: the page shows each delivery, links to the cause, and warns on the first view", async () => {
+  await scene.report(HOSTILE, "critical");
+  await scene.server.until("a refused alert", async () => {
+    return (await scene.send("GET", "alerts")).Receivers.filter(({ LastError }) => LastError).length === 2;
+  });
+  await using visitor = await visit("now");
+  await visitor.sees("Some alerts did not reach pager and tickets.");
+  await visitor.checkAccessibility();
+  await visitor.click("link", "See why");
+  for (const text of [
+    `${HOSTILE} has no healthy instance`,
+    "Delivered to ops",
+    /Waiting to be delivered to pager, after \d+ attempts?: it answered 503/,
+    "Not delivered to tickets, and not tried again: it answered 404",
+  ])
+    await visitor.sees(text, "[aria-label='Open alerts']");
+  scene.receivers.statuses.pager = 200;
+  await checkLooks(visitor);
+  await visitor.sees("Delivered to pager");
+  await visitor.click("link", HOSTILE);
+  await visitor.sees(HOSTILE, "h1");
+  await visitor.click("link", "Alerts");
+  await scene.report(HOSTILE, "passing");
+  await visitor.sees("No open alerts.");
+});
+
+test("alerts: a test message reaches its receiver, by pointer and by keyboard", async () => {
+  await using visitor = await visit("alerts");
+  await visitor.sees("Send a test");
+  await press(visitor, "Send a test to ops");
+  await visitor.sees(/The test message was delivered: ops answered 200 in \d+ ms/);
+  await visitor.click("button", "Send a test to tickets");
+  await visitor.sees("The test message was not delivered: it answered 404.");
+  const tests = scene.receivers.got.filter((each) => each.includes("This is a test"));
+  assert.deepEqual(
+    tests.map((each) => each.split(" ")[0]),
+    ["ops", "tickets"],
+  );
+});
+
 test("a token without the rights is told what it lacks, and gets no controls", async () => {
   const { ID } = await scene.send("PUT", "operator/invitation", {});
   await using visitor = await visit("cluster/backups", await scene.tokenWith('key "a" { policy = "read" }'));
@@ -163,45 +209,62 @@ test("a token without the rights is told what it lacks, and gets no controls", a
   await visitor.sees("0 checks passed, and 12 could not be made");
   await visitor.sees(/not allowed.*operator = "read" agent_prefix/);
   await checkLooks(visitor);
-  await visitor.click("link", "Invitations");
+  await visitor.click("link", "Alerts");
+  await visitor.sees(/some may be missing here.*not allowed to read the receivers/);
+  await visitor.goTo("cluster/invitations");
   await visitor.sees(/not allowed to read invitations.*acl = "read"/);
-  await visitor.signIn(await scene.tokenWith('acl = "read"'));
+  await visitor.signIn(await scene.tokenWith('acl = "read" operator = "read"'));
   await visitor.sees(ID);
   await visitor.sees('acl = "write"');
+  assert.deepEqual(await visitor.page.locator("main .button").allTextContents(), []);
+  await visitor.click("link", "Alerts");
+  await visitor.sees("tickets", "[aria-label=Receivers]");
   assert.deepEqual(await visitor.page.locator("main .button").allTextContents(), []);
   await scene.send("DELETE", `operator/invitation/${ID}`);
 });
 
-test("a datacenter without `init` or backups says so, and what to do", async (t) => {
-  const agent = await startPageAgent();
+test("a datacenter without `init`, backups or alerts says so, and what to do", async (t) => {
+  const dir = await mkdtemp(join(scene.server.dir, "settings-"));
+  const agent = await startPageAgent({ args: [`-config-dir=${dir}`] });
   t.after(() => agent.stop());
   await using visitor = await Visitor.open(browser, `${agent.base}/ui/dc1/cluster/invitations`);
   await visitor.sees(/this agent was not set up that way.*-retry-join/);
   await visitor.click("link", "Backups");
   await visitor.sees(/No backups are configured.*proconsul keygen/);
+  await visitor.click("link", "Alerts");
+  await visitor.sees("Alerts are off");
+  // The setting that the page suggests must work.
+  const { settings } = await startReceivers(t);
+  const example = await visitor.page.locator(".commands button").first().innerText();
+  await writeFile(join(dir, "alerts.hcl"), example.replace("<webhook address>", settings.receivers[0].url));
+  await send(agent, "PUT", "agent/reload");
+  await visitor.sees("ops Slack", "[aria-label=Receivers]");
 });
 
 test("on a Worker the reports are read once, so that the object can sleep", async (t) => {
-  const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN } });
+  const CONFIG = JSON.stringify({ alerts: (await startReceivers(t)).settings });
+  const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN, CONFIG } });
   t.after(() => worker.stop());
-  await using visitor = await Visitor.open(browser, `${worker.base}/ui/dc1/now`);
+  await using visitor = await Visitor.open(browser, `${worker.base}/ui/dc1/locks`);
   const { page } = visitor;
   await page.clock.install();
   await visitor.signIn(ROOT_TOKEN);
   const reads: string[] = [];
   page.on("request", (request) => /v1\/(operator|agent|alerts)/.test(request.url()) && reads.push(request.url()));
   for (const [path, text] of [
+    ["alerts", /No open alerts.*tickets/],
+    ["cluster", /Datacenters.*primary.*Members.*alive/],
     ["cluster/invitations", "a datacenter on Cloudflare has none"],
     ["cluster/backups", "give the Worker an R2 bucket"],
     ["cluster/doctor", /There is no continuous backup.*Could not be checked.*A Worker has no ports/],
   ] as const) {
+    reads.length = 0;
     await visitor.goTo(path);
     await visitor.sees(text);
-    reads.length = 0;
     await page.clock.fastForward(120_000);
     // A request that started earlier is reported earlier.
     await page.evaluate(() => fetch("/ui/"));
-    assert.deepEqual(reads, [], path);
+    assert.deepEqual(reads, [...new Set(reads)], path);
   }
   await visitor.sees("Checked 2 min ago");
   await visitor.click("button", "Check again");
