@@ -104,7 +104,7 @@ function Strips({ service, instance, health }: { service: string; instance?: Ins
   const since = clockTime(Date.parse(value.KnownSince));
   const rule = value.Truncated
     ? `Too much has changed to read further back than ${since}.`
-    : `Available means that ${instance ? "it" : "at least one instance"} passes or only warns. Maintenance, unregistered and unknown time are not counted.`;
+    : `Available means that ${instance ? "it" : "at least one instance"} passes or only warns. Maintenance, unregistered and unknown time are not counted. Click a mark to see that moment.`;
   return (
     <>
       <Strip title="Last day" name={name} of={value.Day} end={value.Now} point={point} />
@@ -257,7 +257,7 @@ export function Past({ service, at }: { service: string; at: string }) {
       <div class="note past">
         <p role="status">
           <b>
-            This is the past: {service} at {moment}.
+            This is the past: {service} at <time>{moment}</time>.
           </b>{" "}
           {group &&
             `${group.counts.passing} of ${count(group.instances.length, "instance")} ${group.instances.length === 1 ? "was" : "were"} passing.`}

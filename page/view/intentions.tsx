@@ -31,6 +31,7 @@ import {
 import { textFilter } from "../model/search.ts";
 import { count, someOf } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
+import { HeldList } from "./held-list.tsx";
 import { Bar, Button, Empty, Filter, Head, Shown, Split } from "./parts.tsx";
 import { Denied, Missing } from "./sign-in.tsx";
 
@@ -60,18 +61,14 @@ export function ServiceIntentions({ name }: { name: string }) {
     return (
       <section aria-label={title}>
         <h3>{title}</h3>
-        <ul class="entries">
-          {[...others.slice(0, SIDE_ROWS_MAX), all.at(-1)!].map((each) => (
-            <Row
-              key={pairText(each)}
-              of={each}
-              fixed={fixed}
-              allows={value?.allows}
-              isPrimary={isPrimary}
-              others={others}
-            />
-          ))}
-        </ul>
+        <HeldList rows={[...others.slice(0, SIDE_ROWS_MAX), all.at(-1)!]} keyOf={(each) => pairText(each)}>
+          {(each) => <Row of={each} fixed={fixed} allows={value?.allows} isPrimary={isPrimary} others={others} />}
+        </HeldList>
+        {others.length > SIDE_ROWS_MAX && (
+          <a class="link" href={href("intentions")}>
+            See the intentions of {count(others.length - SIDE_ROWS_MAX, "more service")}
+          </a>
+        )}
         <Question {...{ [fixed]: name }} isPrimary={isPrimary} />
       </section>
     );
@@ -138,14 +135,9 @@ export function Intentions() {
             <Shown amount={rows.length} of={all.length} />
             <Filter what="intentions" />
           </Bar>
-          <ul class="entries" aria-label="Intentions">
-            {rows
-              .slice(0, ROWS_MAX)
-              .map(connectionOf)
-              .map((each) => (
-                <Row key={pairText(each)} of={each} allows={value.allows} isPrimary={isPrimary} />
-              ))}
-          </ul>
+          <HeldList rows={rows.slice(0, ROWS_MAX).map(connectionOf)} keyOf={(each) => pairText(each)}>
+            {(each) => <Row of={each} allows={value.allows} isPrimary={isPrimary} />}
+          </HeldList>
           <p class="foot">
             {rows.length > ROWS_MAX && `Filter the list to see the other ${rows.length - ROWS_MAX}. `}
             {all.length === 0 ? "There are no intentions. " : "The first intention that matches a call decides it. "}
@@ -210,7 +202,6 @@ interface RowProps {
 }
 
 function Row({ of, fixed, allows, isPrimary, others = [] }: RowProps) {
-  const more = others.length - SIDE_ROWS_MAX;
   const { source, peer, destination, rule } = of;
   const other = fixed === "source" ? destination : source;
   const isRest = fixed !== undefined && other === ANY && !peer;
@@ -225,61 +216,60 @@ function Row({ of, fixed, allows, isPrimary, others = [] }: RowProps) {
   );
   return (
     <>
-      {isRest && more > 0 && (
-        <li>
-          <a class="link" href={href("intentions")}>
-            {count(more, "more service")} with an intention
-          </a>
-        </li>
-      )}
-      <li>
-        <p>
-          {!fixed && <span class="dim">From </span>}
-          {isRest ? "Any other service" : <ServiceLink name={other} peer={peer} />}
-          {!fixed && (
-            <>
-              <span class="dim"> to </span>
-              <ServiceLink name={destination} />
-            </>
-          )}
-          :{" "}
-          <b class={action === "deny" ? "critical" : action ? "good" : "dim"}>
-            {permissions ? "depends on the request" : action ? (action === "allow" ? "allowed" : "denied") : "unknown"}
-          </b>
-        </p>
-        {isPrimary && canWrite("intention", destination) && (
+      <p>
+        {!fixed && <span class="dim">From </span>}
+        {isRest ? (
+          others.length > SIDE_ROWS_MAX ? (
+            "Any service without an intention"
+          ) : (
+            "Any other service"
+          )
+        ) : (
+          <ServiceLink name={other} peer={peer} />
+        )}
+        {!fixed && (
           <>
-            {!permissions && action !== "allow" && set("allow")}
-            {!permissions && action !== "deny" && set("deny")}
-            {isOwn(of) && (
-              <Button key="remove" run={() => remove(of)}>
-                Remove<span class="vh"> the intention {pairText(of)}</span>
-              </Button>
-            )}
+            <span class="dim"> to </span>
+            <ServiceLink name={destination} />
           </>
         )}
-        {!isOwn(of) && (
-          <p class="caption dim">
-            {rule ? `The intention ${pairText(connectionOf(rule))}` : "The default policy"} decides.
-            {!rule && !action && " Your token may not read it."}
-          </p>
-        )}
-        {permissions && (
-          <div class="caption dim">
-            {permissions.map((each, at) => (
-              <p>
-                {at + 1}. {permissionText(each)}
-              </p>
-            ))}
-            The first match decides. Other requests follow the default policy
-            {allows !== undefined && `, which ${allows ? "allows" : "denies"} them`}.{" "}
-            <a class="link" href={href("config", entryNameOf(rule.DestinationName))}>
-              Open the entry
-            </a>
-          </div>
-        )}
-        {rule?.Description && <p class="caption dim">{rule.Description}</p>}
-      </li>
+        :{" "}
+        <b class={action === "deny" ? "critical" : action ? "good" : "dim"}>
+          {permissions ? "depends on the request" : action ? (action === "allow" ? "allowed" : "denied") : "unknown"}
+        </b>
+      </p>
+      {isPrimary && canWrite("intention", destination) && (
+        <>
+          {!permissions && action !== "allow" && set("allow")}
+          {!permissions && action !== "deny" && set("deny")}
+          {isOwn(of) && (
+            <Button key="remove" run={() => remove(of)}>
+              Remove<span class="vh"> the intention {pairText(of)}</span>
+            </Button>
+          )}
+        </>
+      )}
+      {!isOwn(of) && (
+        <p class="caption dim">
+          {rule ? `The intention ${pairText(connectionOf(rule))}` : "The default policy"} decides.
+          {!rule && !action && " Your token may not read it."}
+        </p>
+      )}
+      {permissions && (
+        <div class="caption dim">
+          {permissions.map((each, at) => (
+            <p>
+              {at + 1}. {permissionText(each)}
+            </p>
+          ))}
+          The first match decides. Other requests follow the default policy
+          {allows !== undefined && `, which ${allows ? "allows" : "denies"} them`}.{" "}
+          <a class="link" href={href("config", entryNameOf(rule.DestinationName))}>
+            Open the entry
+          </a>
+        </div>
+      )}
+      {rule?.Description && <p class="caption dim">{rule.Description}</p>}
     </>
   );
 }

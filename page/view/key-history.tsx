@@ -7,6 +7,7 @@ import { journal } from "../data/store.ts";
 import { diffLines } from "../model/diff.ts";
 import { bytesIn, type KeyEntry, textOf } from "../model/keys.ts";
 import { clockTime, count, exactTime, firstLine, size } from "../model/words.ts";
+import { HeldList } from "./held-list.tsx";
 import { Bar, Button, Diff, Secret } from "./parts.tsx";
 import { Missing } from "./sign-in.tsx";
 
@@ -42,11 +43,9 @@ export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | 
         <p class="dim">They are unknown. {value}.</p>
       ) : (
         <>
-          <ul class="entries">
-            {value.values.map((each) => (
-              <Row key={each.index} name={name} of={each} stored={stored} />
-            ))}
-          </ul>
+          <HeldList rows={value.values} keyOf={({ index }) => index}>
+            {(each) => <Row name={name} of={each} stored={stored} />}
+          </HeldList>
           <p class="foot">
             {value.values.some(({ isThinned }) => isThinned) &&
               "The key changed so often that the journal dropped some values. "}
@@ -75,7 +74,7 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
   const isCurrent = !Withheld && stored?.Value === Value && stored.Flags === Flags;
   const when = exactTime(of.untilMs);
   return (
-    <li>
+    <>
       <div class={lines.length > 0 ? "" : "preview"}>
         {Withheld ? (
           <p class="dim">{WITHHELD[Withheld]}</p>
@@ -109,6 +108,6 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
         {Flags > 0 && ` · flags ${Flags}`}
         {lines.length > 0 && " · compared with the present value"}
       </p>
-    </li>
+    </>
   );
 }

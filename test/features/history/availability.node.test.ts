@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { ALL_RIGHTS } from "../../../src/acl/rights.ts";
 import { availabilityOf } from "../../../src/features/history/availability/query.ts";
 import type { Journal } from "../../../src/features/history/journal/journal.ts";
+import { parseSegmentName } from "../../../src/features/history/journal/segment.ts";
 import type { Availability, AvailabilityState, StateTimes } from "../../../src/types/availability.ts";
 import { aclOn, as, manage, newToken, ROOT, statusOf } from "../../agent/acl/fixture.ts";
 import { random } from "../../state/fixtures.ts";
@@ -15,8 +16,8 @@ const START_MS = Date.UTC(2030, 0, 1);
 const iso = (ms: number) => new Date(START_MS + ms).toISOString();
 
 /** A server whose wall clock the test sets, in milliseconds after its start. */
-async function start(options: TestAgentOptions = {}) {
-  const clock = { ms: 0 };
+async function start(options: TestAgentOptions = {}, ms = 0) {
+  const clock = { ms };
   const platform = { ...options.platform, wall: () => START_MS + clock.ms };
   const agent = await startTestAgent({ ...options, platform });
   const register = (Node: string, fields: object) =>
@@ -178,6 +179,32 @@ test("the dropped changes of a hot check are unknown, and never count as up", as
     );
   }
   assert.equal((await s.read("db")).Day.Milliseconds.Passing, s.clock.ms);
+});
+
+test("a restart keeps the past, and the time behind a lost file is unknown", async () => {
+  const options = disk();
+  {
+    await using s = await start(options);
+    await s.add("a", "w1");
+    for (let hour = 1; hour <= 12; hour++) {
+      s.clock.ms = hour * HOUR;
+      await s.check("a", "w1", hour % 2 === 1 ? "critical" : "passing");
+      await s.journal.flush();
+    }
+    // Without a snapshot, the log would rebuild the lost file.
+    await s.agent.advance(options.config.raft.snapshotIntervalMs);
+  }
+  const dayAfterRestart = async () => {
+    await using s = await start(options, 13 * HOUR);
+    return (await s.read()).Day.Milliseconds;
+  };
+  assert.deepEqual(await dayAfterRestart(), { Passing: 7 * HOUR, Down: 6 * HOUR, Unknown: 11 * HOUR });
+  const lost = (await options.blobs.list("journal/0")).sort()[2]!;
+  await options.blobs.delete(lost);
+  const { Passing = 0, Down = 0, Unknown = 0 } = await dayAfterRestart();
+  const knownMs = START_MS + 13 * HOUR - parseSegmentName(lost)!.segment.to.atMs;
+  assert.ok(knownMs < 13 * HOUR);
+  assert.deepEqual([Passing + Down, Unknown], [knownMs, DAY - knownMs]);
 });
 
 test("a read stops at its limit of work, and what lies before is unknown", async () => {
