@@ -135,7 +135,7 @@ test("web page: deregistering an instance shows its last known state, and marks 
   await using visitor = await open("services/mail");
   await visitor.click("link", "mail-1");
   await put("agent/service/deregister/mail-1");
-  await visitor.sees(/mail-1 left server-1 at .*last known.*Port2525/);
+  await visitor.sees(/mail-1 was removed from server-1 at .*last known.*Port2525/);
   await visitor.goTo("services");
   await visitor.click("button", /^Changed today/);
   await visitor.sees("mail", "tr");
