@@ -212,7 +212,8 @@ export function onSuspicionTimeout(core: GossipCore): void {
 export function onDeadRumour(core: GossipCore, update: Dead): void {
   const { name, incarnation, from } = update;
   const member = core.table.get(name);
-  if (member === undefined || !isSurprise(core, member, update)) return onDead(core, update);
+  if (member === undefined || core.timings.believesRumours === true || !isSurprise(core, member, update))
+    return onDead(core, update);
   if (member.suspicion === null) onSuspect(core, { type: "suspect", name, incarnation, from });
   const suspicion = member.suspicion as Suspicion;
   if (suspicion.isChecked) return core.drop("stale");

@@ -266,6 +266,8 @@ export interface GossipTimings {
   awarenessMaxMultiplier: number;
   /** Messages to a suspect start with the suspicion (Lifeguard's buddy system). */
   buddySystem: boolean;
+  /** A surprising death is accepted without a call to check it. True gives plain SWIM. */
+  believesRumours?: boolean;
   /** A loop delay (or a late timeout) above this is a stall, which lowers local health. */
   stallMs: number;
   /** How often queued updates are sent to `gossipNodes` members. */

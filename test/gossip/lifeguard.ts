@@ -7,7 +7,12 @@ import { shuffled } from "../../src/util/shuffle.ts";
 import { startPool } from "./network.ts";
 
 /** Turns off all Lifeguard features. */
-const SWIM: Partial<GossipTimings> = { awarenessMaxMultiplier: 1, suspicionMaxTimeoutMult: 1, buddySystem: false };
+const SWIM: Partial<GossipTimings> = {
+  awarenessMaxMultiplier: 1,
+  suspicionMaxTimeoutMult: 1,
+  buddySystem: false,
+  believesRumours: true,
+};
 
 export const CONFIGURATIONS: Readonly<Record<string, Partial<GossipTimings>>> = {
   SWIM,
