@@ -20,4 +20,5 @@ export type { PreparedQuery } from "../types/records.ts";
 export { acquireSemaphore, semaphoreFlags } from "./semaphore.ts";
 export type { SnapshotArea } from "./snapshot.ts";
 export type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
+export type * from "../types/alerts.ts";
 export type { BackupStatus } from "../types/backup.ts";

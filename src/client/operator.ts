@@ -1,9 +1,11 @@
 // Raft, autopilot and the keyring: https://developer.hashicorp.com/consul/api-docs/operator
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
+import type { AlertStatus, AlertTest } from "../types/alerts.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import type { CasOptions } from "./config-entry.ts";
 import { parseJson } from "./json.ts";
 import type { Method, Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
+import { segment } from "./transport.ts";
 import type {
   AutopilotConfiguration,
   AutopilotState,
@@ -50,6 +52,10 @@ export interface OperatorArea {
   autopilotState(options?: ReadOptions): Promise<Read<AutopilotState>>;
   /** Returns the state of continuous backups, also if they are unhealthy. Proconsul only. */
   backup(options?: RequestOptions): Promise<BackupStatus>;
+  /** Returns the open alerts that the token may see, and the receivers. Proconsul only. */
+  alerts(options?: RequestOptions): Promise<AlertStatus>;
+  /** Sends a test message to a receiver of alerts. Returns normally even if the receiver fails. Proconsul only. */
+  testAlerts(receiver: string, options?: RequestOptions): Promise<AlertTest>;
   keyringList(options?: KeyringOptions & { localOnly?: boolean }): Promise<KeyringResponse[]>;
   keyringInstall(key: string, options?: KeyringOptions): Promise<void>;
   keyringUse(key: string, options?: KeyringOptions): Promise<void>;
@@ -106,6 +112,8 @@ export function operatorArea(transport: Transport): OperatorArea {
       const response = await transport.send({ method: "GET", path: "operator/backup", options, outcomes: [429] });
       return parseJson(await response.text()) as BackupStatus;
     },
+    alerts: async (options) => (await transport.read<AlertStatus>("alerts", options)).value,
+    testAlerts: (receiver, options) => transport.write("PUT", `alerts/test/${segment(receiver)}`, options),
     async keyringList(options) {
       const query = {
         "relay-factor": options?.relayFactor || undefined,

@@ -5,8 +5,7 @@ import { attempt } from "../../cli/error-text.ts";
 import { printableLine } from "../../cli/escape-control-characters.ts";
 import { formatFlag, wantsJson } from "../../cli/format-flag.ts";
 import { columns } from "../../cli/table.ts";
-import { segment } from "../../client/transport.ts";
-import type { AlertDelivery, AlertStatus, AlertTest } from "../../types/alerts.ts";
+import type { AlertDelivery } from "../../types/alerts.ts";
 
 const deliveryText = ({ Receiver, State, LastError }: AlertDelivery): string =>
   State === "delivered" ? Receiver : `${Receiver} (${State}${LastError && `: ${LastError}`})`;
@@ -21,12 +20,12 @@ alerts.`,
   flags: [formatFlag],
   async run(call) {
     const isJson = wantsJson(call.flags);
-    const { transport } = await call.client();
-    const { value } = await attempt("Failed to list the alerts", () => transport.read<AlertStatus>("alerts", {}));
+    const { operator } = await call.client();
+    const value = await attempt("Failed to list the alerts", () => operator.alerts());
     const { State, Reason, Alerts, More, Receivers } = value;
     const rows = Alerts.map(({ Since, Severity, Kind, Name, Summary, Deliveries }) =>
       [
-        `${duration(call.io.now() - Date.parse(Since))} ago`,
+        `${duration(call.io.wall() - Date.parse(Since))} ago`,
         Severity,
         `${Kind} ${Name}`,
         Summary,
@@ -41,7 +40,9 @@ alerts.`,
       if (More > 0) call.warn(`${count(More, "more alert is", "more alerts are")} not shown.`);
       for (const { Name, LastError, Pending } of Receivers ?? [])
         if (LastError !== "")
-          call.warn(`Receiver ${Name}: ${LastError}. ${count(Pending, "message is", "messages are")} waiting.`);
+          call.warn(
+            `Receiver ${Name}: ${LastError}.${Pending === 0 ? "" : ` ${count(Pending, "message is", "messages are")} waiting.`}`,
+          );
     }
     return State === "blocked" ? 2 : 0;
   },
@@ -55,10 +56,8 @@ const test: Command = {
   http: true,
   async run(call) {
     const name = call.operand("RECEIVER");
-    const { transport } = await call.client();
-    const result = await attempt("Failed to test the receiver", () =>
-      transport.write<AlertTest>("PUT", `alerts/test/${segment(name)}`),
-    );
+    const { operator } = await call.client();
+    const result = await attempt("Failed to test the receiver", () => operator.testAlerts(name));
     if (!result.Delivered) throw new CliError(`The test message did not reach ${name}: ${result.Error}`);
     call.print(`${name} answered ${result.Status} in ${result.DurationMs} ms.`);
     return 0;
