@@ -1,0 +1,52 @@
+// Alerts of a Durable Object, which may be evicted at any time and must sleep when it has nothing to do.
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { eventually } from "../../support/eventually.ts";
+import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
+import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
+
+const WAIT_MS = 4000;
+
+async function start(t: TestContext, config: object): Promise<LocalWorker> {
+  const worker = await LocalWorker.start({ code: await bundle(HARNESS), bindings: { CONFIG: JSON.stringify(config) } });
+  t.after(() => worker.stop());
+  return worker;
+}
+
+const alarmOf = (worker: LocalWorker) => worker.json<{ at: number | null; rung: number }>("/test/alarm");
+
+/** No alarm is due within a minute, and no timer or connection keeps the object awake. */
+async function sleeps(worker: LocalWorker): Promise<void> {
+  await eventually("no alarm to be near", async () => ((await alarmOf(worker)).at ?? Infinity) > Date.now() + 70_000);
+  await worker.sleepThrough({ ms: 1000 });
+}
+
+test("an alert opens and closes by the alarm alone, if the object is evicted while it waits", async (t) => {
+  const hook = await WebhookReceiver.start(t);
+  const wait = `${WAIT_MS}ms`;
+  const worker = await start(t, { alerts: { after: wait, clear_after: wait, receivers: [hook.settings()] } });
+  await eventually("alerts", async () => (await worker.json<{ State: string }>("/v1/alerts")).State === "on");
+
+  for (const [at, status] of ["critical", "passing"].entries()) {
+    const changedMs = Date.now();
+    await worker.put("/v1/catalog/register", instanceWith(status));
+    // The alarm is this far away only once the clock has started.
+    const isWaiting = async () => ((await alarmOf(worker)).at ?? 0) >= changedMs + WAIT_MS;
+    if (at === 0) await eventually("the alarm for the wait", isWaiting);
+    await worker.evict();
+    assert.equal(hook.arrivals.length, at, "it was evicted too late");
+    // No request wakes it from here on.
+    const { type, data } = (await hook.messages(at + 1))[at];
+    assert.deepEqual([type, data.name], [["alert.opened", "alert.closed"][at], "web"]);
+    assert.ok(Date.now() - changedMs >= WAIT_MS);
+    await sleeps(worker);
+  }
+  assert.equal(hook.arrivals.length, 2);
+});
+
+test("an object without receivers sleeps while a service fails", async (t) => {
+  const worker = await start(t, {});
+  await worker.put("/v1/catalog/register", instanceWith("critical"));
+  assert.equal((await worker.json<{ State: string }>("/v1/alerts")).State, "off");
+  await sleeps(worker);
+});

@@ -1,0 +1,71 @@
+// A receiver of alerts on loopback. The `standardwebhooks` package verifies its requests.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import type { TestContext } from "node:test";
+import { Webhook } from "standardwebhooks";
+import { eventually } from "./eventually.ts";
+
+const SECRET = `whsec_${Buffer.from(Array.from({ length: 32 }, (_, at) => 255 - 7 * at)).toString("base64")}`;
+const WAIT_MS = 90_000;
+
+/** A request as it arrived. */
+export interface Arrival {
+  readonly headers: Record<string, string>;
+  readonly body: string;
+}
+
+/** A verified message, with its `webhook-id`. */
+export interface Message {
+  readonly id: string;
+  readonly type: string;
+  readonly data: Record<string, string>;
+}
+
+/** @throws unless the signature is right */
+export function verified({ headers, body }: Arrival, secret = SECRET): Message {
+  return { ...(new Webhook(secret).verify(body, headers) as Message), id: headers["webhook-id"]! };
+}
+
+export class WebhookReceiver {
+  readonly arrivals: Arrival[] = [];
+  /** While this is false, requests get no reply. */
+  answers = true;
+  url = "";
+
+  static async start(t: TestContext): Promise<WebhookReceiver> {
+    const receiver = new WebhookReceiver();
+    const server = createServer((request, response) => {
+      const arrived = (body: string): void => {
+        receiver.arrivals.push({ headers: request.headers as Arrival["headers"], body });
+        if (receiver.answers) response.end();
+      };
+      text(request).then(arrived, () => {});
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    t.after(() => server.close().closeAllConnections());
+    receiver.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    return receiver;
+  }
+
+  /** Its entry in `alerts.receivers`. */
+  settings(more: object = {}): object {
+    return { name: "hook", url: this.url, secret: SECRET, ...more };
+  }
+
+  /** Waits until this many requests have arrived, and verifies all of them. */
+  async messages(amount: number): Promise<Message[]> {
+    await eventually(`${amount} webhooks`, () => this.arrivals.length >= amount, WAIT_MS);
+    return this.arrivals.map((arrival) => verified(arrival));
+  }
+}
+
+/** The body of a catalog registration: the only instance of a service, with one check. */
+export const instanceWith = (Status: string, Output = "", Service = "web"): string =>
+  JSON.stringify({
+    Node: "box",
+    Address: "192.0.2.1",
+    Service: { Service },
+    Check: { Name: Service, ServiceID: Service, Status, Output },
+  });

@@ -1,0 +1,59 @@
+// Receivers of alerts beside servers of version 0.2.0, which cannot apply an alert's entry.
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import { toolFile } from "../../support/built.ts";
+import { eventually, temporaryDir } from "../../support/process.ts";
+import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
+import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
+import { releasedTool } from "./released.ts";
+
+const WAIT_MS = 60_000;
+
+const read = async (server: ServerProcess, path: string) => JSON.parse((await server.send("GET", path)).text);
+
+test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", async (t) => {
+  const hook = await WebhookReceiver.start(t);
+  const dir = temporaryDir();
+  t.after(dir.remove);
+  const file = join(dir.path, "alerts.json");
+  writeFileSync(file, "{}");
+  const options = { tool: releasedTool("0.2.0"), words: [`-config-file=${file}`] };
+  const group = await GroupProcesses.start(["node", "node", "node"], options);
+  t.after(() => group.stop());
+  await group.settled();
+  // Only a server that starts again reads this.
+  writeFileSync(file, JSON.stringify({ alerts: { after: "0s", receivers: [hook.settings({ services: ["web"] })] } }));
+  const [first, second, last] = group.servers as [ServerProcess, ServerProcess, ServerProcess];
+  const upgrade = async (server: ServerProcess) => {
+    await server.signal("SIGKILL");
+    server.tool = toolFile();
+    server.start();
+    await group.settled();
+  };
+  await first.send("PUT", "/v1/catalog/register", instanceWith("critical"));
+
+  for (const server of [first, second]) {
+    await upgrade(server);
+    const { NodeID } = (await read(server, "/v1/agent/self")).Config;
+    const isBlocked = async () => {
+      if ((await group.leader()) !== server)
+        await server.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
+      const { text } = await server.send("GET", "/v1/alerts");
+      return text.includes('"blocked"') && text.includes(last.name);
+    };
+    await eventually("the leader to name the old server", isBlocked, WAIT_MS);
+    assert.equal((await last.send("PUT", "/v1/kv/upgraded", server.name)).text.trim(), "true");
+    await group.settled();
+    assert.equal((await last.send("GET", "/v1/kv/upgraded?raw&stale")).text, server.name);
+    assert.equal((await read(last, "/v1/agent/self")).Stats.consul.level, "1");
+  }
+  assert.doesNotMatch(last.log, /newer version|this is a bug/);
+  assert.equal(hook.arrivals.length, 0);
+
+  await upgrade(last);
+  const [{ type, data }] = await hook.messages(1);
+  assert.deepEqual([type, data.name], ["alert.opened", "web"]);
+  assert.equal((await read(last, "/v1/alerts")).State, "on");
+});
