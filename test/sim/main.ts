@@ -28,6 +28,7 @@ const USAGE = `npm run sim -- [options]
   --upgrade           agents are upgraded from version 0.1.0, and go back
   --acl               ACLs are on, and tokens and policies keep changing
   --backup            the servers back up to a faulty storage, and are rebuilt from it
+  --alerts            services fail, and the servers send alerts to faulty receivers
   --wide              long lists are read during writes, in tiny turns and pages
   --read-replicas     one to three more servers are read replicas, and servers change their roles
   --setup             init and invitations set the machines up, and certificates are renewed
@@ -69,6 +70,7 @@ const { values: flags } = parseArgs({
     upgrade: { type: "boolean" },
     acl: { type: "boolean" },
     backup: { type: "boolean" },
+    alerts: { type: "boolean" },
     wide: { type: "boolean" },
     "read-replicas": { type: "boolean" },
     setup: { type: "boolean" },
@@ -208,6 +210,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.upgrade === true) wishes.upgrade = true;
   if (flags.acl === true) wishes.acl = true;
   if (flags.backup === true) wishes.backup = true;
+  if (flags.alerts === true) wishes.alerts = true;
   if (flags.wide === true) wishes.wide = true;
   if (flags["read-replicas"] === true) wishes.readReplicas = true;
   if (flags.setup === true) wishes.setup = true;

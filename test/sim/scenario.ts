@@ -2,6 +2,7 @@
 // or loaded from a file such as a shrunk failure.
 import type { BackupConfig } from "../../src/config/backup.ts";
 import { Random } from "../../src/util/random.ts";
+import { type AlertTimes, makeAlertTimes } from "./alerts/receivers.ts";
 import { makeBackupConfig } from "./backup/bucket.ts";
 import { between, chance, exponential, pick, Streams } from "./streams.ts";
 import { type AclSettings, makeAclSettings } from "./acl-settings.ts";
@@ -59,6 +60,8 @@ export interface Scenario {
   acl?: AclSettings;
   /** `init` and invitations set the machines up, and agents renew their certificates. */
   setup?: true;
+  /** Absent: no alerts. */
+  alerts?: AlertTimes;
   /** Absent: no backups. */
   backup?: BackupConfig;
   /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
@@ -87,6 +90,8 @@ export interface ScenarioWishes {
   acl?: true;
   /** The servers back up to a faulty storage. */
   backup?: true;
+  /** The servers send alerts to faulty receivers. */
+  alerts?: true;
   /** Turns are tiny, and clients read long lists. */
   wide?: true;
   /** `init` and invitations set the machines up. */
@@ -116,6 +121,8 @@ export interface Rhythm {
   readonly isWitness?: boolean;
   /** It affects the backup storage. */
   readonly isBackup?: boolean;
+  /** It affects a receiver of alerts. */
+  readonly isAlerts?: boolean;
   /** It needs machines that `init` set up. */
   readonly isSetup?: boolean;
 }
@@ -177,6 +184,8 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     throw new Error(
       "--setup cannot be combined with --datacenters, --witness, --upgrade, --acl, --backup, --wide or --read-replicas",
     );
+  if (wishes.alerts === true && (datacenters > 1 || (upgrade ?? acl ?? backup ?? wide ?? setup) === true))
+    throw new Error("--alerts cannot be combined with --datacenters, --upgrade, --acl, --backup, --wide or --setup");
   const clients = (acl ?? wide ?? setup ?? readReplicas) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
@@ -185,12 +194,19 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     if (rhythm.isFar === true && federation === null) return [];
     if (rhythm.isWitness === true && wishes.witness !== true) return [];
     if (rhythm.isBackup === true && wishes.backup !== true) return [];
+    if (rhythm.isAlerts === true && wishes.alerts !== true) return [];
     if (rhythm.isSetup === true && setup !== true) return [];
     if (rhythm.isReadReplica === true && readReplicas !== true) return [];
     const isUpgrade = wishes.upgrade === true && rhythm.name === UPGRADE.name;
     const isOn =
-      chance(own, (rhythm.isBackup ?? rhythm.isReadReplica) === true ? 0.5 : rhythm.isSetup === true ? 0.7 : share) ||
-      isUpgrade;
+      chance(
+        own,
+        (rhythm.isBackup ?? rhythm.isReadReplica) === true
+          ? 0.5
+          : (rhythm.isSetup ?? rhythm.isAlerts) === true
+            ? 0.7
+            : share,
+      ) || isUpgrade;
     if (wishes.kinds === undefined ? !isOn : !wishes.kinds.includes(rhythm.name)) return [];
     if (wishes.without?.includes(rhythm.name) === true) return [];
     const scheduled = schedule(isUpgrade ? { ...rhythm, ...UPGRADE } : rhythm, own, pace, chaosMs);
@@ -206,6 +222,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.upgrade === true ? { upgradeTo: pick(streams.of("upgrade"), [1, 2]) } : {}),
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
+    ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),
     ...(setup === true ? { setup } : {}),
     ...(readReplicas === true ? { readReplicas: pick(streams.of("read replicas"), READ_REPLICAS) } : {}),
     ...(wishes.wide === true ? { turnRows: pick(streams.of("turns"), TURN_ROWS) } : {}),

@@ -4,7 +4,14 @@ import type { AgentConfig } from "../../src/config/agent-config.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import type { Reply, RunningAgent } from "../../src/index.ts";
 import { Timers } from "../../src/host/timers.ts";
-import type { ArchivePlace, LogEvent, Platform, ReportEvent } from "../../src/platform.ts";
+import type {
+  ArchivePlace,
+  HttpProbeAnswer,
+  HttpProbeRequest,
+  LogEvent,
+  Platform,
+  ReportEvent,
+} from "../../src/platform.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import type { Server } from "../../src/server/server.ts";
 import { OperationalError } from "../../src/types/error.ts";
@@ -51,6 +58,8 @@ export interface SimAgentOptions {
   /** On a machine that `init` set up: reads its files, which decide the configuration and TLS. */
   open?: ((config: AgentConfig, blobs: Platform["blobs"]) => Promise<Opened>) | undefined;
   archive(): ArchivePlace;
+  /** Answers the agent's own HTTP requests. Without it, no host exists. */
+  http?: ((life: number, asked: HttpProbeRequest) => Promise<HttpProbeAnswer>) | undefined;
   /** Called when the agent stops by itself or fails to start. */
   stopped(agent: SimAgent, why: string): void;
   /** The agent reported that it has a bug. */
@@ -354,6 +363,7 @@ class LifePlatform implements Platform {
   readonly blobs: Platform["blobs"];
   readonly peers: Platform["peers"];
   readonly turnRows?: number;
+  readonly http?: NonNullable<Platform["http"]>;
   readonly openArchive: () => Promise<ArchivePlace>;
   readonly #agent: SimAgent;
   readonly #life: number;
@@ -362,12 +372,13 @@ class LifePlatform implements Platform {
   constructor(
     agent: SimAgent,
     life: number,
-    { network, random, archive, turnRows }: SimAgentOptions,
+    { network, random, archive, turnRows, http }: SimAgentOptions,
     stores: Pick<Platform, "log" | "blobs">,
   ) {
     this.#agent = agent;
     this.#life = life;
     if (turnRows !== undefined) this.turnRows = turnRows;
+    if (http !== undefined) this.http = { request: (asked) => http(life, asked) };
     this.openArchive = async () => archive();
     this.#random = random;
     const own = agent.isReleased ? forReleased : <T>(part: T): T => part;

@@ -5,6 +5,7 @@ import { makeConfiguration } from "../../src/raft/configuration.ts";
 import type { Configuration } from "../../src/raft/types.ts";
 import type { Random } from "../../src/util/random.ts";
 import { testConfig } from "../support/agent.ts";
+import { alertsConfigOf, SimReceivers } from "./alerts/receivers.ts";
 import { SimBucket } from "./backup/bucket.ts";
 import { SimDisk } from "./disk.ts";
 import { COPIED, COPY, SHARED } from "./federation/replicated.ts";
@@ -60,6 +61,7 @@ export class World implements Sim {
   readonly weather: Weather;
   readonly operator: Operator;
   readonly bucket: SimBucket;
+  readonly receivers: SimReceivers = new SimReceivers(this);
   /** Null unless `init` sets the machines up. */
   readonly setup: SecureSite | null;
   readonly nodes: SimAgent[] = [];
@@ -317,6 +319,7 @@ export class World implements Sim {
       turnRows: this.scenario.turnRows,
       touched: (which) => this.touched.add(which),
       archive: () => this.bucket.placeOf(agent),
+      http: this.scenario.alerts && ((life, asked) => this.receivers.request(agent, life, asked)),
       config: () => this.#config(agent),
       open: setup === null ? undefined : (config, blobs) => setup.machineOf(agent).open(config, blobs),
       stopped: (which, why) => this.#stopped(which, why),
@@ -409,6 +412,7 @@ export class World implements Sim {
     return {
       ...this.#base,
       acl: aclConfigOf(this.#base.acl, this.scenario.acl),
+      alerts: alertsConfigOf(this.scenario.alerts),
       backup: this.scenario.backup ?? null,
       nodeName: agent.name,
       nodeId: agent.id,

@@ -21,6 +21,8 @@ export interface Bug {
   readonly upgrade?: true;
   /** It shows only with ACLs on. */
   readonly acl?: true;
+  /** It shows only with alerts on. */
+  readonly alerts?: true;
   /** It shows only with backups on. */
   readonly backup?: true;
   /** It shows only on machines that `init` set up. */

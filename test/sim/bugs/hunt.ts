@@ -64,7 +64,11 @@ let simulatedMs = 0;
 let found: Hunt | null = null;
 let seed = Number(flags.from);
 for (let round = 1; found === null && hasTime(); round += 1) {
-  if (round <= SCRIPT_SEEDS && flags.scripts !== "none" && (bug?.backup ?? bug?.setup ?? bug?.readReplicas) !== true)
+  if (
+    round <= SCRIPT_SEEDS &&
+    flags.scripts !== "none" &&
+    (bug?.alerts ?? bug?.backup ?? bug?.setup ?? bug?.readReplicas) !== true
+  )
     await runScripts(round);
   for (let i = 0; i < RUNS_A_ROUND && found === null && hasTime(); i += 1, seed += 1) {
     const scenario = makeScenario(seed, faultKinds, {
@@ -73,6 +77,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(datacenters === undefined ? {} : { datacenters }),
       ...(bug?.upgrade === true ? { upgrade: true } : {}),
       ...(bug?.acl === true ? { acl: true } : {}),
+      ...(bug?.alerts === true ? { alerts: true, opsPerSecond: 10 } : {}),
       ...(bug?.backup === true ? { backup: true } : {}),
       ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),
       ...(bug?.readReplicas === true ? { readReplicas: true } : {}),

@@ -1,6 +1,7 @@
 // All bugs that can be planted.
 import { ACL_BUGS } from "./acl-bugs.ts";
 import { AGENT_BUGS } from "./agent-bugs.ts";
+import { ALERT_BUGS } from "./alert-bugs.ts";
 import { BACKUP_BUGS } from "./backup-bugs.ts";
 import type { Bug } from "./bug.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
@@ -22,6 +23,7 @@ export const BUGS: readonly Bug[] = [
   ...JOURNAL_BUGS,
   ...SETUP_BUGS,
   ...READ_REPLICA_BUGS,
+  ...ALERT_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

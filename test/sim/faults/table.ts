@@ -1,4 +1,5 @@
 // All kinds of fault.
+import { receiverFaults } from "../alerts/receivers.ts";
 import { storageFaults } from "../backup/bucket.ts";
 import { setupFaults } from "../setup/faults.ts";
 import { diskFaults } from "./disk-faults.ts";
@@ -18,6 +19,7 @@ export const faultKinds: readonly FaultKind[] = [
   ...witnessFaults,
   ...storageFaults,
   ...setupFaults,
+  ...receiverFaults,
 ];
 
 /** The names under which they are counted. */

@@ -1,0 +1,99 @@
+// Compares alerts with what the committed log says about nodes and services. It does not use the model of causes.
+import type { AlertMessage } from "../../../src/state/tables/alert-messages.ts";
+import type { Committed, Reference } from "../check/reference.ts";
+import type { World } from "../world.ts";
+import { type Inboxes, isUnrecorded, ORDER, type Webhook } from "./inboxes.ts";
+import { type AlertTimes, RECEIVERS } from "./receivers.ts";
+import { subjectOf } from "./troubles.ts";
+
+export const DELIVERED = "every lasting problem is delivered";
+const PASSING = "no passing service alerts";
+const ENDED = "an alert closes only for its true reason";
+
+/** A new leader starts the clocks again, so only time under one leader counts, in which it keeps committing. */
+const GAP_MS = 2000;
+/** For a look at the catalog, a search of the journal, and a write that fails once. */
+const SLACK_MS = 15_000;
+
+interface Trouble {
+  status: string;
+  sinceMs: number;
+  /** Every status since it first failed. A removal is "gone". */
+  readonly seen: Set<string>;
+}
+
+export class Truth {
+  readonly #world: World;
+  readonly #reference: Reference;
+  readonly #inboxes: Inboxes;
+  readonly #afterMs: number;
+  readonly #troubles = new Map<string, Trouble>();
+  /** The nodes and services that a failing check has ever affected. */
+  readonly #affected = new Set<string>();
+  /** The committed messages that each receiver has not accepted yet. */
+  readonly #owed = new Map<string, AlertMessage[]>(RECEIVERS.map(({ name }) => [name, []]));
+  #steady = { term: 0, sinceMs: 0, lastMs: 0 };
+
+  constructor(world: World, reference: Reference, inboxes: Inboxes, { afterMs }: AlertTimes) {
+    this.#world = world;
+    this.#reference = reference;
+    this.#inboxes = inboxes;
+    this.#afterMs = afterMs;
+    reference.onCommitted((committed) => this.#committed(committed));
+    inboxes.onWebhook = (receiver, id, webhook) => this.#arrived(receiver, id, webhook);
+  }
+
+  /** Describes a committed message that a webhook or the chat never got, or returns null. */
+  undelivered(): string | null {
+    const { chat } = this.#inboxes;
+    // A long message only counts its last causes.
+    const isCut = chat.some((line) => /^\d+ more alert/.test(line));
+    const unsaid = this.#owed.get("chat")!.filter(({ Summary }) => !chat.some((line) => line.includes(Summary)));
+    const [lost] = [...this.#owed.get("hook")!, ...this.#owed.get("eager")!, ...(isCut ? [] : unsaid)];
+    return lost === undefined ? null : `${lost.Receiver} never got ${lost.ID}: ${lost.Summary}`;
+  }
+
+  #committed({ entry: { term }, changes, atMs }: Committed): void {
+    const { state } = this.#reference;
+    for (const change of changes) {
+      if (change.table === "alertMessages" && change.before === null && change.after !== null)
+        this.#owed.get(change.after.Receiver)!.push(change.after);
+      if (change.table !== "checks") continue;
+      const check = (change.after ?? change.before)!;
+      const [subject, status] = [subjectOf(check), change.after?.Status ?? "gone"];
+      if (status === "critical" || status === "warning") {
+        this.#affected.add(check.ServiceID === "" ? `node/${check.Node}` : `service/${check.ServiceName}`);
+        if (check.CheckID === "serfHealth") this.#affected.add("service/consul");
+      }
+      if (subject === null || (status === "passing" && !this.#troubles.has(subject))) continue;
+      const trouble = this.#troubles.get(subject) ?? { status: "", sinceMs: 0, seen: new Set() };
+      if (trouble.status !== status)
+        this.#troubles.set(subject, { status, sinceMs: atMs, seen: trouble.seen.add(status) });
+    }
+    const steady = this.#steady;
+    const isSame = steady.term === term && atMs - steady.lastMs <= GAP_MS && state.level >= 3;
+    this.#steady = { term, sinceMs: isSame ? steady.sinceMs : atMs, lastMs: atMs };
+    for (const [subject, { status, sinceMs }] of this.#troubles) {
+      const lastedMs = atMs - Math.max(sinceMs, this.#steady.sinceMs);
+      if (status !== "critical" || lastedMs < this.#afterMs + SLACK_MS) continue;
+      const alert = state.alerts().find(({ Kind, Name }) => `${Kind}/${Name}` === subject);
+      if (alert?.Told.length !== RECEIVERS.length)
+        this.#world.found(DELIVERED, `${subject} has been critical for ${Math.round(lastedMs)} ms under one leader`);
+    }
+  }
+
+  #arrived(receiver: string, id: string, { type, data }: Webhook): void {
+    const world = this.#world;
+    const subject = `${data.kind}/${data.name}`;
+    if (isUnrecorded(subject)) return;
+    if (data.kind !== "datacenter" && !this.#affected.has(subject))
+      world.found(PASSING, `${receiver} got ${type} for ${subject}`);
+    const next = this.#owed.get(receiver)!.shift();
+    if (`msg_${next?.ID}` !== id)
+      world.found(ORDER, `${receiver} got ${id} about ${subject}, but the next committed message is ${next?.ID}`);
+    const seen = this.#troubles.get(subject)?.seen;
+    const needed = { recovered: "passing", gone: "gone", improved: "warning" }[data.ending ?? ""];
+    if (seen !== undefined && data.ending !== undefined && !seen.has(needed ?? ""))
+      world.found(ENDED, `${subject} closed as ${data.ending}, but has only been ${[...seen].join(", ")}`);
+  }
+}
