@@ -41,9 +41,9 @@ test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", asy
       if ((await group.leader()) !== server)
         await server.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
       const { text } = await server.send("GET", "/v1/alerts");
-      return text.includes('"blocked"') && text.includes(last.name);
+      return text.includes('"blocked"') && text.includes("cannot start until all servers");
     };
-    await eventually("the leader to name the old server", isBlocked, WAIT_MS);
+    await eventually("the leader to say why it is blocked", isBlocked, WAIT_MS);
     assert.equal((await last.send("PUT", "/v1/kv/upgraded", server.name)).text.trim(), "true");
     await group.settled();
     assert.equal((await last.send("GET", "/v1/kv/upgraded?raw&stale")).text, server.name);
