@@ -11,8 +11,10 @@ interface BackupVerdict {
   readonly title: string;
 }
 
-/** The main thing to know. */
-export function backupVerdict({ Healthy, ProvenAgeMs, LagMs, LastFailure }: BackupStatus): BackupVerdict {
+/** The main thing to know. `status` is null if backups are off. */
+export function backupVerdict(status: BackupStatus | null): BackupVerdict {
+  if (status === null) return { status: "warning", title: "No backups are configured" };
+  const { Healthy, ProvenAgeMs, LagMs, LastFailure } = status;
   if (!Healthy) return { status: "critical", title: "Backups are failing" };
   // The leader reports that it is healthy for the first minute of an outage.
   if (LagMs && LastFailure && LastFailure.AgeMs < LagMs)

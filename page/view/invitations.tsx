@@ -47,8 +47,6 @@ const NotSetUp = () => (
             set up that way. To add a machine, give it the settings, keys and tokens of the other agents, and run:
           </p>
           <Commands of={["proconsul agent -config-dir=<directory> -retry-join=<server>"]} />
-          <p>An existing datacenter cannot be converted. To start a new one, run this on its first server:</p>
-          <Commands of={["proconsul init"]} />
         </>
       )}
     </div>

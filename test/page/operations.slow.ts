@@ -255,7 +255,7 @@ test("on a Worker the reports are read once, so that the object can sleep", asyn
     ["alerts", /No open alerts.*tickets/],
     ["cluster", /Datacenters.*primary.*Members.*alive/],
     ["cluster/invitations", "a datacenter on Cloudflare has none"],
-    ["cluster/backups", "give the Worker an R2 bucket"],
+    ["cluster/backups", "Give the Worker an archive"],
     ["cluster/doctor", /There is no continuous backup.*Could not be checked.*A Worker has no ports/],
   ] as const) {
     reads.length = 0;

@@ -1,5 +1,6 @@
 // The checks of the datacenter. Any of its agents gives the same results.
-import { type Facts, type GroupFacts, Unknown } from "./facts.ts";
+import type { BackupStatus } from "../../types/backup.ts";
+import { type AgentFacts, type Facts, type GroupFacts, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
 
 const SKEW_MS = 2000;
@@ -108,9 +109,14 @@ export function clocks({ agent, group }: Facts): Verdict {
 }
 
 /** Whether there is a backup that is known to restore. */
-export function backups({ agent, backup }: Facts): Verdict {
-  if (backup instanceof Unknown) return [backup];
-  const known = agent instanceof Unknown ? null : agent;
+export const backups = ({ agent, backup }: Facts): Verdict =>
+  backup instanceof Unknown ? [backup] : backupFindings(backup, agent instanceof Unknown ? null : agent);
+
+/** The same for a known state. The page's view of backups takes its remedies from here. */
+export function backupFindings(
+  backup: BackupStatus | null,
+  known: Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> | null,
+): Finding[] {
   if (backup === null) {
     const Problem = "There is no continuous backup.";
     if (known?.OnWorkers) {
