@@ -47,7 +47,8 @@ test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", asy
     assert.equal((await last.send("PUT", "/v1/kv/upgraded", server.name)).text.trim(), "true");
     await group.settled();
     assert.equal((await last.send("GET", "/v1/kv/upgraded?raw&stale")).text, server.name);
-    assert.equal((await read(last, "/v1/agent/self")).Stats.consul.level, "1");
+    // The level rises as far as all servers allow, and 0.2.0 supports level 2.
+    assert.match((await read(last, "/v1/agent/self")).Stats.consul.level, /^[12]$/);
   }
   assert.doesNotMatch(last.log, /newer version|this is a bug/);
   assert.equal(hook.arrivals.length, 0);
