@@ -64,12 +64,12 @@ export async function explain(source: string, destination: string): Promise<stri
   const rule = rules && deciding(rules, source, destination);
   const [from, to] = [source, destination].map((name) => (name === ANY ? "a service that no intention names" : name));
   const verdict = `${allowed ? "Yes" : "No"}, ${from} may ${allowed ? "" : "not "}call ${to}.`;
-  if (!rules) return `${verdict} Your token may not read the intentions that decide this.`;
+  if (!rules) return `${verdict} Your token is not allowed to read the intentions that decide this.`;
   if (!rule) return `${verdict} No intention matches, so the default policy decides.`;
   const intention = `The intention ${pairText(connectionOf(rule))}`;
   if ((rule.Action === "allow") !== allowed) return `${verdict} The intentions have just changed, so ask again.`;
   if (rule.Action) return `${verdict} ${intention} ${allowed ? "allows" : "denies"} it.`;
-  return `Not for every request. ${intention} has HTTP permissions, so a proxy decides each request. A check of the whole connection says “denied”.`;
+  return `Not for every request. ${intention} has HTTP permissions, so a proxy decides each request. A proxy that sees only connections denies them all.`;
 }
 
 /**

@@ -104,6 +104,6 @@ export function warningsOf({ Groups, LocksYouOut, RemovesLastManager }: AclPrevi
       ? "Your own token will no longer be able to manage ACLs, so you cannot undo this."
       : youLose && "Your own token will lose permissions.",
     RemovesLastManager &&
-      "This removes the last management token: no global token without an expiry will be able to manage ACLs.",
+      "This removes the last management token. Any other token that can manage ACLs is local or will expire.",
   ].filter((warning) => warning !== false);
 }

@@ -27,7 +27,7 @@ export const percent = (share: number): string =>
   `${share < 1 ? Math.min(9999, Math.floor(share * 1e4 + 1e-6)) / 100 : 100}%`;
 
 const UNITS = [
-  [86_400_000, "d"],
+  [86_400_000, "days"],
   [3_600_000, "h"],
   [60_000, "min"],
   [1000, "s"],
@@ -40,7 +40,8 @@ export function timeSpent(ms: number): string {
   return UNITS.slice(first, first + 2)
     .map(([unitMs, unit], at) => `${Math.floor((at === 0 ? ms : ms % UNITS[first]![0]) / unitMs)} ${unit}`)
     .filter((part) => !part.startsWith("0"))
-    .join(" ");
+    .join(" ")
+    .replace(/^1 days/, "1 day");
 }
 
 /** "down for 3 min, passing for 12 min". */

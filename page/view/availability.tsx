@@ -100,11 +100,11 @@ function Strips({ service, instance, health }: { service: string; instance?: Ins
   const name = instance ? `the instance ${instance.id}` : service;
   if (value === undefined)
     return <Missing of={reading} what={`the history of ${name}`} rule={readRule("service", service)} />;
-  if (typeof value === "string") return <p class="dim">The last day and week are unknown. {value}</p>;
+  if (typeof value === "string") return <p class="dim">There is no history of the last day and week. {value}</p>;
   const since = clockTime(Date.parse(value.KnownSince));
   const rule = value.Truncated
     ? `Too much has changed to read further back than ${since}.`
-    : `Available means that ${instance ? "it" : "at least one instance"} passes or only warns. Maintenance, unregistered and unknown time are not counted. Click a mark to see that moment.`;
+    : `Available means that ${instance ? "it" : "at least one instance"} gets traffic. Time in maintenance, without a registration or without a record does not count. Click a mark to see that moment.`;
   return (
     <>
       <Strip title="Last day" name={name} of={value.Day} end={value.Now} point={point} />
@@ -213,7 +213,7 @@ function Strip({ title, name, of: { Slices, Availability: share, Milliseconds },
       </svg>
       <p title={timesText(Milliseconds)}>
         {share === null ? (
-          <span class="dim">Nothing to count</span>
+          <span class="dim">No availability to show</span>
         ) : (
           <>
             <b class={Down ? "critical" : ""}>{percent(share)}</b>{" "}

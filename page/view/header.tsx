@@ -141,6 +141,7 @@ function Account() {
   const readRights = async () =>
     hasAcls && !agent.value?.isConsul ? get<{ TokenWrites: boolean }>("internal/ui/self", { rights: true }) : null;
   const onlyReads = useRead("rights", readRights, null, 60_000).value?.TokenWrites === false && name !== "Sign in";
+  const isReadOnly = whyReadOnly.value !== "" || onlyReads;
   const isSignedIn = name !== "" && name !== "Sign in";
   return (
     <button
@@ -150,9 +151,9 @@ function Account() {
       title={`${isSignedIn ? `You are signed in with the token “${name}”. ` : ""}Open the settings and shortcuts.`}
       onClick={() => (dialog.value = <Settings />)}
     >
-      {isSignedIn && <span class="wide">Token: </span>}
-      {name || "Settings"}
-      {(whyReadOnly.value || onlyReads) && " (read-only)"}
+      {/* It comes first, because a long name is cut off. */}
+      {isSignedIn && (isReadOnly ? "Read-only: " : <span class="wide">Token: </span>)}
+      {name || (isReadOnly ? "Read-only" : "Settings")}
     </button>
   );
 }

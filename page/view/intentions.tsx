@@ -40,7 +40,7 @@ const SIDE_ROWS_MAX = 10;
 const ROWS_MAX = 200;
 const SUGGESTIONS_MAX = 500;
 
-const ENFORCED = "Only the proxies of a service mesh enforce intentions. Proconsul runs none.";
+const ENFORCED = "Intentions take effect only through the proxies of a service mesh, which Proconsul does not run.";
 const OFF = "Intentions are off. To use them, set connect { enabled = true } on the servers.";
 const ruleFor = (resource: string, name: string): string =>
   `${resource} ${JSON.stringify(name)} { policy = "read" intentions = "read" }`;
@@ -252,7 +252,7 @@ function Row({ of, fixed, allows, isPrimary, others = [] }: RowProps) {
       {!isOwn(of) && (
         <p class="caption dim">
           {rule ? `The intention ${pairText(connectionOf(rule))}` : "The default policy"} decides.
-          {!rule && !action && " Your token may not read it."}
+          {!rule && !action && " Your token is not allowed to read it."}
         </p>
       )}
       {permissions && (
@@ -290,7 +290,8 @@ function Question({ isPrimary, ...given }: { source?: string; destination?: stri
   const [source, destination] = [given.source ?? typed.source.trim(), given.destination ?? typed.destination.trim()];
   const question = asked ? JSON.stringify([asked, source, destination]) : "";
   // An answer follows later changes of the intentions, so it is never left standing when it is no longer true.
-  const read = async () => question && explain(source, destination).catch((error) => `No answer. ${messageOf(error)}`);
+  const read = async () =>
+    question && explain(source, destination).catch((error) => `The page could not check this. ${messageOf(error)}`);
   const answer = useRead(question, read, lastConfigChange(), REFRESH_MS);
   const run = async (action?: "allow" | "deny"): Promise<void> => {
     setFault("");

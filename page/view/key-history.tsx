@@ -15,7 +15,7 @@ const LIMITS = [10, 100];
 const REFRESH_MS = 600_000;
 
 const WITHHELD: Record<string, string> = {
-  forgotten: "This value was forgotten or never kept, so it cannot be restored.",
+  forgotten: "This value was erased from the history or never recorded, so it cannot be restored.",
   secret: "This value is hidden, because the key's name suggests a secret. Restore it with “proconsul undo kv”.",
   permission: "This value is hidden, because your token may not write the key.",
   size: "This value is too large to show here.",
@@ -40,7 +40,7 @@ export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | 
       {value === undefined ? (
         <Missing of={reading} what="the earlier values" />
       ) : typeof value === "string" ? (
-        <p class="dim">They are unknown. {value}.</p>
+        <p class="dim">Earlier values are not available. {value}.</p>
       ) : (
         <>
           <HeldList rows={value.values} keyOf={({ index }) => index}>
@@ -48,9 +48,9 @@ export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | 
           </HeldList>
           <p class="foot">
             {value.values.some(({ isThinned }) => isThinned) &&
-              "The key changed so often that the journal dropped some values. "}
+              "The key changed so often that some values were not kept. "}
             {!value.hasMore ? (
-              `The journal has no ${value.values.length > 0 ? "other" : "earlier"} values. It begins at ${clockTime(value.beginsMs)}.`
+              `There are no ${value.values.length > 0 ? "other" : "earlier"} values in the history, which goes back to ${clockTime(value.beginsMs)}.`
             ) : limit === LIMITS[0] ? (
               <Button run={() => setLimit(LIMITS[1]!)}>Show more values</Button>
             ) : (
@@ -93,7 +93,7 @@ function Row({ name, of, stored }: { name: string; of: EarlierValue; stored: Key
         )}
       </div>
       {isCurrent ? (
-        <span class="dim">Same as now</span>
+        <span class="dim">Same as the current value</span>
       ) : (
         (!Withheld || Withheld === "size") &&
         canWrite("key", name) && (

@@ -119,7 +119,7 @@ export function NodeView({ name }: { name: string }) {
             {node.name}
           </>
         }
-        text={`${problem ? `${problem.name} ${problem.summary}. ` : ""}${node.counts.passing} of ${count(node.instances.length, "instance")} passing.`}
+        text={`${problem ? `${problem.name} ${problem.summary}. ` : ""}${node.counts.passing} of ${count(node.instances.length, "instance")} ${node.instances.length === 1 ? "is" : "are"} passing.`}
       >
         <Button shortcut="c" run={() => copy(node.address)}>
           Copy address

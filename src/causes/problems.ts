@@ -93,7 +93,7 @@ const isLostWithOneNode = (service: Group): boolean =>
   service.counts.hit === sizeOf(service) && service.instances.every(({ node }) => node === service.instances[0]!.node);
 
 const haveNoHealthyInstance = (names: readonly string[]): string =>
-  `${someOf(names)} ${names.length === 1 ? "has" : "have"} no healthy instance`;
+  `${someOf(names, "services")} ${names.length === 1 ? "has" : "have"} no healthy instance`;
 
 const inMaintenance = ({ Notes }: CheckRow, where = ""): string =>
   `in maintenance${where}${Notes ? `: “${firstLine(Notes)}”` : ""}`;
@@ -132,7 +132,7 @@ export function problemOfNode(node: CatalogNode, { services }: Catalog, since: S
     status,
     summary: stateOfNode(check) + (outages.length > 0 ? `, so ${haveNoHealthyInstance(outages)}` : ""),
     effect: affects
-      ? `This affects ${count(instances.length, "instance")} of ${someOf(namesOf([...hit.keys()]))}.`
+      ? `This affects ${count(instances.length, "instance")} of ${someOf(namesOf([...hit.keys()]), "services")}.`
       : "",
     reasons: [],
     instances,
@@ -247,7 +247,7 @@ function reasonOf(key: string, { instances, checks }: Cause, since: Since): Reas
   const names = [...new Set(instances.map((instance) => instance.node))].sort(byName);
   return {
     ...common,
-    text: `${subject} on ${someOf(names)}, which ${stateOfNode(check, names.length === 1)}`,
+    text: `${subject} on ${someOf(names, "nodes")}, which ${stateOfNode(check, names.length === 1)}`,
     output: "",
   };
 }

@@ -61,6 +61,14 @@ test("causes: an outage that one node explains belongs to that node's problem", 
   ]);
 });
 
+test("causes: a long list of names says what it leaves out", () => {
+  const builder = build(deadNode);
+  for (const ID of ["api", "cart", "mail"]) builder.change(undefined, { Node: "c", ID, Service: ID });
+  assert.deepEqual(summaries(builder), [
+    "c does not answer, so api, cart and mail have no healthy instance. This affects 5 instances of api, cart, db and 2 more services.",
+  ]);
+});
+
 test("causes: in every mix of states, exactly the services that are down are named, each by one problem", () => {
   const states: ((node: string) => CheckRow[])[] = [
     () => [],

@@ -50,7 +50,7 @@ test("web page: a policy is checked while it is typed, shows who loses what, and
   const Rules = `${WEB_RULES.replace("write", "read")}key ${JSON.stringify(HOSTILE)} { policy = "read" }\nkye "a" {}`;
   await rules.fill(Rules);
   await visitor.sees("“kye” is not a kind of rule");
-  await visitor.sees("and 2 more tokensLoses write access to keys that start with “config/web/”", EFFECT);
+  await visitor.sees("and 2 othersLoses write access to keys that start with “config/web/”", EFFECT);
   await visitor.sees(`Gains read access to the key “${HOSTILE}”`, EFFECT);
 
   const theirs = await put(path, { Name: "web-team", Description: "theirs", Rules: WEB_RULES, Datacenters: ["dc1"] });

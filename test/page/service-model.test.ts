@@ -75,7 +75,7 @@ test("page: availability is rounded down, and times keep two units", () => {
     "less than a second",
     "1 min 1 s",
     "1 h 59 min",
-    "1 d",
+    "1 day",
   ]);
   assert.equal(timesText({ Unknown: 1000, Down: 60_000 }), "down for 1 min, unknown for 1 s");
   const slices = [{ Down: 1 }, { Passing: 1 }, { Unknown: 1 }].map((Milliseconds) => ({

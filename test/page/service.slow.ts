@@ -158,7 +158,7 @@ test("web page: intentions by keyboard, from Consul's address, and with tokens t
   await reader.sees("Any other service: denied", CALLERS);
   await reader.page.locator(`${CALLED} input`).fill("api");
   await reader.page.keyboard.press("Enter");
-  await reader.sees(/No answer\. Permission denied/, CALLED);
+  await reader.sees(/The page could not check this\. Permission denied/, CALLED);
   assert.equal(await reader.page.getByRole("button", { name: /^(Allow|Deny|Remove)/ }).count(), 0);
   const rules = 'service_prefix "" { policy = "read" intentions = "deny" }\nnode_prefix "" { policy = "read" }';
   await using outsider = await open("services/web", await tokenWith(rules));
@@ -169,7 +169,7 @@ test("web page: a strip shows availability, and leads to the past by pointer and
   await using visitor = await open("services/web");
   const { page } = visitor;
   // Half an hour of 24, and of the 104 known hours outside maintenance.
-  await visitor.sees(/Last day\s*97\.91% available\s*Last week\s*99\.51% available over 4 d 8 h/);
+  await visitor.sees(/Last day\s*97\.91% available\s*Last week\s*99\.51% available over 4 days 8 h/);
   const day = page.getByRole("slider", { name: "Last day of web" });
   const { width, height } = (await day.boundingBox())!;
   await day.click({ position: { x: width * (18.25 / 24), y: height / 2 } });
@@ -202,7 +202,7 @@ test("web page: a strip shows availability, and leads to the past by pointer and
   await visitor.sees("The journal begins at");
   for (const [status, body, text] of [
     [404, "", "That needs a newer Proconsul"],
-    [501, "The journal is off", "The last day and week are unknown. The journal is off."],
+    [501, "The journal is off", "There is no history of the last day and week. The journal is off."],
   ] as const) {
     await page.route("**/v1/history/availability/**", (route) => route.fulfill({ status, body }));
     await visitor.goTo(`services/s${status}`);
@@ -250,7 +250,7 @@ test("web page: an earlier value of a key comes back, unless it is forgotten or 
 
   await put("kv/app/gone", "new");
   await send(scene, "DELETE", "history/kv/app/gone");
-  await visitor.sees("This value was forgotten");
+  await visitor.sees("This value was erased from the history");
   assert.equal(await page.locator(".entries button").count(), 0);
   for (const value of ["hunter2", "hunter3"]) await put("kv/app/password", value);
   await visitor.goTo("kv/app/password");

@@ -71,7 +71,7 @@ test("web page: the top bar labels a read-only token, and updates its key and lo
   );
   await using visitor = await Visitor.open(browser, `${scene.client.base}/ui/dc1/locks`);
   await visitor.signIn(reader.SecretID);
-  await visitor.sees(/Keys 9Locks 1.*audit \(read-only\)/, "header");
+  await visitor.sees(/Keys 9Locks 1.*Read-only: audit/, "header");
   await visitor.goTo("nodes");
   const { ID } = JSON.parse(await put("session/create", { Behavior: "delete" }));
   await put(`kv/counted?acquire=${ID}`);

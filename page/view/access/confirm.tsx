@@ -91,7 +91,7 @@ export function Confirm({ title, verb, children, run }: Question) {
       )}
       <div class="actions">
         <span class="dim" role="status">
-          {isBusy && "Writing…"}
+          {isBusy && "Saving…"}
         </span>
         <button type="button" class="button" autofocus onClick={closeDialog}>
           {isBusy ? "Close" : "Cancel"}

@@ -177,7 +177,10 @@ function Conflict({ base, draft, failure: { message, current }, restart }: Confl
   return (
     <div class="note" role="alert">
       <p>
-        {message} {merged ? "Your changes do not overlap." : "Your changes overlap, so copy what you want to keep."}
+        {message}{" "}
+        {merged
+          ? "Their change does not conflict with yours."
+          : "Their change conflicts with yours, so copy what you want to keep."}
       </p>
       <Diff lines={diffLines(recordText(base), recordText(current))} most={8} />
       <Button run={() => restart(current, merged ?? current)}>{merged ? "Merge" : "Start from their version"}</Button>

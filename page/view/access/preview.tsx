@@ -32,7 +32,7 @@ const Changes = ({ title, of: { Changes: changes, ChangeCount } }: { title: stri
         </li>
       ))}
       {ChangeCount > changes.length && <li class="dim">and {count(ChangeCount - changes.length, "more change")}</li>}
-      {ChangeCount === 0 && <li class="dim">Gains and loses nothing</li>}
+      {ChangeCount === 0 && <li class="dim">No permissions change</li>}
     </ul>
   </div>
 );
@@ -49,14 +49,14 @@ export function Effect({ kind, preview: { Alone, Users, Unchanged, Groups } }: {
             `Nothing changes for ${Unchanged < Users ? `${Unchanged} of them` : Users === 1 ? "it" : "them"}.`}
         </p>
       ) : (
-        Unchanged > 0 && <p>The token gains and loses nothing.</p>
+        Unchanged > 0 && <p>The token's permissions do not change.</p>
       )}
       {Alone && <Changes title={kind === "tokens" ? "The new token" : `A token with only this ${noun}`} of={Alone} />}
       {Groups.map((group) => {
         const { Tokens, TokenCount, HasYours } = group;
         const names = Tokens.map((token, at) => titleOf(token) + (HasYours && at === 0 ? " (your token)" : ""));
-        const more = TokenCount > names.length ? ` and ${count(TokenCount - names.length, "more token")}` : "";
-        return <Changes title={(TokenCount > 1 ? "Each of " : "") + names.join(", ") + more} of={group} />;
+        const more = TokenCount > names.length ? ` and ${count(TokenCount - names.length, "other")}` : "";
+        return <Changes title={(TokenCount > 1 ? "Each of the tokens " : "") + names.join(", ") + more} of={group} />;
       })}
       {omitted > 0 && <p>{count(omitted, "more token")} may also be affected. There are too many to show.</p>}
     </div>

@@ -35,13 +35,13 @@ alerts.`,
     if (isJson) call.print(JSON.stringify(value, null, 4));
     else {
       if (State !== "on") call.warn(`Alerts are ${State}. ${Reason}`);
-      if (rows.length > 0) call.print(columns([["Since", "Severity", "What", "Summary", "Delivered"], ...rows]));
+      if (rows.length > 0) call.print(columns([["Since", "Severity", "What", "Summary", "Delivered to"], ...rows]));
       else if (State === "on") call.warn("There are no open alerts.");
       if (More > 0) call.warn(`${count(More, "more alert is", "more alerts are")} not shown.`);
       for (const { Name, LastError, Pending } of Receivers ?? [])
         if (LastError !== "")
           call.warn(
-            `Receiver ${Name}: ${LastError}.${Pending === 0 ? "" : ` ${count(Pending, "message is", "messages are")} waiting.`}`,
+            `The last delivery to ${Name} failed: ${LastError}.${Pending === 0 ? "" : ` ${count(Pending, "message is", "messages are")} waiting.`}`,
           );
     }
     return State === "blocked" ? 2 : 0;

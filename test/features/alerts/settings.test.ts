@@ -87,7 +87,7 @@ test("alerts list shows deliveries, and says why nothing is sent", async () => {
       2,
       "Alerts are blocked. A server is old.",
       "2 more alerts are not shown.",
-      "Receiver shop: it answered 404. 1 message is waiting.",
+      "The last delivery to shop failed: it answered 404. 1 message is waiting.",
     ],
   );
 });

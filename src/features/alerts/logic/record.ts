@@ -115,7 +115,7 @@ function outputOf(state: StateStore, { Kind, Name, Instances, problem }: Finding
 /** A problem also ends when what failed is removed, or goes into maintenance. Neither may look like a recovery. */
 function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, { state, ownEnding }: Recording): Ending {
   if (Kind === "datacenter") return ownEnding(Name, after);
-  const gone: Ending = ["gone", `${Name} was removed from the catalog ${after}. It did not recover.`];
+  const gone: Ending = ["gone", `${Name} did not recover. It was removed from the catalog ${after}.`];
   const silenced = `${after}, so this alert is closed.`;
   if (Kind === "node") {
     if (fold(state.node(Name).value?.Node ?? "") !== fold(Name)) return gone;
@@ -130,7 +130,7 @@ function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, { state
   if (left.length === 0)
     return [
       "gone",
-      `${what} removed ${after}, without a recovery. ${count(size, "instance remains", "instances remain")}.`,
+      `${what} removed ${after}, and did not recover. ${count(size, "instance remains", "instances remain")}.`,
     ];
   if (left.every(([node, id]) => [...checksOf(state, node!, ""), ...checksOf(state, node!, id!)].some(isMaintenance)))
     return ["maintenance", `${what} put into maintenance ${silenced}`];

@@ -117,7 +117,7 @@ export class Alerting implements ServerPart {
   status(): LeaderStatus | null {
     const { agent, settings } = this.#host;
     if (settings.receivers.length === 0) return null;
-    const frozen = "Consul leads in this phase of the migration, so nodes and services get no alerts.";
+    const frozen = "Consul is still in charge in this phase of the migration, so nodes and services get no alerts.";
     const reason = this.#blocked || (agent.server.state.isFrozen ? frozen : "");
     return statusOf(this.#host, this.#leading?.dispatcher.outboxes, reason);
   }
@@ -197,7 +197,7 @@ export class Alerting implements ServerPart {
     const isAdrift = server.leader === null && !server.isVirgin;
     const failure = this.#leading?.dispatcher.failure;
     if (isAdrift || failure) this.#unrecorded ??= inMemory(this.#host);
-    const adrift = `${config.nodeName} has had no leader for a minute. Without one, the datacenter takes no writes and sends no other alerts.`;
+    const adrift = `${config.nodeName} has had no leader for a minute. Without one, the datacenter accepts no writes and sends no other alerts.`;
     this.#unrecorded?.found([
       ownTrouble("leader", isAdrift ? adrift : "", settings.receivers),
       ownTrouble(

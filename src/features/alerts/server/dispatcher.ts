@@ -44,7 +44,7 @@ export class Dispatcher {
         else times?.set(effect.name, effect.sinceMs);
       },
       failed: (error) => {
-        this.#failure = { reason: "a bug has stopped them", untilMs: Infinity };
+        this.#failure = { reason: "a bug has stopped alerting", untilMs: Infinity };
         host.log.error("alerts have stopped: this is a bug", { error });
       },
     });
