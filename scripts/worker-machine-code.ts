@@ -33,6 +33,7 @@ const NEVER_CALLED: Record<string, string> = {
   "agent/keys/keyring.ts Keyring": "#askServer #all",
   // These need another server.
   "agent/serving/bootstrap-polling.ts BootstrapDirectory": "#note #unanswered #bootstrap #turnAway #isOfThisGroup",
+  "features/alerts/server/own-trouble.ts ServerWatch": "#ask",
   "features/backup/server/compare-server-settings.ts Agreement": "#ask",
   "features/ca/key-encryption-secrets.ts CaSecrets": "#handOver #sharedWith #ownExchange",
   "server/group/quorum-recovery.ts Recovery": "#leave #proceed #leadBy #tell #send",
@@ -48,6 +49,8 @@ const WITHOUT_EFFECT: Record<string, string> = {
   "server/group/quorum-recovery.ts Recovery": "serve",
   "server/reads/follower-reads.ts FollowerReads": "serve",
   // These find no other server.
+  "features/alerts/server/alerting.ts Alerting": "serve started #poll",
+  "features/alerts/server/own-trouble.ts ServerWatch": "poll",
   "agent/serving/witness-enlistment.ts WitnessEnlistment": "#reconcile",
   "rpc/raft-message-sender.ts MessageSender": "send",
   "server/snapshots/snapshot-transfer.ts SnapshotSender": "send",

@@ -4,8 +4,11 @@ import type { AgentAction } from "../../agent/actions/action.ts";
 import { seesAlert } from "../../endpoint/acl-filter.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { Api } from "../../http/feature.ts";
+import type { Context } from "../../http/handler-context.ts";
+import { unknownEndpoint } from "../../rpc/forward-request.ts";
 import type { AlertStatus, AlertTest } from "../../types/alerts.ts";
 import { OperationalError } from "../../types/error.ts";
+import { messageOf } from "../../util/error-reason.ts";
 import { quote } from "../../util/quote.ts";
 import { alertings } from "./index.ts";
 import type { LeaderStatus } from "./server/status.ts";
@@ -52,6 +55,16 @@ const alertsTest: AgentAction<string, AlertTest> = {
   },
 };
 
+async function statusAt(c: Context): Promise<LeaderStatus> {
+  try {
+    return await c.act(alertsStatus, null);
+  } catch (error) {
+    if (messageOf(error) !== unknownEndpoint(alertsStatus.name).message) throw error;
+    const Reason = "The leader runs a version without alerts. They start when all servers have been upgraded.";
+    return { State: "blocked", Reason, Alerts: [], Receivers: null };
+  }
+}
+
 /** Listed in features/on-demand-api.ts. */
 export const alertsApi: Api = {
   endpoints: [alertsStatus, alertsTest],
@@ -62,7 +75,7 @@ export const alertsApi: Api = {
       params: [],
       summary: "Lists the open alerts, their deliveries and the receivers; not in Consul",
       async handle(c) {
-        const { State, Reason, Alerts: all, Receivers } = await c.act(alertsStatus, null);
+        const { State, Reason, Alerts: all, Receivers } = await statusAt(c);
         const Alerts = all.slice(0, SHOWN_MAX).map(({ Headline: _headline, ...alert }) => alert);
         return c.reply({ State, Reason, Alerts, More: all.length - Alerts.length, Receivers } satisfies AlertStatus);
       },

@@ -80,3 +80,14 @@ test("alerts wait until all servers can take the level, and the leader says why 
   await cluster.untilEqual();
   await cluster.stop();
 });
+
+test("a server whose leader knows no alerts says so", async () => {
+  const { cluster, leader, followers } = await started(2, { config: {} });
+  const [{ running, logs }] = followers as [Node];
+  leader.running!.agent.endpoints.delete("alerts.status");
+  running!.reload({ ...running!.agent.config, alerts });
+  const { State, Reason } = await statusAt(api(followers[0]!));
+  assert.match(`${State}: ${Reason}`, /^blocked: The leader runs a version without alerts/);
+  await cluster.until(() => logs.some(({ message }) => message === "no alerts are sent"), "the warning", 70_000);
+  await cluster.stop();
+});

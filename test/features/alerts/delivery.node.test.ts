@@ -6,6 +6,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { NO_MIGRATION } from "../../../src/features/migration/live/leader-task.ts";
 import { manage } from "../../agent/acl/fixture.ts";
 import { startTestAgent } from "../../support/agent.ts";
+import { BACKUP, MemoryObjects } from "../backup/support.ts";
 import { onTables } from "../history/journal-fixture.ts";
 import { CHAT, HOOK, receiver, Receivers, reload, SECRET, setInstance, statusAt, withAlerts } from "./support.ts";
 
@@ -238,5 +239,25 @@ test("a certificate in its last tenth opens an alert", async () => {
       assert.deepEqual(got.events(), ["opened certificate critical", "closed certificate recovered"]);
     },
     { platform: { tls } },
+  );
+});
+
+test("a backup that cannot be written opens an alert, without the storage's error", () => {
+  const storage = new MemoryObjects();
+  return withAlerts(
+    ONE,
+    async (agent, got) => {
+      await agent.advance(40_000);
+      assert.deepEqual(got.events(), []);
+      storage.before = () => Promise.reject(new Error("hidden-path"));
+      await manage(agent, "PUT", "kv/a", "1");
+      await agent.advance(40_000);
+      assert.deepEqual(got.events(), ["opened backup critical"]);
+      assert.doesNotMatch(got.all[0]!.text, /hidden-path/);
+      storage.before = () => {};
+      await agent.advance(150_000);
+      assert.deepEqual(got.events().slice(1), ["closed backup recovered"]);
+    },
+    { config: { backup: BACKUP }, platform: { openArchive: async () => storage.place(() => 0) } },
   );
 });

@@ -40,6 +40,8 @@ export class Alerting implements ServerPart {
   #unrecorded: Dispatcher | null = null;
   #isStarted = false;
   #hadThree = false;
+  /** How long this server has followed a leader that has not started alerts. */
+  #unusedMs = 0;
   #beatAtMs: number;
 
   constructor(agent: Agent) {
@@ -193,6 +195,12 @@ export class Alerting implements ServerPart {
     const { agent, settings } = this.#host;
     const { server, config, timers } = agent;
     this.#hadThree ||= votersOf(server) >= 3;
+    const isUnused = server.leader !== null && !server.leading && server.state.level < LEVEL;
+    this.#unusedMs = isUnused ? this.#unusedMs + POLL_MS : 0;
+    if (this.#unusedMs === MINUTE_MS)
+      this.#host.log.warn("no alerts are sent", {
+        reason: "the leader has no receivers, or a server is down or too old",
+      });
     // A new server that waits for the others has never had a leader.
     const isAdrift = server.leader === null && !server.isVirgin;
     const failure = this.#leading?.dispatcher.failure;

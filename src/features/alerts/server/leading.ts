@@ -10,13 +10,12 @@ import { type Found, ownTrouble } from "../logic/finding.ts";
 import { SUBJECTS_MAX } from "../logic/machine.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { AlertHost } from "./host.ts";
-import { ServerReports, toleranceTrouble } from "./own-trouble.ts";
+import { ServerWatch } from "./own-trouble.ts";
 
 /** The least time between two looks at the catalog. */
 const LOOK_MS = 500;
 const FOUND_AT_ONCE = 100;
 const POLL_MS = 2000;
-const REPORTS_MS = 60_000;
 const BACKUP_BEHIND =
   'The backup is behind, so a restore would lack recent writes. Run "proconsul doctor" for the reason.';
 
@@ -25,7 +24,7 @@ export class Leading {
   readonly dispatcher: Dispatcher;
   readonly #host: AlertHost;
   readonly #hadThree: () => boolean;
-  readonly #reports: ServerReports;
+  readonly #servers: ServerWatch;
   /** Has a row while the alerts reflect the catalog and the settings, so that a wake-up need not read the catalog. */
   readonly #looked: StoredTimes | null;
   readonly #timers: { look?: Timer; poll?: Timer } = {};
@@ -35,14 +34,13 @@ export class Leading {
   #isStopped = false;
   #isFull = false;
   #lookAtMs = -Infinity;
-  #reportsAtMs = -Infinity;
 
   /** @param hadThree says if this server has seen the group with three voters. */
   constructor(host: AlertHost, hadThree: () => boolean) {
     const { platform, server, timers } = host.agent;
     this.#host = host;
     this.#hadThree = hadThree;
-    this.#reports = new ServerReports(host);
+    this.#servers = new ServerWatch(host);
     this.#looked = StoredTimes.of(platform, "alerts-looked");
     this.#findings = new CatalogFindings(server.state);
     this.dispatcher = new Dispatcher(host, {
@@ -70,7 +68,7 @@ export class Leading {
 
   reload(): void {
     this.dispatcher.reload();
-    this.#reportsAtMs = -Infinity;
+    this.#servers.askAtMs = -Infinity;
     this.look();
   }
 
@@ -149,12 +147,8 @@ export class Leading {
   #poll(): void {
     const { agent } = this.#host;
     const isBehind = continuousBackups.get(agent)?.isBehind;
-    this.#report("failure-tolerance", toleranceTrouble(agent, this.#hadThree()));
+    this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
     if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");
-    if (agent.timers.now >= this.#reportsAtMs) {
-      this.#reportsAtMs = agent.timers.now + REPORTS_MS;
-      void this.#reports.ask().then((text) => this.#report("certificate", text));
-    }
     this.#timers.poll = agent.timers.after(isBehind === null ? LOOK_MS : POLL_MS, () => this.#poll());
   }
 

@@ -9,6 +9,7 @@ import type { AlertHost } from "./host.ts";
 /** The leader asks the other servers for a `ServerReport` here. */
 export const REPORT_PATH = "/rpc/1/alert-report";
 const CALL_MS = 5000;
+const REPORTS_MS = 60_000;
 const WEEK_MS = 7 * 86_400_000;
 
 interface ServerReport {
@@ -37,7 +38,9 @@ function reportOf({ agent: { platform }, settings }: AlertHost): ServerReport {
 export const encodedReport = (host: AlertHost): Uint8Array => encode(reportOf(host));
 
 /** What the leader knows about the servers. One that does not answer keeps its last report. */
-export class ServerReports {
+export class ServerWatch {
+  /** When the servers are asked next. */
+  askAtMs: number = -Infinity;
   readonly #host: AlertHost;
   readonly #reports = new Map<string, ServerReport>();
 
@@ -45,8 +48,17 @@ export class ServerReports {
     this.#host = host;
   }
 
+  /** Reports the failure tolerance, and now and then the certificates. "" stands for no trouble. */
+  poll(hadThree: boolean, report: (name: string, text: string) => void): void {
+    const { agent } = this.#host;
+    report("failure-tolerance", toleranceTrouble(agent, hadThree));
+    if (agent.timers.now < this.askAtMs) return;
+    this.askAtMs = agent.timers.now + REPORTS_MS;
+    void this.#ask().then((text) => report("certificate", text));
+  }
+
   /** Asks all servers, and warns of those with other receivers. Returns a sentence about their certificates, or "". */
-  async ask(): Promise<string> {
+  async #ask(): Promise<string> {
     const { agent, log } = this.#host;
     const { raft, group } = agent.server;
     const own = reportOf(this.#host);
@@ -81,7 +93,7 @@ export class ServerReports {
  * A sentence if one more failure would stop the datacenter, or "". One or two servers never had any tolerance, unless
  * the two are what autopilot has left of three.
  */
-export function toleranceTrouble({ server, config }: Agent, hadThree: boolean): string {
+function toleranceTrouble({ server, config }: Agent, hadThree: boolean): string {
   const voters = votersOf(server);
   if (voters < (hadThree || config.bootstrapExpect >= 3 ? 2 : 3)) return "";
   const { failureTolerance, servers } = server.group.health;
