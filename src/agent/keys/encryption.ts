@@ -176,6 +176,8 @@ export class Encryption {
     const { config, platform, logger } = this.#options;
     const given = config.encrypt === "" ? null : decodeBase64(config.encrypt);
     if (config.disableKeyringFile) return given === null ? [] : [given];
+    // Without a cipher the start is refused, and a saved key would refuse every later one too.
+    if (platform.cipher === undefined && given !== null) return [given];
     const file = await platform.blobs.read(KEYRING_BLOB);
     if (file !== null) {
       const keys = readKeyring(file);

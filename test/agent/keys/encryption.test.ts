@@ -34,6 +34,12 @@ test("an agent with a gossip key refuses to start on a platform that cannot encr
   });
 });
 
+test("a gossip key that the platform refused does not block a later start without it", async () => {
+  const blobs = new MemoryBlobs();
+  await assert.rejects(startTestAgent({ blobs, flags: [...DURABLE, `-encrypt=${KEY}`] }), { code: "unsupported" });
+  await withAgent({ blobs, flags: DURABLE, platform: {} }, async ({ agent }) => assert.ok(!agent.encryption.enabled));
+});
+
 test("the agent stores its first gossip key, and warns about a different -encrypt key on restart", async () => {
   const blobs = new MemoryBlobs();
   await withAgent({ flags: [...DURABLE, `-encrypt=${KEY}`], blobs }, async (agent) => {
