@@ -5,16 +5,13 @@ import { writeDeclarations } from "./scripts/declarations.ts";
 import { loadedAfter } from "./scripts/loaded-after.ts";
 import { sharedJson } from "./scripts/shared-json.ts";
 
-/** Node prints the line of an uncaught error, so lines stay short. */
-const LINE_CHARS = 200;
-
 const shared: Options = {
   format: "esm",
   platform: "node",
   target: "node22",
   outDir: "dist",
   sourcemap: false,
-  // The package holds the code twice, as library and as command. Names stay, so that stack traces can be read.
+  // The package holds the code three times: as library, as command and as Worker.
   minifySyntax: true,
   minifyWhitespace: true,
   external: ["cloudflare:sockets"],
@@ -38,6 +35,9 @@ export const libraryEntries: Record<string, string> = {
   hono: "runtimes/hono/index.ts",
 };
 
+/** scripts/finish-dist.ts builds the Worker. */
+const { cloudflare: _worker, ...sharingEntries } = libraryEntries;
+
 /** The `proconsul` command, bundled with its dependencies. */
 export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 
@@ -55,10 +55,10 @@ const libraryPage: Plugin = {
 const builds = async (): Promise<Options[]> => [
   {
     ...shared,
-    entry: { ...libraryEntries, ...pageEntry },
+    entry: { ...sharingEntries, ...pageEntry },
     esbuildPlugins: [sharedJson],
     // The chunks import each other thousands of times, so their names are short.
-    esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]", lineLimit: LINE_CHARS }),
+    esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]" }),
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
     dts: { entry: await writeDeclarations(libraryEntries), banner: '/// <reference lib="esnext.disposable" />' },
   },
@@ -69,7 +69,7 @@ const builds = async (): Promise<Options[]> => [
     // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
     esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), sharedJson, libraryPage],
     dts: false,
-    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit: LINE_CHARS }),
+    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases }),
   },
 ];
 

@@ -1,5 +1,5 @@
 // Cuts the parts of two libraries that the Worker never calls, and that tree shaking cannot see. Each list is true of
-// one text of its library, so any other text fails the build. test/runtimes/cloudflare/libraries.node.test.ts compares
+// one text of its library, so any other text stays whole. test/runtimes/cloudflare/libraries.node.test.ts compares
 // the results with the originals.
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -98,7 +98,8 @@ export const trimmedLibraries: Plugin = {
         const found = createHash("sha256").update(text).digest("hex").slice(0, hash.length);
         if (found === hash) return { contents: trim(text) };
         const advice = `To upgrade it, check the cuts in scripts/worker-libraries.ts and set its hash to ${found}`;
-        return { errors: [{ text: `${name} is not the version in package-lock.json: run \`npm ci\`. ${advice}` }] };
+        const warning = `${name} is not the version in package-lock.json, so the Worker is a little larger. ${advice}`;
+        return { contents: text, warnings: [{ text: warning }] };
       });
   },
 };

@@ -75,10 +75,10 @@ test("a certificate is read and written the same way, and so are damaged ones", 
   assert.ok(errors > 0.1 && errors < 0.9, String(errors));
 });
 
-test("another version of a library fails the build", async (t) => {
+test("another version of a library is bundled whole", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-library-"));
   t.after(() => rmSync(dir, { recursive: true }));
   mkdirSync(join(dir, "re2js/build"), { recursive: true });
-  writeFileSync(join(dir, "re2js/build/index.js"), "export {};");
-  await assert.rejects(trimmed('import "./re2js/build/index.js";', dir), /re2js is not the version in package-lock/);
+  writeFileSync(join(dir, "re2js/build/index.js"), 'console.log("untrimmed");');
+  assert.match(await trimmed('import "./re2js/build/index.js";', dir), /untrimmed/);
 });

@@ -16,6 +16,7 @@ function withLocalPackages(path: string, dependencies: Record<string, string>): 
   rmSync(join(path, "package-lock.json"));
   const described = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as Record<string, unknown>;
   const tools = [
+    "@jridgewell/remapping",
     "@preact/signals",
     "node-diff3",
     "preact",
