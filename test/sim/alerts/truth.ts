@@ -45,12 +45,21 @@ export class Truth {
 
   /** Describes a committed message that a webhook or the chat never got, or returns null. */
   undelivered(): string | null {
+    const [lost] = [...this.#owed.get("hook")!, ...this.#owed.get("eager")!, ...this.#unsaid()];
+    return lost === undefined ? null : `${lost.Receiver} never got ${lost.ID}: ${lost.Summary}`;
+  }
+
+  /** The chat's messages that no line has, after the line of the previous message of the same alert. */
+  #unsaid(): AlertMessage[] {
     const { chat } = this.#inboxes;
     // A long message only counts its last causes.
-    const isCut = chat.some((line) => /^\d+ more alert/.test(line));
-    const unsaid = this.#owed.get("chat")!.filter(({ Summary }) => !chat.some((line) => line.includes(Summary)));
-    const [lost] = [...this.#owed.get("hook")!, ...this.#owed.get("eager")!, ...(isCut ? [] : unsaid)];
-    return lost === undefined ? null : `${lost.Receiver} never got ${lost.ID}: ${lost.Summary}`;
+    if (chat.some((line) => /^\d+ more alert/.test(line))) return [];
+    const places = new Map<string, number>();
+    return this.#owed.get("chat")!.filter(({ Alert, Summary }) => {
+      const place = chat.findIndex((line, at) => at > (places.get(Alert) ?? -1) && line.includes(Summary));
+      places.set(Alert, place);
+      return place < 0;
+    });
   }
 
   #committed({ entry: { term }, changes, atMs }: Committed): void {
