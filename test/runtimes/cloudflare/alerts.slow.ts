@@ -1,31 +1,27 @@
 // Alerts of a Durable Object, which may be evicted at any time and must sleep when it has nothing to do.
 import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
+import type { AlertStatus } from "../../../src/types/alerts.ts";
 import { eventually } from "../../support/eventually.ts";
 import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 
 const WAIT_MS = 4000;
+const code = bundle(HARNESS);
 
 async function start(t: TestContext, config: object): Promise<LocalWorker> {
-  const worker = await LocalWorker.start({ code: await bundle(HARNESS), bindings: { CONFIG: JSON.stringify(config) } });
+  const worker = await LocalWorker.start({ code: await code, bindings: { CONFIG: JSON.stringify(config) } });
   t.after(() => worker.stop());
   return worker;
 }
 
 const alarmOf = (worker: LocalWorker) => worker.json<{ at: number | null; rung: number }>("/test/alarm");
 
-/** No alarm is due within a minute, and no timer or connection keeps the object awake. */
-async function sleeps(worker: LocalWorker): Promise<void> {
-  await eventually("no alarm to be near", async () => ((await alarmOf(worker)).at ?? Infinity) > Date.now() + 70_000);
-  await worker.sleepThrough({ ms: 1000 });
-}
-
 test("an alert opens and closes by the alarm alone, if the object is evicted while it waits", async (t) => {
   const hook = await WebhookReceiver.start(t);
   const wait = `${WAIT_MS}ms`;
   const worker = await start(t, { alerts: { after: wait, clear_after: wait, receivers: [hook.settings()] } });
-  await eventually("alerts", async () => (await worker.json<{ State: string }>("/v1/alerts")).State === "on");
+  await eventually("alerts", async () => (await worker.json<AlertStatus>("/v1/alerts")).State === "on");
 
   for (const [at, status] of ["critical", "passing"].entries()) {
     const changedMs = Date.now();
@@ -39,7 +35,9 @@ test("an alert opens and closes by the alarm alone, if the object is evicted whi
     const { type, data } = (await hook.messages(at + 1))[at];
     assert.deepEqual([type, data.name], [["alert.opened", "alert.closed"][at], "web"]);
     assert.ok(Date.now() - changedMs >= WAIT_MS);
-    await sleeps(worker);
+    const isRecorded = async () => (await worker.json<AlertStatus>("/v1/alerts")).Receivers![0].Pending === 0;
+    await eventually("the delivery to be recorded", isRecorded);
+    await worker.letSleep();
   }
   assert.equal(hook.arrivals.length, 2);
 });
@@ -47,6 +45,7 @@ test("an alert opens and closes by the alarm alone, if the object is evicted whi
 test("an object without receivers sleeps while a service fails", async (t) => {
   const worker = await start(t, {});
   await worker.put("/v1/catalog/register", instanceWith("critical"));
-  assert.equal((await worker.json<{ State: string }>("/v1/alerts")).State, "off");
-  await sleeps(worker);
+  assert.equal((await worker.json<AlertStatus>("/v1/alerts")).State, "off");
+  await eventually("no alarm to be near", async () => ((await alarmOf(worker)).at ?? Infinity) > Date.now() + 70_000);
+  await worker.sleepThrough({ ms: 1000 });
 });

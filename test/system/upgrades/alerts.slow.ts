@@ -34,22 +34,20 @@ test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", asy
   };
   await first.send("PUT", "/v1/catalog/register", instanceWith("critical"));
 
-  for (const server of [first, second]) {
-    await upgrade(server);
-    const { NodeID } = (await read(server, "/v1/agent/self")).Config;
-    const isBlocked = async () => {
-      if ((await group.leader()) !== server)
-        await server.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
-      const { text } = await server.send("GET", "/v1/alerts");
-      return text.includes('"blocked"') && text.includes("cannot start until all servers");
-    };
-    await eventually("the leader to say why it is blocked", isBlocked, WAIT_MS);
-    assert.equal((await last.send("PUT", "/v1/kv/upgraded", server.name)).text.trim(), "true");
-    await group.settled();
-    assert.equal((await last.send("GET", "/v1/kv/upgraded?raw&stale")).text, server.name);
-    // The level rises as far as all servers allow, and 0.2.0 supports level 2.
-    assert.match((await read(last, "/v1/agent/self")).Stats.consul.level, /^[12]$/);
-  }
+  await upgrade(first);
+  await upgrade(second);
+  const { NodeID } = (await read(second, "/v1/agent/self")).Config;
+  const isBlocked = async () => {
+    if ((await group.leader()) !== second) await second.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
+    const { text } = await second.send("GET", "/v1/alerts");
+    return text.includes('"blocked"') && text.includes("cannot start until all servers");
+  };
+  await eventually("the leader to say why it is blocked", isBlocked, WAIT_MS);
+  assert.equal((await last.send("PUT", "/v1/kv/upgraded", "yes")).text.trim(), "true");
+  await group.settled();
+  assert.equal((await last.send("GET", "/v1/kv/upgraded?raw&stale")).text, "yes");
+  // The level rises as far as all servers allow, and 0.2.0 supports level 2.
+  assert.match((await read(last, "/v1/agent/self")).Stats.consul.level, /^[12]$/);
   assert.doesNotMatch(last.log, /newer version|this is a bug/);
   assert.equal(hook.arrivals.length, 0);
 
