@@ -12,6 +12,7 @@ import type { OperationalError } from "../../src/types/error.ts";
 import { text } from "../../src/util/bytes.ts";
 import { stringifyJson } from "../../src/util/json.ts";
 import type { TestBody } from "../support/agent.ts";
+import { alertsBlock, HOOK } from "../features/alerts/support.ts";
 import { COORDINATE, FilledDatacenter, NODE, ROOT } from "./filled-datacenter.ts";
 
 /** They need no permission, and must still show nothing that is protected. */
@@ -233,6 +234,9 @@ test("no route lets a token without permissions read protected data or change an
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
     const { ID: holder } = (await dc.must("PUT session/create", { Node: "hush", NodeChecks: [], TTL: "1h" })).json();
     await dc.must(`PUT kv/hush?acquire=${holder}`, "hush");
+    const { running } = dc.agent;
+    running.reload({ ...running.agent.config, alerts: alertsBlock([HOOK], { after: "0s" }) });
+    await dc.agent.advance(100);
     // The first request creates these, whoever sends it.
     await dc.call({ name: "federation.identify", args: null });
     await dc.ask(ROOT, "GET connect/ca/roots");

@@ -33,10 +33,14 @@ const alertsStatus: AgentAction<null, LeaderStatus> = {
   run: async (agent) => (await alertings.get(agent))?.status() ?? OFF,
   visible(status, rights) {
     const shown = status.Alerts.filter((alert) => seesAlert(rights, alert));
+    const isOperator = rights.allows("operator", "", "read");
+    // The reason may be an error of the leader's disk.
+    const hidesReason = status.State === "blocked" && !isOperator;
     return {
       ...status,
+      Reason: hidesReason ? 'A token with operator = "read" can see the reason.' : status.Reason,
       Alerts: seesAll(rights) ? shown : shown.map((alert) => ({ ...alert, Summary: alert.Headline })),
-      Receivers: rights.allows("operator", "", "read") ? status.Receivers : null,
+      Receivers: isOperator ? status.Receivers : null,
     };
   },
 };

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { NO_MIGRATION } from "../../../src/features/migration/live/leader-task.ts";
-import { manage } from "../../agent/acl/fixture.ts";
+import { aclOn, manage } from "../../agent/acl/fixture.ts";
 import { startTestAgent } from "../../support/agent.ts";
 import { BACKUP, MemoryObjects } from "../backup/support.ts";
 import { onTables } from "../history/journal-fixture.ts";
@@ -140,13 +140,14 @@ test("a leader with a full disk says so by itself, stops its heartbeat, and catc
       assert.deepEqual([got.events(), got.of("beat").length], [["opened storage critical"], 1]);
       const { State, Reason } = await statusAt(agent);
       assert.match(`${State} ${Reason}`, /^blocked The leader cannot record alerts: .*disk/);
+      assert.match((await agent.fetch("GET", "/v1/alerts")).json().Reason, /^A token with operator/);
       isFull = false;
       await agent.advance(100_000);
       assert.deepEqual(got.events().slice(1), ["opened web outage", "closed storage recovered"]);
       assert.equal((await statusAt(agent)).State, "on");
       assert.ok(got.of("beat").length > 1);
     },
-    { log },
+    { log, config: { acl: aclOn() } },
   );
 });
 
