@@ -116,11 +116,11 @@ export function ownEnding({ server, config }: Agent, name: string, after: string
     return ["gone", `The datacenter now has ${count(votersOf(server), "server")}, and cannot survive a failure.`];
   if (name === "backup" && config.backup === null) return ["gone", `Backups were turned off ${after}.`];
   const sentences: Record<string, string> = {
-    "failure-tolerance": "The datacenter can survive the failure of a server again",
+    "failure-tolerance": "The datacenter can again survive the failure of a server",
     backup: "The backup is up to date again",
-    certificate: "No server's certificate is about to expire any more,",
-    leader: `${config.nodeName} has a leader again`,
-    storage: `${config.nodeName} no longer fails to record alerts,`,
+    certificate: "The servers' certificates are up to date again",
+    leader: `The server ${config.nodeName} has found a leader again`,
+    storage: `The trouble with recording alerts on ${config.nodeName} is over`,
   };
-  return ["recovered", `${sentences[name]} ${after}.`];
+  return ["recovered", `${sentences[name]}, ${after}.`];
 }
