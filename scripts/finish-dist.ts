@@ -28,7 +28,7 @@ async function addWorker(): Promise<void> {
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
     if (name.endsWith(".map")) rmSync(path);
-    else if (name.startsWith("page-built")) writeFileSync(path, 'export * from "../page-built.js";\n');
+    else if (name.includes("page-built")) writeFileSync(path, 'export * from "../page-built.js";\n');
     else writeFileSync(path, readFileSync(path, "utf8").replace(/^\/\/# sourceMappingURL=.*\n/m, ""));
   }
   const index = '"./cloudflare/index.js"';

@@ -5,7 +5,9 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
+import { withArrowFunctions } from "./arrow-functions.ts";
 import { loadedAfter } from "./loaded-after.ts";
+import { inSimilarOrder } from "./similar-order.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const TARGET = `${root}src/features/page/page-built.js`;
@@ -18,7 +20,7 @@ const written = (): string => (existsSync(TARGET) ? readFileSync(TARGET, "utf8")
 
 /** Builds the page. Several processes may do so at once. @returns the paths of its source files */
 export async function buildPage(): Promise<string[]> {
-  const [{ build }, { minifySync }] = await Promise.all([import("esbuild"), import("oxc-minify")]);
+  const [{ build, transform }, { minifySync }] = await Promise.all([import("esbuild"), import("oxc-minify")]);
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: [MAIN, STYLE],
@@ -30,12 +32,14 @@ export async function buildPage(): Promise<string[]> {
     write: false,
     metafile: true,
     bundle: true,
-    minify: true,
+    minifyIdentifiers: true,
     format: "esm",
     target: "es2023",
-    // Stated here because esbuild ignores a tsconfig below node_modules.
-    jsx: "automatic",
-    jsxImportSource: "preact",
+    // Calls of `createElement` are shorter than those of the automatic runtime, which the tsconfig names for the types.
+    tsconfigRaw: {},
+    jsxFactory: "createElement",
+    jsxFragment: "Fragment",
+    inject: ["preact"],
     logLevel: "warning",
   });
   const outputs = Object.entries(metafile.outputs);
@@ -44,15 +48,18 @@ export async function buildPage(): Promise<string[]> {
   const [script, style] = [MAIN, STYLE].map((source) =>
     basename(outputs.find(([path, { inputs }]) => path !== entry && source in inputs)![0]),
   );
-  const files: Record<string, string> = {};
+  const texts = new Map<string, string>();
   for (const { path, text } of outputFiles.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
     const name = basename(path);
-    if (name === basename(entry)) continue;
-    // oxc's minifier finds another 3 % after esbuild's.
-    const { code, errors } = name === style ? { code: text, errors: [] } : minifySync(name, text, MINIFY);
+    if (name === style) texts.set(name, (await transform(text, { loader: "css", minify: true })).code);
+    if (name === style || name === basename(entry)) continue;
+    const lines = withArrowFunctions(text).map(([line]) => line);
+    // oxc's minifier finds 3 % more than esbuild's. It can inline a top-level `let`, but not a `var`.
+    const { code, errors } = minifySync(name, lines.join("\n").replaceAll(/^var /gm, "let "), MINIFY);
     if (errors.length > 0) throw new Error(`the page: ${errors[0]?.message}`);
-    files[name] = name === script ? `${LICENCES}\n${code}` : code;
+    texts.set(name, name === script ? `${LICENCES}\n${code}` : code);
   }
+  const files = Object.fromEntries(inSimilarOrder([...texts.values()]).map((at) => [...texts][at]!));
   const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ script, style, files })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
   if (written() !== text) {

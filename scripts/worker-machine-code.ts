@@ -24,13 +24,13 @@ const MODULES: readonly [path: RegExp, ...names: string[]][] = [
 
 /** Methods that a Worker never calls, by file and class. They throw. */
 const NEVER_CALLED: Record<string, string> = {
-  // These answer calls on the server port.
+  // These answer calls on the server port, or run because of one.
   "agent/peer-network.ts PeerNetwork": "peer",
-  "agent/keys/encryption.ts Encryption": "peer refuses",
+  "agent/keys/encryption.ts Encryption": "peer refuses #change",
   "agent/keys/keyring-pool.ts KeyringPool": "answer run",
   "features/ca/enrolment-server.ts EnrolmentServer": "answer #enrol",
   // These need a gossip key.
-  "agent/keys/keyring.ts Keyring": "#askServer #all",
+  "agent/keys/keyring.ts Keyring": "#askServer #all #refuseInTheClear",
   // These need another server.
   "agent/serving/bootstrap-polling.ts BootstrapDirectory": "#note #unanswered #bootstrap #turnAway #isOfThisGroup",
   "features/alerts/server/own-trouble.ts ServerWatch": "#ask",
@@ -48,6 +48,8 @@ const WITHOUT_EFFECT: Record<string, string> = {
   "server/consensus/raft-transport.ts RaftTransport": "serve",
   "server/group/quorum-recovery.ts Recovery": "serve",
   "server/reads/follower-reads.ts FollowerReads": "serve",
+  // Only a leaf answers keyring queries that come as events.
+  "agent/keys/keyring-pool.ts KeyringPool": "heard",
   // These find no other server.
   "features/alerts/server/alerting.ts Alerting": "serve started #poll",
   "features/alerts/server/own-trouble.ts ServerWatch": "poll",
@@ -83,10 +85,10 @@ export const FILES: readonly string[] = Object.keys({ ...NEVER_CALLED, ...WITHOU
   (place) => `src/${place.split(" ")[0]}`,
 );
 
-/** The text that replaces each module for machines. */
+/** The text that replaces each module for machines. A function may stand for a class, so it must not become an arrow. */
 export const STUBS: readonly [path: RegExp, contents: string][] = MODULES.map(([path, ...names]) => [
   path,
-  names.map((name) => `export function ${name}() { ${failure(name)} }`).join(""),
+  names.map((name) => `export const ${name} = function () { ${failure(name)} };`).join(""),
 ]);
 
 /**

@@ -1,7 +1,10 @@
 // Makes the Worker's modules smaller after esbuild has written them. Each edit keeps the lines and columns of the rest,
-// so that esbuild's source maps stay right.
+// or changes the source map to match.
 import remapping from "@jridgewell/remapping";
-import { minifySync } from "oxc-minify";
+import { type MangleOptions, minifySync } from "oxc-minify";
+import { withArrowFunctions } from "./arrow-functions.ts";
+import { inSimilarOrder } from "./similar-order.ts";
+import { withSharedNames } from "./worker-names.ts";
 
 /** A module's file name, its code and its source map. */
 export interface WorkerModule {
@@ -12,11 +15,17 @@ export interface WorkerModule {
 
 const STATIC_IMPORT = /^(?:import|\}|import .*) (?:from )?"\.\/(.+)";$/gm;
 const BARE_IMPORT = /^import "\.\/(.+)";$/gm;
-const HASH_CHARS_MIN = 2;
+const PATH = /["`]\.\/([\w-]+\.js)["`]/g;
+const HASHED = /^(.+)-[A-Z\d]{8}\.js$/;
+const CHUNK = /^chunk-/;
+/** A smaller module that is not a chunk only passes on the exports of one. */
+const CHARS_MIN = 300;
 
 /** Takes modules with short identifiers, but with esbuild's plain layout. */
 export function shrink(modules: readonly WorkerModule[]): WorkerModule[] {
-  return withShortNames(withoutImpliedImports(modules)).map(minified);
+  const slotted = withoutImpliedImports(modules).map(withArrows).map(withSlots);
+  const named = withSharedNames(new Map(slotted.map(({ name, code }) => [name, code])), (name) => CHUNK.test(name));
+  return withShortNames(slotted.map((module) => ({ ...module, code: named.get(module.name)! }))).map(finished);
 }
 
 /** esbuild lists every chunk that a module needs, even if another of its imports loads that chunk. */
@@ -30,31 +39,54 @@ function withoutImpliedImports(modules: readonly WorkerModule[]): WorkerModule[]
   });
 }
 
-/** Hashes do not compress, so each keeps only the characters that it needs to be unique. */
+function withArrows({ name, code, map }: WorkerModule): WorkerModule {
+  const lines = withArrowFunctions(code);
+  const decoded = remapping(map, () => null, { decodedMappings: true });
+  const mappings = lines.map(([, from]) => decoded.mappings[from] ?? []);
+  return { name, code: lines.map(([text]) => text).join("\n"), map: JSON.stringify({ ...decoded, mappings }) };
+}
+
+/**
+ * Numbers replace the hashes, which do not compress. They come first, so that similar modules are listed together.
+ * The entries that tests look for by name end with their number instead.
+ */
 function withShortNames(modules: readonly WorkerModule[]): WorkerModule[] {
+  const texts = modules.map(({ code }) => code.replaceAll(/ {2,}/g, ""));
   const names = new Map<string, string>();
-  for (const { name } of modules) {
-    const [, start = "", hash] = /^(?:chunk-|(.+-))(\w{8})\.js$/.exec(name) ?? [];
-    const cut = (chars: number): string => (hash === undefined ? name : `${start}${hash.slice(0, chars)}.js`);
-    let chars = HASH_CHARS_MIN;
-    while ([...names.values()].includes(cut(chars))) chars += 1;
-    names.set(name, cut(chars));
+  for (const [at, index] of inSimilarOrder(texts).entries()) {
+    const { name } = modules[index]!;
+    const number = String(at).padStart(String(modules.length).length, "0");
+    const [, start] = HASHED.exec(name) ?? [];
+    if (start === undefined) names.set(name, name);
+    else if (CHUNK.test(name)) names.set(name, `${number}.js`);
+    else if (start.endsWith("-object") || texts[index]!.length < CHARS_MIN) names.set(name, `${start}-${number}.js`);
+    else names.set(name, `${number}-${start}.js`);
   }
-  const renamed = (path: string, name: string): string => `"./${names.get(name) ?? name}"`.padEnd(path.length);
+  const renamed = (path: string, name: string): string =>
+    path.replace(name, names.get(name) ?? name).padEnd(path.length);
   return modules.map(({ name, code, map }) => ({
     name: names.get(name)!,
-    code: code.replaceAll(/"\.\/([\w-]+\.js)"/g, renamed),
+    code: code.replaceAll(PATH, renamed),
     map,
   }));
 }
 
-/** oxc's minifier finds 2 % more than esbuild's. Licence comments and the source map stay. */
-function minified({ name, code: source, map: first }: WorkerModule): WorkerModule {
+/** Minifies a module, but leaves the choice of names to `withSharedNames`. */
+function withSlots(module: WorkerModule): WorkerModule {
+  if (/\bslot_\d/.test(module.code)) throw new Error(`${module.name}: the Worker's build reserves words like slot_1`);
   // esbuild turns each top-level constant into a `var`, which oxc cannot inline.
-  const scoped = source.replaceAll(/^var /gm, "let ");
-  const options = { module: true, sourcemap: true, codegen: { legalComments: "eof" } } as const;
-  const { code, map, errors } = minifySync(name, scoped, options);
+  return minified({ ...module, code: module.code.replaceAll(/^var /gm, "let ") }, { debug: true });
+}
+
+function finished(module: WorkerModule): WorkerModule {
+  const { name, code, map } = minified(module, { toplevel: false });
+  return { name, code: `${code}\n//# sourceMappingURL=${name}.map\n`, map };
+}
+
+/** oxc's minifier finds 2 % more than esbuild's. Licence comments and the source map stay. */
+function minified({ name, code: source, map: first }: WorkerModule, mangle: MangleOptions): WorkerModule {
+  const options = { module: true, mangle, sourcemap: true, codegen: { legalComments: "eof" } } as const;
+  const { code, map, errors } = minifySync(name, source, options);
   if (errors.length > 0) throw new Error(`${name}: ${errors[0]?.message}`);
-  const both = remapping([JSON.stringify(map), first], () => null);
-  return { name, code: `${code}\n//# sourceMappingURL=${name}.map\n`, map: String(both) };
+  return { name, code, map: String(remapping([JSON.stringify(map), first], () => null)) };
 }
