@@ -345,6 +345,11 @@ export class Raft {
     return all.sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
+  /** The last index that a `commit` effect has delivered. It lags behind `commitIndex` while batches wait. */
+  get deliveredIndex(): number {
+    return this.#core.deliveredIndex;
+  }
+
   /**
    * True if a local read of the applied state is linearizable: this server is the leader, its lease holds at `now`, and
    * it has committed an entry in its term. The host must have applied every `commit` effect.

@@ -45,6 +45,8 @@ export class Consensus {
   readonly #waiting = new Map<number, Proposal>();
   readonly #accepted = new Map<number, { proposal: Proposal; term: number }>();
   readonly #reads = new Map<number, { ready(index: number): void; failed(error: OperationalError): void }>();
+  /** Confirmed reads whose index is not applied yet, oldest first. */
+  readonly #earlyReads: { refs: readonly number[]; index: number }[] = [];
   readonly #transfers = new Map<number, { done(): void; failed(error: OperationalError): void }>();
   /** The reply to the messages that are being handled. */
   #answers: MessageReply | null = null;
@@ -207,7 +209,7 @@ export class Consensus {
   }
 
   /**
-   * Returns a quorum-confirmed index. A read is linearizable once that index is applied here (thesis §6.4).
+   * Returns a quorum-confirmed index, once it is applied here. A read is then linearizable (thesis §6.4).
    * @throws OperationalError `no-leader`.
    */
   readIndex(): Promise<number> {
@@ -257,6 +259,7 @@ export class Consensus {
       case "commit":
         for (const entry of effect.entries) this.#commit(entry);
         this.#commits.committed();
+        this.#releaseReads();
         if (this.#host.metrics !== undefined) this.#host.metrics.lastCommitted = effect.entries.length;
         return;
       case "rejected":
@@ -285,12 +288,15 @@ export class Consensus {
         }
         return;
       case "read-ready":
-        for (const ref of effect.refs) this.#takeRead(ref)?.ready(effect.index);
+        this.#earlyReads.push(effect);
+        this.#releaseReads();
         return;
       case "read-failed":
         for (const ref of effect.refs) this.#takeRead(ref)?.failed(noLeader());
         return;
       case "role":
+        for (const { refs } of this.#earlyReads.splice(0))
+          for (const ref of refs) this.#takeRead(ref)?.failed(noLeader());
         this.#awaitFate(effect.role);
         this.#commits.release();
         this.#host.roleChanged(effect.role, effect.term, effect.leader);
@@ -366,6 +372,14 @@ export class Consensus {
       this.#accepted.clear();
       for (const { proposal } of unknown) proposal.failed(outcomeUnknown());
     });
+  }
+
+  /** Entries are applied in batches, and a follower may have shown those that still wait here. */
+  #releaseReads(): void {
+    while (this.#earlyReads.length > 0 && this.#earlyReads[0]!.index <= this.#machine.deliveredIndex) {
+      const { refs, index } = this.#earlyReads.shift()!;
+      for (const ref of refs) this.#takeRead(ref)?.ready(index);
+    }
   }
 
   #takeRead(ref: number): { ready(index: number): void; failed(error: OperationalError): void } | undefined {

@@ -121,7 +121,6 @@ export class Reads implements ServerPart {
   async confirmed<T>(request: () => T | Promise<T>): Promise<T> {
     const { server, consensus, platform } = this.#host;
     if (!server.leading) throw notLeader();
-    // A leader applies entries in the turn in which they commit, so there is no need to wait for the index.
     await consensus().readIndex();
     platform.barrier?.();
     return request();

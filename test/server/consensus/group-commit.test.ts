@@ -4,7 +4,7 @@ import { MemoryLogStore } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import type { LogBatch } from "../../../src/platform.ts";
 import { makeConfiguration } from "../../../src/raft/configuration.ts";
-import type { Entry, Message } from "../../../src/raft/types.ts";
+import type { Entry, Message, RaftLimits } from "../../../src/raft/types.ts";
 import type { Proposal } from "../../../src/server/consensus/consensus-host.ts";
 import { Consensus } from "../../../src/server/consensus/consensus.ts";
 import type { OperationalError } from "../../../src/types/error.ts";
@@ -42,7 +42,7 @@ class Host {
   readonly consensus: Consensus;
   readonly failures: OperationalError[] = [];
 
-  constructor(id: string) {
+  constructor(id: string, limits: Partial<RaftLimits> = {}) {
     this.clock.wake = () => this.timers.wake();
     this.consensus = new Consensus(
       {
@@ -65,7 +65,7 @@ class Host {
         loaded: { hardState: null, base: { index: 0, term: 0 }, entries: [] },
         snapshot: null,
         timings: { heartbeatMs: 50, electionTimeoutMs: 500, leaseMs: 350, commitNotifyMs: 5 },
-        limits: { trailingEntries: 100 },
+        limits: { trailingEntries: 100, ...limits },
       },
     );
   }
@@ -92,8 +92,8 @@ async function startAlone(): Promise<Host> {
 }
 
 /** Starts the leader of three servers. The test acts as the other two. */
-async function startLeader(): Promise<Host> {
-  const host = new Host("a");
+async function startLeader(limits: Partial<RaftLimits> = {}): Promise<Host> {
+  const host = new Host("a", limits);
   host.consensus.start(makeConfiguration(SERVERS.map((id) => ({ id, address: `${id}:1`, voter: true }))));
   await host.log.flush();
   while (host.consensus.raft.role === "follower") host.clock.advance(50);
@@ -342,4 +342,32 @@ test("a Raft follower acknowledges two batches in one reply if the second arrive
     (await second).map((message) => message.type === "append-response" && message.index),
     [2, 3],
   );
+});
+
+/** A leader that has committed more entries than one batch applies, and a read that a quorum has confirmed since. */
+async function readBehindBatches(): Promise<{ host: Host; read: Promise<number> }> {
+  const host = await startLeader({ maxEntriesPerCommit: 2 });
+  for (let at = 0; at < 9; at++) host.propose(String(at));
+  for (let batch = 0; batch < 2; batch++) {
+    host.clock.advance(10);
+    await host.log.flush();
+  }
+  await acknowledge(host);
+  const read = host.consensus.readIndex().then((index) => index - host.applied.at(-1)!.index);
+  await acknowledge(host);
+  assert.ok(host.applied.at(-1)!.index < host.consensus.raft.commitIndex, "entries still wait");
+  return { host, read };
+}
+
+test("a confirmed read waits until all committed entries are applied", async () => {
+  const { host, read } = await readBehindBatches();
+  for (let turn = 0; turn < 20; turn++) host.clock.advance(1);
+  assert.equal(await read, 0);
+});
+
+test("a read that waits for entries fails if the leader is deposed", async () => {
+  const { host, read } = await readBehindBatches();
+  const term = host.consensus.raft.term + 1;
+  host.consensus.received("b", [{ type: "vote-response", term, preVote: false, granted: false }]);
+  await assert.rejects(read, { code: "no-leader" });
 });
