@@ -77,6 +77,8 @@ const LACKING: readonly Exclude<keyof Platform, keyof ObjectPlatform>[] = [
 const PART = `(${LACKING.join("|")})\\b`;
 const PART_READ = new RegExp(`(?<![\\w.#])(?:[\\w#]+\\.)*platform\\.${PART}`, "g");
 const PART_TAKEN = new RegExp(`const \\{ ${PART} \\} = platform;`, "g");
+/** DNS has this method only if the platform has `dns`. */
+const NO_RECURSORS = /\bsource\.recurse === undefined/g;
 
 const failure = (name: string): string => `throw new Error("A Worker has no ${name}");`;
 
@@ -105,6 +107,7 @@ export function withoutMachineCode(path: string, source: string): string {
     }
   return source
     .replaceAll(PART_READ, (read) => "undefined".padEnd(read.length))
+    .replaceAll(NO_RECURSORS, (test) => "true".padEnd(test.length))
     .replaceAll(PART_TAKEN, (_, name) => `const ${name} = undefined;`);
 }
 

@@ -17,13 +17,14 @@ const STATIC_IMPORT = /^(?:import|\}|import .*) (?:from )?"\.\/(.+)";$/gm;
 const BARE_IMPORT = /^import "\.\/(.+)";$/gm;
 const PATH = /["`]\.\/([\w-]+\.js)["`]/g;
 const HASHED = /^(.+)-[A-Z\d]{8}\.js$/;
+const NAMESPACE = /^var ([\w$]+) = \/\* @__PURE__ \*\/ [\w$]+\(\{\n((?:  \w+: \(\) => [\w$]+,?\n)+)\}\);$/gm;
 const CHUNK = /^chunk-/;
 /** A smaller module that is not a chunk only passes on the exports of one. */
 const CHARS_MIN = 300;
 
 /** Takes modules with short identifiers, but with esbuild's plain layout. */
 export function shrink(modules: readonly WorkerModule[]): WorkerModule[] {
-  const slotted = withoutImpliedImports(modules).map(withArrows).map(withSlots);
+  const slotted = withoutImpliedImports(modules).map(withoutNamespaces).map(withArrows).map(withSlots);
   const named = withSharedNames(new Map(slotted.map(({ name, code }) => [name, code])), (name) => CHUNK.test(name));
   return withShortNames(slotted.map((module) => ({ ...module, code: named.get(module.name)! }))).map(finished);
 }
@@ -37,6 +38,20 @@ function withoutImpliedImports(modules: readonly WorkerModule[]): WorkerModule[]
     for (const name of implied) for (const next of imports.get(name) ?? []) implied.add(next);
     return { ...module, code: module.code.replaceAll(BARE_IMPORT, (line, name) => (implied.has(name) ? "" : line)) };
   });
+}
+
+/** esbuild keeps all of a module that a library exports again as a namespace, even if one member is read. */
+function withoutNamespaces(module: WorkerModule): WorkerModule {
+  let { code } = module;
+  for (const [whole, name = "", list = ""] of module.code.matchAll(NAMESPACE)) {
+    const members = new Map(Array.from(list.matchAll(/(\w+): \(\) => ([\w$]+)/g), ([, key, to = ""]) => [key, to]));
+    const rest = code.replace(whole, whole.replaceAll(/.+/g, ""));
+    // esbuild gives no local variable the name of a top-level one. A `+` right after it means text, as in U+FFFD.
+    const use = new RegExp(`(?<![\\w$#]|[^.]\\.)${name.replaceAll("$", "\\$")}(?![\\w$+])(?:\\.(\\w+))?`, "g");
+    if ([...rest.matchAll(use)].every(([, key]) => members.has(key)))
+      code = rest.replaceAll(use, (read, key) => members.get(key)!.padEnd(read.length));
+  }
+  return { ...module, code };
 }
 
 function withArrows({ name, code, map }: WorkerModule): WorkerModule {

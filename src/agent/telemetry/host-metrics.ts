@@ -6,8 +6,8 @@ import type { TelemetryAgent } from "./telemetry-agent.ts";
 type Gauge = Parameters<GaugeSource>[0];
 
 /** Reads the machine's usage now and once per interval. */
-export function watchHost({ config, platform: { host }, metrics, log }: TelemetryAgent): void {
-  const usage = host?.usage?.bind(host);
+export function watchHost({ config, platform, metrics, log }: TelemetryAgent): void {
+  const usage = platform.host?.usage?.bind(platform.host);
   if (usage === undefined) return log.warn("telemetry.enable_host_metrics has no effect on this runtime");
   const directory = config.dataDir || ".";
   let previous: HostUsage | null = null;
