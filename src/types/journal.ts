@@ -12,7 +12,6 @@ export type JournalKind =
   | "token"
   | "policy"
   | "role"
-  | "alert"
   | "forget"
   | "restore";
 

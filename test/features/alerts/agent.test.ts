@@ -60,6 +60,11 @@ test("a lasting failure sends one message, a rise another, and the recovery a th
       Rows.map(({ Key, After }) => `${Key} ${After?.Severity}`),
       ["service/web undefined", "service/web outage", "service/web critical"],
     );
+    for (const path of ["history", "watch?once&of=changes"]) {
+      const { text } = await manage(agent, "GET", path);
+      assert.match(text, /"Kind": ?"check"/, path);
+      assert.doesNotMatch(text, /"Kind": ?"alert"/, "released clients do not know this kind");
+    }
   }));
 
 test("a short failure sends nothing, and a check that flaps after a long one is one alert", () =>

@@ -37,8 +37,6 @@ export function rowsTable(rows: readonly JournalRow[], nowMs: number, showsWhat:
 function changeText({ Kind, Before, After }: JournalRow): string {
   if (Kind === "restore") return "restored from a snapshot";
   if (Kind === "forget") return "old values forgotten";
-  if (Kind === "alert")
-    return After === null ? "closed" : `${Before === null ? "opened as" : "now"} ${After["Severity"] as string}`;
   if (After === null) return "deleted";
   if (Kind === "kv") return keyChange(Before, After);
   if (Kind === "check")

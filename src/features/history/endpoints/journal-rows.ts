@@ -14,8 +14,15 @@ import type { JournalEntry, JournalHead } from "../journal/rows.ts";
 /** Lists of changes end up on screens and in logs, so they leave out values that look like secrets. */
 export const SECRET_NAME: RegExp = /secret|password|token|credential/i;
 
+/** Released programs know only `JournalKind`. So rows of alerts are sent only to those who ask for that kind. */
+export type RowKind = JournalKind | "alert";
+
+/** Whether a request for these kinds gets a row. An empty list means the usual kinds. */
+export const isAskedFor = (kinds: readonly RowKind[], kind: RowKind): boolean =>
+  kinds.length === 0 ? kind !== "alert" : kinds.includes(kind);
+
 /** For each table with visible rows: its kind, the fields that form a row's `Key`, and the fields to leave out. */
-const SHOWN = new Map<string, readonly [kind: JournalKind, names: readonly string[], omitted?: readonly string[]]>([
+const SHOWN = new Map<string, readonly [kind: RowKind, names: readonly string[], omitted?: readonly string[]]>([
   ["kv", ["kv", ["Key"]]],
   ["nodes", ["node", ["Node"]]],
   ["services", ["service", ["Node", "ID"]]],
@@ -33,7 +40,7 @@ const SHOWN = new Map<string, readonly [kind: JournalKind, names: readonly strin
 ]);
 
 /** The kind of a table's rows, if they are shown. */
-export const kindOf = (table: string): JournalKind | undefined => SHOWN.get(table)?.[0];
+export const kindOf = (table: string): RowKind | undefined => SHOWN.get(table)?.[0];
 
 /** Formats a time of the journal. */
 export const timeOf = (ms: number): string => new Date(ms).toISOString();
@@ -56,7 +63,7 @@ export function rowOf(
     Index: index,
     Time: timeOf(atMs),
     ...(by !== undefined && { By: authorOf(by) }),
-    Kind,
+    Kind: Kind as JournalKind,
     Key: names.map((name) => ((after ?? before) as Record<string, string>)[name]).join("/"),
     Before: (before && shown(before)) as JournalRow["Before"],
     After: (after && shown(after)) as JournalRow["After"],
@@ -121,7 +128,7 @@ const seesAcls = (rights: Rights): boolean => rights.allows("acl", "", "read");
 /** Like a listing, the journal reveals keys that the asker did not name, so it needs the same permission. */
 const listsKey = (rights: Rights, { Key }: KVEntry): boolean => seesKey(rights, Key) && rights.meets(toList(Key));
 
-const SEES: Record<JournalKind, (rights: Rights, record: never) => boolean> = {
+const SEES: Record<RowKind, (rights: Rights, record: never) => boolean> = {
   kv: listsKey,
   forget: listsKey,
   restore: (rights) => seesAcls(rights) || rights.allows("operator", "", "read"),

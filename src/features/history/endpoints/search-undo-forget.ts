@@ -8,11 +8,20 @@ import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { TxnOperation, TxnOutcome } from "../../../state/txn.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { HistorySubject, JournalKind, JournalRow } from "../../../types/journal.ts";
+import type { HistorySubject, JournalRow } from "../../../types/journal.ts";
 import type { Uint64 } from "../../../types/records.ts";
 import { bytes, flag, integer, list, nullable, record, text, uint64 } from "../../../util/shape-check.ts";
 import { beforeJournal, inRange, type JournalHead, type JournalPoint } from "../journal/rows.ts";
-import { kindOf, mayBeVisible, RowCollector, rowOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
+import {
+  isAskedFor,
+  kindOf,
+  mayBeVisible,
+  RowCollector,
+  type RowKind,
+  rowOf,
+  visibleRow,
+  withoutOldValues,
+} from "./journal-rows.ts";
 import { keyRange } from "./past-queries.ts";
 import { checkForm, onlySearches, type SearchEndpoint } from "./journal-query.ts";
 
@@ -30,8 +39,8 @@ export interface HistorySelection {
   readonly name: string;
   /** `name` is a prefix of keys. */
   readonly recurse: boolean;
-  /** Empty for all kinds. */
-  readonly kinds: readonly JournalKind[];
+  /** Empty for the usual kinds. */
+  readonly kinds: readonly RowKind[];
 }
 
 /** The rows after the moment `since` and up to `until`. Both may be "". */
@@ -80,7 +89,7 @@ export class HistoryFilter {
     const { of, name, recurse, kinds } = this.#selection;
     const kind = kindOf(table);
     if (of === "health/service") return kind === "service" || kind === "check";
-    if (kind === undefined || (kinds.length > 0 && !kinds.includes(kind))) return false;
+    if (kind === undefined || !isAskedFor(kinds, kind)) return false;
     if (of === "kv") return kind === "kv" && inRange({ key: name, recurse }, key);
     if (of === "catalog/node") return kind === "node" || kind === "service" || kind === "check";
     return of === "" || of === kind;
@@ -90,7 +99,7 @@ export class HistoryFilter {
   matches(row: JournalRow): boolean {
     const { of, kinds } = this.#selection;
     const name = this.#name;
-    if (of === "health/service") return this.#concernsService(row) && (kinds.length === 0 || kinds.includes(row.Kind));
+    if (of === "health/service") return this.#concernsService(row) && isAskedFor(kinds, row.Kind);
     if (of === "catalog/node") return field(row.After ?? row.Before, "Node") === name;
     if (of === "session" || of === "config") return name === "" || `${fold(row.Key)}/`.startsWith(`${name}/`);
     return true;

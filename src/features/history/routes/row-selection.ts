@@ -5,13 +5,14 @@ import type { CallArgs } from "../../../http/gateway-guard.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { AnyRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { JournalKind, JournalRow } from "../../../types/journal.ts";
+import type { JournalRow } from "../../../types/journal.ts";
+import type { RowKind } from "../endpoints/journal-rows.ts";
 
 const LIMIT_MAX = 10_000;
 const HISTORY = "/v1/history/";
 
 /** Where the API shows each kind, for `block_endpoints`. */
-const AREAS: Readonly<Record<JournalKind, string>> = {
+const AREAS: Readonly<Record<RowKind, string>> = {
   kv: "/v1/kv/",
   node: "/v1/catalog/node",
   service: "/v1/catalog/service",
@@ -33,11 +34,11 @@ export function limitOf({ query }: Context, fallback: number): number {
   throw new OperationalError("invalid-request", `Invalid limit: use a number from 0 to ${LIMIT_MAX}`);
 }
 
-/** Parses `kind`. An empty list means all kinds. @throws OperationalError */
-export function kindsOf({ query }: Context): JournalKind[] {
+/** Parses `kind`. An empty list means the usual kinds. @throws OperationalError */
+export function kindsOf({ query }: Context): RowKind[] {
   const known = Object.keys(AREAS);
   const kinds = query.all("kind");
-  if (kinds.every((kind) => known.includes(kind))) return kinds as JournalKind[];
+  if (kinds.every((kind) => known.includes(kind))) return kinds as RowKind[];
   throw new OperationalError("invalid-request", `Invalid kind: use one of ${known.join(", ")}`);
 }
 

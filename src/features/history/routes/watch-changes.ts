@@ -7,7 +7,7 @@ import type { Answer } from "../../../rpc/answer.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { JournalRow } from "../../../types/journal.ts";
 import { stringifyJson } from "../../../util/json.ts";
-import { timeOf } from "../endpoints/journal-rows.ts";
+import { isAskedFor, timeOf } from "../endpoints/journal-rows.ts";
 import { journalPage, type JournalPage, type PlacedRow } from "../endpoints/journal-stream.ts";
 import { isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 
@@ -110,7 +110,7 @@ function selectionOf(c: Context): (row: JournalRow) => boolean {
   const kinds = kindsOf(c);
   const prefix = c.query.get("prefix") ?? "";
   const isShown = isUnblocked(c);
-  return (row) => (kinds.length === 0 || kinds.includes(row.Kind)) && row.Key.startsWith(prefix) && isShown(row);
+  return (row) => isAskedFor(kinds, row.Kind) && row.Key.startsWith(prefix) && isShown(row);
 }
 
 function rowText({ Position, ...row }: PlacedRow): string {
