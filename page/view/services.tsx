@@ -183,22 +183,18 @@ export function Service({ name }: { name: string }) {
           </Button>
         </Head>
       )}
+      {!at && service && (
+        <>
+          <Gone what={`The last instance of ${name} was removed`} ms={goneMs} />
+          <Problems of={own} inFull />
+        </>
+      )}
       {isShown && (
         <section class="strips" aria-label={`Availability of ${name}`}>
           <ServiceHistory name={name} />
         </section>
       )}
-      {at && isShown ? (
-        <Past service={name} at={at} />
-      ) : (
-        service && (
-          <>
-            <Gone what={`The last instance of ${name} was removed`} ms={goneMs} />
-            <Problems of={own} inFull />
-            <Instances of={service} />
-          </>
-        )
-      )}
+      {at && isShown ? <Past service={name} at={at} /> : service && <Instances of={service} />}
       {isShown && mayNameInstance.value && <InstanceHistory service={name} />}
     </Split>
   );
