@@ -5,7 +5,6 @@ import type { ServerOptions } from "../../server/server-options.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { uuid } from "../../util/bytes.ts";
-import { VERSION } from "../../version.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { LanPools } from "../pool/choose-lan-pool.ts";
 import { ClusterId } from "../pool/cluster-id.ts";
@@ -107,7 +106,7 @@ export class GroupForming implements ServerPart {
       if (round === LEVEL_ROUNDS_MAX)
         throw new OperationalError(
           "refused",
-          `${feature} cannot start until all servers are up and run version ${VERSION} or later`,
+          `${feature} cannot start until all servers are up and support level ${level}: see "proconsul members -detailed"`,
         );
       this.directory.memberChanged();
       await server.untilChange(LEVEL_ROUND_MS);
