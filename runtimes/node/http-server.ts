@@ -9,7 +9,10 @@ export function httpServer(options: ServerOptions, serve: RequestListener, isBeh
   if (!isBehindTls) return server;
   // Deno closes a connection after each reply unless the server is listening.
   if ("Deno" in globalThis) Object.defineProperty(server, "listening", { value: true });
-  if ("Bun" in globalThis) enforceTimeouts(server, options);
+  if (!("Bun" in globalThis)) return server;
+  enforceTimeouts(server, options);
+  // Bun writes a reply's head as a string without an encoding, and its body as bytes.
+  server.on("connection", (socket: Socket) => socket.setDefaultEncoding("latin1"));
   return server;
 }
 

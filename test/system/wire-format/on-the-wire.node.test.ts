@@ -35,6 +35,14 @@ for (const runtime of RUNTIMES) {
         }
     });
 
+    test("a body is sent as UTF-8, also to a request that the fast path does not take", async () => {
+      await send("PUT", "/v1/kv/w1%E6%97%A5", "x");
+      const connection = new RawConnection(agent.ports.http);
+      connection.write(requestBytes("GET", "/v1/kv/w1%E6%97%A5", "", ["X-Sent: 1", "X-Sent: 2"]));
+      assert.equal(JSON.parse(String((await connection.next())?.body))[0].Key, "w1日");
+      connection.close();
+    });
+
     test("flags above 2^53 and 2^63 round-trip exactly", async () => {
       for (const flags of FLAGS) {
         assert.equal((await send("PUT", `/v1/kv/w1?flags=${flags}`, "x")).body.toString().trim(), "true");
