@@ -31,7 +31,7 @@ const HEAD_BYTES_MAX = 16 * 1024;
 /** Reading pauses once this many bytes are queued behind the current request. */
 const WAITING_BYTES_MAX = 64 * 1024;
 
-/** Python and Ruby send a body just after its head. It is awaited this long, if it is likely to arrive in one piece. */
+/** Python sends a body just after its head. It is awaited this long, if it is likely to arrive in one piece. */
 const BODY_WAIT_MS = 50;
 const AWAITED_BYTES_MAX = 16 * 1024;
 
@@ -152,7 +152,7 @@ export class PlainConnection {
 
   readonly #came = (bytes: Buffer): void => {
     const begun = this.#takeBegun();
-    if (begun !== null) return this.#serve(Buffer.concat([begun, bytes]), false);
+    if (begun !== null) return this.#serve(Buffer.concat([begun, bytes]));
     if (!this.#isBusy) return this.#serve(bytes);
     this.#waiting = this.#waiting === null ? bytes : Buffer.concat([this.#waiting, bytes]);
     if (this.#waiting.length > WAITING_BYTES_MAX) this.#socket.pause();
@@ -191,14 +191,14 @@ export class PlainConnection {
   };
 
   /** Answers the requests in `bytes`, in order. */
-  #serve(bytes: Buffer, mayWait = true): void {
+  #serve(bytes: Buffer): void {
     let at = 0;
     while (at < bytes.length) {
       const end = bytes.indexOf(END_OF_HEAD, at);
       const request = end === -1 || end - at > HEAD_BYTES_MAX ? null : this.#read(bytes, at, end);
       // The connection was refused when it opened, so its requests must not run.
       if (this.#socket.writableEnded) return;
-      if (request === "head only" && at === 0 && mayWait && !this.#isHalf) return this.#awaitBody(bytes);
+      if (request === "head only" && at === 0 && !this.#isHalf) return this.#awaitBody(bytes);
       if (request === null || request === "head only") return this.#handOn(bytes.subarray(at));
       at = end + END_OF_HEAD.length + (this.#headers as Headers).bodyBytes;
       const answer = this.#options.handle(request);
