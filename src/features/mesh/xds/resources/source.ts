@@ -1,0 +1,93 @@
+// The seam between the pure functions that build xDS resources, and the feed that reads for them. See ../DESIGN.md.
+import type { InstanceHealth } from "../../../../state/read-results.ts";
+import type { CaRoots, LeafCertificate } from "../../../../types/ca.ts";
+import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
+import type { OperationalError } from "../../../../types/error.ts";
+import type { Intention } from "../../../../types/intention.ts";
+import type { ConfigEntry, NodeService } from "../../../../types/records.ts";
+import type { ChainOverrides } from "../../config-entry/chain-compiler.ts";
+
+/** The type of each kind of resource, in the order in which they are sent. */
+export const TYPE_URLS = {
+  secret: "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.Secret",
+  cluster: "type.googleapis.com/envoy.config.cluster.v3.Cluster",
+  endpoints: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
+  listener: "type.googleapis.com/envoy.config.listener.v3.Listener",
+  route: "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
+} as const;
+
+/** A key of `TYPE_URLS`. */
+export type ResourceKind = keyof typeof TYPE_URLS;
+
+/** A message in the JSON form of Envoy's own configuration, with names such as `connect_timeout`. */
+export type EnvoyJson = { readonly [field: string]: unknown };
+
+/** One resource. Its body has no `@type`. */
+export interface Resource {
+  readonly kind: ResourceKind;
+  readonly name: string;
+  readonly body: EnvoyJson;
+}
+
+/** A rule that is not obeyed as written. `xds status` shows it. */
+export interface Problem {
+  /** "denied" if traffic is refused because of it. */
+  readonly effect: "denied" | "warning";
+  /** Names the entry and the field, and says what happens instead. */
+  readonly message: string;
+}
+
+/** Once a read has a value, it keeps it while the servers do not answer. So "failed" never replaces it for that. */
+export type Reading<T> =
+  | { readonly state: "loaded"; readonly value: T }
+  | { readonly state: "loading" }
+  | { readonly state: "failed"; readonly error: OperationalError };
+
+/** Instances of a service, of any health. */
+export interface InstanceQuery {
+  readonly service: string;
+  readonly datacenter: string;
+  readonly filter: string;
+  /** True for its sidecars and its native instances, instead of the service itself. */
+  readonly connect: boolean;
+}
+
+/** What a source may read, with the rights of the client's token. It is built again when any of its readings changes. */
+export interface Mesh {
+  readonly datacenter: string;
+  /** Whether a connection that no intention matches is allowed. */
+  allowsByDefault(): Reading<boolean>;
+  chain(service: string, datacenter?: string, overrides?: ChainOverrides): Reading<DiscoveryChain>;
+  instances(query: InstanceQuery): Reading<readonly InstanceHealth[]>;
+  /** The sidecars and native instances that a prepared query finds. It is polled. */
+  preparedQuery(name: string, datacenter: string): Reading<PreparedInstances>;
+  /** A registration of this agent with its central defaults, or null. It needs `service:write` on the destination. */
+  proxy(id: string): Reading<NodeService | null>;
+  /** The intentions that apply to a destination, from the highest precedence down. */
+  intentions(destination: string): Reading<readonly Intention[]>;
+  entry(kind: string, name: string): Reading<ConfigEntry | null>;
+  roots(datacenter: string): Reading<CaRoots>;
+  leaf(service: string): Reading<LeafCertificate>;
+}
+
+/** The result of a prepared query, which may have failed over to another datacenter. */
+export interface PreparedInstances {
+  readonly Service: string;
+  readonly Datacenter: string;
+  readonly Nodes: readonly InstanceHealth[];
+}
+
+/** What a source gives. */
+export interface Built {
+  readonly resources: readonly Resource[];
+  readonly problems: readonly Problem[];
+  /** Sources that change by themselves, such as a cluster's endpoints. They give no clusters and no listeners. */
+  readonly parts: readonly Source[];
+}
+
+/** A pure recipe for resources. Streams with one token share the result of all sources with the same key. */
+export interface Source {
+  readonly key: string;
+  /** Returns null if it cannot be built yet. Its earlier result then stays in use. */
+  build(mesh: Mesh): Built | null;
+}
