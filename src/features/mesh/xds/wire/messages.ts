@@ -1,0 +1,81 @@
+// xDS messages as protobuf. Resources are encoded from Envoy's own descriptors, with no generated classes.
+import type { JsonValue, Registry } from "@bufbuild/protobuf";
+import { gunzipChunks } from "../../../../server/snapshots/gzip-chunks.ts";
+import { decodeBase64 } from "../../../../util/base64.ts";
+import { concat, utf8 } from "../../../../util/bytes.ts";
+import { lazy } from "../../../../util/lazy.ts";
+import { type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
+import { decodeNode, decodeRequest } from "./requests.ts";
+
+export type { ClientNode, DiscoveryRequest } from "./requests.ts";
+
+/** All resources of one kind that a client gets at once. */
+export interface DiscoveryResponse {
+  readonly kind: ResourceKind;
+  readonly version: string;
+  readonly nonce: string;
+  /** Results of `encodeResource`. */
+  readonly resources: readonly Uint8Array[];
+}
+
+/** The codec of a stream. Its functions need no `this`. */
+export interface Wire {
+  readonly decodeRequest: typeof decodeRequest;
+  readonly decodeNode: typeof decodeNode;
+  /**
+   * Returns an `Any`. Fields have the names in Envoy's documentation, and may be undefined.
+   * @throws Error on an unknown field, a wrong value, or an `@type` that scripts/envoy-descriptors.ts does not list
+   */
+  readonly encodeResource: (resource: Pick<Resource, "kind" | "body">) => Uint8Array;
+  readonly encodeResponse: (response: DiscoveryResponse) => Uint8Array;
+  /** Every message type that is known. */
+  readonly registry: Registry;
+}
+
+/** Loads the protobuf library and the descriptors, once. */
+export const loadWire: () => Promise<Wire> = lazy(async () => {
+  const [{ createFileRegistry, fromBinary, fromJson, toBinary, FileDescriptorSetSchema }, { DESCRIPTORS }] =
+    await Promise.all([import("./protobuf.ts"), import("./descriptors.ts")]);
+  const parts: Uint8Array[] = [];
+  for await (const part of gunzipChunks(decodeBase64(DESCRIPTORS))) parts.push(part);
+  const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, concat(parts)));
+  const encodeResource: Wire["encodeResource"] = ({ kind, body }) => {
+    const type = registry.getMessage(TYPE_URLS[kind].split("/")[1]!)!;
+    // The library refuses undefined values, which JSON drops.
+    const message = fromJson(type, JSON.parse(JSON.stringify(body)) as JsonValue, { registry });
+    return messageOf([
+      [1, TYPE_URL_BYTES[kind]!],
+      [2, toBinary(type, message)],
+    ]);
+  };
+  return { decodeRequest, decodeNode, encodeResource, encodeResponse, registry };
+});
+
+const TYPE_URL_BYTES = Object.fromEntries(Object.entries(TYPE_URLS).map(([kind, url]) => [kind, utf8(url)]));
+
+/** Streams share encoded resources, so a response only copies them. */
+function encodeResponse({ kind, version, nonce, resources }: DiscoveryResponse): Uint8Array {
+  return messageOf([
+    [1, utf8(version)],
+    ...resources.map((resource) => [2, resource] as const),
+    [4, TYPE_URL_BYTES[kind]!],
+    [5, utf8(nonce)],
+  ]);
+}
+
+/** Joins length-delimited fields, whose numbers are below 16. */
+function messageOf(fields: readonly (readonly [number, Uint8Array])[]): Uint8Array {
+  let size = 0;
+  for (const [, { length }] of fields) size += 1 + Math.ceil((32 - Math.clz32(length | 1)) / 7) + length;
+  const message = new Uint8Array(size);
+  let at = 0;
+  for (const [number, value] of fields) {
+    message[at++] = (number << 3) | 2;
+    let rest = value.length;
+    for (; rest > 127; rest >>>= 7) message[at++] = (rest & 127) | 128;
+    message[at++] = rest;
+    message.set(value, at);
+    at += value.length;
+  }
+  return message;
+}
