@@ -14,6 +14,8 @@ export const TYPE_URLS = {
   endpoints: "type.googleapis.com/envoy.config.endpoint.v3.ClusterLoadAssignment",
   listener: "type.googleapis.com/envoy.config.listener.v3.Listener",
   route: "type.googleapis.com/envoy.config.route.v3.RouteConfiguration",
+  /** A sidecar's intentions. They are asked for by name, depend on no other resource, and must never wait for one. */
+  extension: "type.googleapis.com/envoy.config.core.v3.TypedExtensionConfig",
 } as const;
 
 /** A key of `TYPE_URLS`. */
@@ -52,7 +54,7 @@ export interface InstanceQuery {
   readonly connect: boolean;
 }
 
-/** What a source may read, with the rights of the client's token. It is built again when any of its readings changes. */
+/** What a source may read, with the rights of the client's token. It is built again when a reading changes. */
 export interface Mesh {
   readonly datacenter: string;
   /** Whether a connection that no intention matches is allowed. */
@@ -66,6 +68,8 @@ export interface Mesh {
   /** The intentions that apply to a destination, from the highest precedence down. */
   intentions(destination: string): Reading<readonly Intention[]>;
   entry(kind: string, name: string): Reading<ConfigEntry | null>;
+  /** The names of all known datacenters, this one included. Each has its own roots. */
+  datacenters(): Reading<readonly string[]>;
   roots(datacenter: string): Reading<CaRoots>;
   leaf(service: string): Reading<LeafCertificate>;
 }
