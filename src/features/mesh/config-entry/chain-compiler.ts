@@ -1,6 +1,16 @@
 // Compiles routers, splitters and resolvers into a graph that ends in targets:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain
 // Redirects and default subsets are applied, and nested splitters become one.
+import type {
+  ChainLoadBalancer,
+  ChainNode,
+  ChainTarget,
+  DiscoveryChain,
+  HeaderEdits,
+  ResolverNode,
+  ServiceRoute,
+  SplitterNode,
+} from "../../../types/discovery-chain.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
@@ -43,34 +53,15 @@ interface ResolverEntry {
   ConnectTimeout?: string;
   RequestTimeout?: string;
   PrioritizeByLocality?: object;
-  LoadBalancer?: { Policy?: string };
+  LoadBalancer?: ChainLoadBalancer;
 }
 
-interface HeaderChanges {
-  Add?: UserMap;
-  Set?: UserMap;
-  Remove?: string[];
-}
-
-interface SplitEntry extends ChainReference {
+interface SplitEntry extends ChainReference, HeaderEdits {
   Weight: number;
-  RequestHeaders?: HeaderChanges;
-  ResponseHeaders?: HeaderChanges;
 }
 
-interface Split {
-  Definition: SplitEntry;
-  Weight: number;
-  NextNode: string;
-}
-
-type ChainNode = Pick<ResolverEntry, "LoadBalancer"> & {
-  Type: string;
-  Name: string;
-  Routes?: object[];
-  Splits?: Split[];
-  Resolver?: object;
-};
+type RouteEntry = ServiceRoute & { Destination?: ChainReference };
+type Split = SplitterNode["Splits"][number];
 
 const CONNECT_TIMEOUT = "5s";
 const TENANCY = { Namespace: "default", Partition: "default" };
@@ -81,13 +72,14 @@ const NESTING_MAX = 100;
 const NEUTRAL_FIELDS: ReadonlySet<string> = new Set(["Kind", "Name", "Meta", "CreateIndex", "ModifyIndex"]);
 
 /** Returns the chain in the API's format. @throws OperationalError if the entries contradict each other. */
-export const compileChain = (request: ChainRequest, view: EntryView): object => new Compiler(request, view).chain();
+export const compileChain = (request: ChainRequest, view: EntryView): DiscoveryChain =>
+  new Compiler(request, view).chain();
 
 class Compiler {
   readonly #request: ChainRequest;
   readonly #view: EntryView;
   readonly #nodes = userMap<ChainNode>();
-  readonly #targets = userMap<object>();
+  readonly #targets = userMap<ChainTarget>();
   /** The overrides that changed something. */
   readonly #applied = new Set<string>();
   #splitCount = 0;
@@ -97,7 +89,7 @@ class Compiler {
     this.#view = view;
   }
 
-  chain(): object {
+  chain(): DiscoveryChain {
     const { service, datacenter, overrides } = this.#request;
     const own = protocolOf(this.#view, service);
     const Protocol = this.#overridden(own, overrides.OverrideProtocol);
@@ -131,8 +123,11 @@ class Compiler {
     const { service } = start;
     const entry = this.#view("service-router", service);
     if (entry === null) return this.#splitter(start);
-    const fallback = { Match: { HTTP: { PathPrefix: "/" } }, Destination: { Service: service, ...TENANCY } };
-    const Routes = [...items<{ Destination?: ChainReference }>(entry, "Routes"), fallback].map((Definition) => ({
+    const fallback: RouteEntry = {
+      Match: { HTTP: { PathPrefix: "/" } },
+      Destination: { Service: service, ...TENANCY },
+    };
+    const Routes = [...items<RouteEntry>(entry, "Routes"), fallback].map((Definition) => ({
       Definition,
       NextNode: this.#splitter(this.#placeOf(service, Definition.Destination ?? {})),
     }));
@@ -143,10 +138,15 @@ class Compiler {
     const Splits = this.#splits(place, 0);
     if (Splits === null) return this.#resolver(place);
     // A proxy hashes a request before choosing a split, so the splitter needs the load balancer policy too.
-    const LoadBalancer = Splits.map(({ NextNode }) => this.#nodes[NextNode]?.LoadBalancer).find(
+    const LoadBalancer = Splits.map(({ NextNode }) => (this.#nodes[NextNode] as ResolverNode).LoadBalancer).find(
       (each) => each?.Policy === "ring_hash" || each?.Policy === "maglev",
     );
-    return this.#add({ Type: "splitter", Name: `${place.service}.default.default`, Splits, LoadBalancer });
+    return this.#add({
+      Type: "splitter",
+      Name: `${place.service}.default.default`,
+      Splits,
+      ...(LoadBalancer && { LoadBalancer }),
+    });
   }
 
   /** The flattened splits of a place, or null if no splitter applies. */
@@ -178,7 +178,7 @@ class Compiler {
       .map((each) => this.#target(this.#redirected(moved(place, each))))
       .filter((id) => id !== Target);
     const Policy = failover?.Policy ?? this.#view("proxy-defaults", "global")?.["FailoverPolicy"];
-    const Resolver = present({
+    const Resolver = present<ResolverNode["Resolver"]>({
       ConnectTimeout: this.#connectTimeout(entry),
       // Consul gives this duration in nanoseconds, but the one above as text.
       RequestTimeout: entry.RequestTimeout && parseDuration(entry.RequestTimeout),
@@ -186,20 +186,23 @@ class Compiler {
       Target,
       Failover: Targets.length > 0 && present({ Targets, Policy }),
     });
-    return this.#add({ Type: "resolver", Name: Target, Resolver, LoadBalancer: entry.LoadBalancer });
+    const { LoadBalancer } = entry;
+    return this.#add({ Type: "resolver", Name: Target, Resolver, ...(LoadBalancer && { LoadBalancer }) });
   }
 
   /** Follows redirects, then applies the default subset. */
   #redirected(from: Place): Place {
-    const seen = new Set<string>();
+    const seen = new Map<string, string>();
     let place = from;
     while (place.peer === "") {
       const id = idOf(place);
-      if (seen.has(id)) throw this.#fault(`has a circular resolver redirect: ${[...seen, id].join(" -> ")}`);
-      seen.add(id);
+      const key = `${place.subset}/${id}`;
+      if (seen.has(key)) throw this.#fault(`has a circular resolver redirect: ${[...seen.values(), id].join(" -> ")}`);
+      seen.set(key, id);
       const { Redirect = {}, DefaultSubset = "" } = this.#resolverEntry(place.service);
       const next = moved(place, Redirect);
-      if (idOf(next) === id) return { ...place, subset: place.subset || DefaultSubset };
+      if (idOf(next) === id && next.service === place.service)
+        return { ...place, subset: place.subset || DefaultSubset };
       place = next;
     }
     return place;
@@ -219,7 +222,9 @@ class Compiler {
       this.#overridden(gatewayMode(defaults) || gatewayMode(common), overrides.OverrideMeshGateway?.Mode);
     const DialedDirectly = external === undefined && [defaults, common].some(isDialedDirectly);
     const Name = peer === "" && `${subsetPrefix(subset)}${service}.default.${datacenter}.internal.${trustDomain}`;
-    const ID = idOf(place);
+    let ID = idOf(place);
+    // The service "v1.web" and the subset "v1" of "web" would share an ID.
+    while (ID in this.#targets && !isAt(this.#targets[ID]!, place)) ID += "+";
     this.#targets[ID] = present({
       ID,
       Service: service,
@@ -241,7 +246,7 @@ class Compiler {
 
   #add(node: ChainNode): string {
     const key = `${node.Type}:${node.Name}`;
-    this.#nodes[key] = present(node) as ChainNode;
+    this.#nodes[key] = node;
     return key;
   }
 
@@ -304,6 +309,9 @@ const subsetPrefix = (subset: string): string => (subset === "" ? "" : `${subset
 const idOf = ({ service, subset, datacenter, peer }: Place): string =>
   `${subsetPrefix(subset)}${service}.default.default.${peer === "" ? datacenter : `external.${peer}`}`;
 
+const isAt = ({ Service, ServiceSubset = "", Datacenter = "", Peer = "" }: ChainTarget, place: Place): boolean =>
+  Service === place.service && ServiceSubset === place.subset && Datacenter === place.datacenter && Peer === place.peer;
+
 const isNeutral = (entry: ResolverEntry): boolean => Object.keys(entry).every((field) => NEUTRAL_FIELDS.has(field));
 
 const gatewayMode = (entry: ConfigEntryInput | null): string =>
@@ -316,4 +324,5 @@ const ownValue = <T>(map: UserMap<T> | undefined, key: string): T | undefined =>
   map !== undefined && Object.hasOwn(map, key) ? map[key] : undefined;
 
 /** Drops the fields that Consul omits when they are empty. */
-const present = (fields: object): object => Object.fromEntries(Object.entries(fields).filter(([, value]) => value));
+const present = <T = object>(fields: object): T =>
+  Object.fromEntries(Object.entries(fields).filter(([, value]) => value)) as T;
