@@ -1,0 +1,92 @@
+// A resolver of a discovery chain as a cluster whose endpoints come from the same stream:
+// https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/cluster/v3/cluster.proto
+import type {
+  ChainLoadBalancer,
+  ChainTarget,
+  DiscoveryChain,
+  ResolverNode,
+} from "../../../../types/discovery-chain.ts";
+import { quote } from "../../../../util/quote.ts";
+import { envoyDuration, type Flavour, SAME_STREAM, type Warn } from "./envoy-values.ts";
+import { warnInto } from "./routes.ts";
+import type { EnvoyJson, Problem } from "./source.ts";
+
+/** The defaults and the limit of Envoy and gRPC. */
+const RING_SIZE = { least: 1024, most: 8_388_608 };
+
+/** The resolvers of a chain, with their keys. Each needs a cluster. */
+export const resolversOf = (chain: DiscoveryChain): [key: string, node: ResolverNode][] =>
+  Object.entries(chain.Nodes).filter((entry): entry is [string, ResolverNode] => entry[1].Type === "resolver");
+
+/** A resolver's own target, then its failover targets. */
+export const targetsOf = (chain: DiscoveryChain, { Resolver }: ResolverNode): ChainTarget[] =>
+  [...new Set([Resolver.Target, ...(Resolver.Failover?.Targets ?? [])])].map((id) => chain.Targets[id]!);
+
+/** True if instances are chosen by a hash of the request. */
+export const isHashed = (balancer: ChainLoadBalancer | undefined): boolean =>
+  balancer?.Policy === "ring_hash" || balancer?.Policy === "maglev";
+
+/** The fields of any cluster whose endpoints have the same name. */
+export const edsCluster = (name: string): EnvoyJson => ({
+  name,
+  type: "EDS",
+  eds_cluster_config: { eds_config: SAME_STREAM },
+});
+
+/** A cluster without TLS, protocol options or limits. A sidecar adds those. */
+export function clusterOf(
+  name: string,
+  chain: DiscoveryChain,
+  node: ResolverNode,
+  flavour: Flavour,
+): { cluster: EnvoyJson; problems: Problem[] } {
+  const problems: Problem[] = [];
+  const target = chain.Targets[node.Resolver.Target]!;
+  const warn = warnInto(problems, `service-resolver ${quote(target.Service)}: `);
+  if (node.Resolver.Failover?.Policy?.Mode === "order-by-locality")
+    warn("Failover.Policy", "is ignored: targets take over in the order in which they are written");
+  if (target.PrioritizeByLocality?.Mode === "failover")
+    warn("PrioritizeByLocality", "is ignored: instances in all localities get traffic");
+  const timeout = envoyDuration(node.Resolver.ConnectTimeout);
+  const cluster = {
+    ...edsCluster(name),
+    connect_timeout: timeout === "0s" ? "5s" : timeout,
+    // Otherwise Envoy calls ejected instances again once they are the majority.
+    ...(flavour === "envoy" && { common_lb_config: { healthy_panic_threshold: { value: 0 } } }),
+    ...balancing(node.LoadBalancer ?? {}, flavour, warn),
+  };
+  return { cluster, problems };
+}
+
+function balancing(balancer: ChainLoadBalancer, flavour: Flavour, warn: Warn): EnvoyJson {
+  const { Policy = "round_robin", RingHashConfig, LeastRequestConfig: { ChoiceCount = 2 } = {} } = balancer;
+  if (flavour === "grpc" && (Policy === "random" || Policy === "maglev")) {
+    const instead = Policy === "random" ? "round_robin" : "ring_hash";
+    warn("LoadBalancer.Policy", `is ${quote(Policy)}, which gRPC does not have; it uses ${quote(instead)}`);
+    return { lb_policy: instead.toUpperCase() };
+  }
+  if (Policy === "least_request") {
+    const config = { choice_count: Math.max(ChoiceCount, 2) };
+    if (flavour === "envoy") return { lb_policy: "LEAST_REQUEST", least_request_lb_config: config };
+    warn("LoadBalancer.Policy", 'is "least_request", which only gRPC for Go and Java have; others use "round_robin"');
+    // A library takes the first policy that it knows.
+    const endpoint_picking_policy = {
+      policies: [policy("least_request", "LeastRequest", config), policy("round_robin", "RoundRobin", {})],
+    };
+    return {
+      load_balancing_policy: { policies: [policy("wrr_locality", "WrrLocality", { endpoint_picking_policy })] },
+    };
+  }
+  if (RingHashConfig === undefined) return { lb_policy: Policy.toUpperCase() };
+  const { MinimumRingSize = 0, MaximumRingSize = 0 } = RingHashConfig;
+  const most = Math.min(MaximumRingSize || RING_SIZE.most, RING_SIZE.most);
+  const least = Math.min(MinimumRingSize || RING_SIZE.least, most);
+  if (MinimumRingSize > least || MaximumRingSize > most)
+    warn("LoadBalancer.RingHashConfig", `is out of range, so the ring has ${least} to ${most} entries`);
+  return { lb_policy: "RING_HASH", ring_hash_lb_config: { minimum_ring_size: least, maximum_ring_size: most } };
+}
+
+function policy(name: string, message: string, fields: EnvoyJson): EnvoyJson {
+  const type = `type.googleapis.com/envoy.extensions.load_balancing_policies.${name}.v3.${message}`;
+  return { typed_extension_config: { name, typed_config: { "@type": type, ...fields } } };
+}

@@ -1,0 +1,152 @@
+// The healthy instances of a target and of its failover targets, as the endpoints of one cluster:
+// https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/endpoint/v3/endpoint.proto
+import { instancesSeenFrom } from "../../../../http/wan-addresses.ts";
+import type { InstanceHealth } from "../../../../state/read-results.ts";
+import type { ChainTarget } from "../../../../types/discovery-chain.ts";
+import { formatIp, parseIp } from "../../../../util/ip-address.ts";
+import { quote } from "../../../../util/quote.ts";
+import type { Built, EnvoyJson, Mesh, Problem, Source } from "./source.ts";
+
+/** As in Consul. */
+const WEIGHT_MAX = 128;
+/** In percent. Envoy then keeps all traffic in a priority while one in a thousand of its instances works. */
+const OVERPROVISIONING = 100_000;
+
+/** How the instances of targets are read and listed. */
+export interface EndpointOptions {
+  /** True for the sidecars and native instances of the services. */
+  readonly connect: boolean;
+  /** Makes a locality of each weight. gRPC's round robin obeys only the weights of localities. */
+  readonly weighsLocalities?: boolean;
+}
+
+/** The instances of one target, of any health. */
+export interface InstanceGroup {
+  readonly id: string;
+  readonly instances: readonly InstanceHealth[];
+  readonly onlyPassing?: boolean;
+}
+
+/** What `endpointsOf` needs of a target. */
+export type Target = Pick<ChainTarget, "ID" | "Service" | "Datacenter" | "Peer" | "MeshGateway" | "Subset">;
+
+/** The endpoints called `name`. A later target takes over only if the earlier ones have no healthy instance. */
+export const endpointsSource = (name: string, targets: readonly Target[], options: EndpointOptions): Source => ({
+  key: JSON.stringify(["endpoints", name, targets, options]),
+  build: (mesh) => endpointsOf(mesh, name, targets, options),
+});
+
+/** The healthy instances of a service in this datacenter, under its own name. No entry affects them. */
+export const serviceSource = (service: string): Source =>
+  endpointsSource(service, [{ ID: service, Service: service, MeshGateway: {}, Subset: {} }], { connect: false });
+
+/** Gives no resource, but a problem, if the first target cannot be read. A client then keeps the list that it has. */
+export function endpointsOf(
+  mesh: Mesh,
+  name: string,
+  targets: readonly Target[],
+  options: EndpointOptions,
+): Built | null {
+  const problems: Problem[] = [];
+  const groups: InstanceGroup[] = [];
+  let isLoading = false;
+  let isUnknown = false;
+  for (const [at, target] of targets.entries()) {
+    const { ID: id, Service: service, Datacenter: datacenter = mesh.datacenter, Subset } = target;
+    const warn = (what: string): number =>
+      problems.push({ effect: "warning", message: `target ${quote(id)}: ${what}` });
+    if (target.Peer !== undefined) {
+      warn("Peer is not supported, so the target has no instances");
+      continue;
+    }
+    const isRemote = datacenter !== mesh.datacenter;
+    if (isRemote && ["local", "remote"].includes(target.MeshGateway.Mode ?? ""))
+      warn("MeshGateway.Mode is not supported, so instances are called directly");
+    const reading = mesh.instances({ service, datacenter, filter: Subset.Filter ?? "", connect: options.connect });
+    if (reading.state === "loaded") {
+      // Only the targets before the first slow one count, so that none takes over out of turn.
+      const instances = isRemote ? instancesSeenFrom(reading.value, mesh.datacenter) : reading.value;
+      if (!isLoading) groups.push({ id, instances, onlyPassing: Subset.OnlyPassing === true });
+    } else if (reading.state === "loading") isLoading = true;
+    else {
+      warn(`its instances cannot be read: ${reading.error.message}`);
+      // These come from a filter that can never match.
+      if (reading.error.code === "invalid-request" || reading.error.code === "refused") continue;
+      isUnknown ||= at === 0;
+      // The servers of this datacenter are away. That is no reason to leave it.
+      if (at === 0 && !isRemote) return { resources: [], problems, parts: [] };
+    }
+  }
+  const built = assignmentOf(name, groups, options);
+  const isEmpty = (built.resources[0]!.body["endpoints"] as unknown[]).length === 0;
+  if (isEmpty && isLoading) return null;
+  return {
+    resources: isEmpty && isUnknown ? [] : built.resources,
+    problems: [...problems, ...built.problems],
+    parts: [],
+  };
+}
+
+/** One `endpoints` resource. Each group with a healthy instance is a priority. */
+export function assignmentOf(
+  name: string,
+  groups: readonly InstanceGroup[],
+  { weighsLocalities = false }: Omit<EndpointOptions, "connect"> = {},
+): Built {
+  const problems: Problem[] = [];
+  const endpoints: EnvoyJson[] = [];
+  // gRPC rejects an address that occurs twice, even in different priorities, and a gap between priorities.
+  const seen = new Set<string>();
+  let priority = 0;
+  for (const { id, instances, onlyPassing = false } of groups) {
+    const localities = new Map<number, EnvoyJson[]>();
+    const unusable: string[] = [];
+    for (const instance of instances) {
+      const weight = weightOf(instance, onlyPassing);
+      if (weight < 1) continue;
+      const { Service, Node } = instance;
+      const ip = parseIp(Service.Address || Node.Address);
+      const port_value = Service.Port || (Service.Ports?.find(({ Default }) => Default)?.Port ?? 0);
+      if (ip === null || port_value < 1 || port_value > 65_535) {
+        unusable.push(Service.ID);
+        continue;
+      }
+      const address = formatIp(ip);
+      if (seen.size === seen.add(`${address} ${port_value}`).size) continue;
+      const locality = weighsLocalities ? weight : 1;
+      if (!localities.has(locality)) localities.set(locality, []);
+      localities.get(locality)!.push({
+        endpoint: { address: { socket_address: { address, port_value } } },
+        health_status: "HEALTHY",
+        load_balancing_weight: weight,
+      });
+    }
+    for (const [weight, lb_endpoints] of localities)
+      endpoints.push({
+        locality: { zone: id, ...(weight > 1 && { sub_zone: `weight-${weight}` }) },
+        priority,
+        load_balancing_weight: weighsLocalities ? weight * lb_endpoints.length : 1,
+        lb_endpoints,
+      });
+    if (localities.size > 0) priority++;
+    if (unusable.length > 0) {
+      const which = `${quote(unusable[0]!)}${unusable.length > 1 ? ` and ${unusable.length - 1} more` : ""}`;
+      const message = `target ${quote(id)}: no traffic goes to ${which}, because an instance needs an IP address as its Address, and a Port`;
+      problems.push({ effect: "warning", message });
+    }
+  }
+  const policy = priority > 1 && { policy: { overprovisioning_factor: OVERPROVISIONING } };
+  const body = { cluster_name: name, endpoints, ...policy };
+  return { resources: [{ kind: "endpoints", name, body }], problems, parts: [] };
+}
+
+/** 0 if the instance must get no traffic. */
+function weightOf({ Service: { Weights }, Checks }: InstanceHealth, onlyPassing: boolean): number {
+  let weight = Weights.Passing;
+  for (const { Status } of Checks) {
+    if (Status === "passing") continue;
+    if (Status === "critical" || onlyPassing) return 0;
+    weight = Weights.Warning;
+  }
+  return Math.min(weight, WEIGHT_MAX);
+}

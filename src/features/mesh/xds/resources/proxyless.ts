@@ -1,0 +1,113 @@
+// The resources of gRPC clients without a proxy, and of a person's own Envoy:
+// https://github.com/grpc/proposal/blob/master/A27-xds-global-load-balancing.md
+// Each name says all that is needed to build its resource. So a client that reconnects may ask in any order.
+import type { DiscoveryChain, ResolverNode } from "../../../../types/discovery-chain.ts";
+import type { OperationalError } from "../../../../types/error.ts";
+import { quote } from "../../../../util/quote.ts";
+import { clusterOf, edsCluster, isHashed, targetsOf } from "./clusters.ts";
+import { assignmentOf, endpointsOf, serviceSource } from "./endpoints.ts";
+import { SAME_STREAM } from "./envoy-values.ts";
+import { routesOf } from "./routes.ts";
+import type { Built, EnvoyJson, Mesh, Problem, ResourceKind, Source } from "./source.ts";
+
+const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
+/** Has the service that the client dialled, and a resolver of its chain. Without a resolver, it has no instances. */
+const CLUSTER_NAME = /^proconsul\/([^/]*)\/([^/]*)$/;
+/** With xDS, gRPC would otherwise refuse the 1,025th concurrent call. */
+const NO_LIMIT: EnvoyJson = { circuit_breakers: { thresholds: [{ max_requests: 2 ** 31 - 1 }] } };
+
+/** The listener and the routes of `xds:///service`. Both have the service's name. */
+export const listenerSource = (service: string): Source => ({
+  key: JSON.stringify(["grpc", service]),
+  build(mesh) {
+    const chain = mesh.chain(service);
+    if (chain.state === "loading" || (chain.state === "failed" && !isFinal(chain.error))) return null;
+    const { routes, problems } = chain.state === "loaded" ? routesOfChain(chain.value) : noRoutes(service, chain.error);
+    const api_listener = {
+      "@type": `${EXTENSIONS}.network.http_connection_manager.v3.HttpConnectionManager`,
+      stat_prefix: "grpc",
+      rds: { route_config_name: service, config_source: SAME_STREAM },
+      http_filters: [{ name: "router", typed_config: { "@type": `${EXTENSIONS}.http.router.v3.Router` } }],
+    };
+    const virtual_hosts = [{ name: service, domains: ["*"], routes }];
+    return {
+      resources: [
+        { kind: "listener", name: service, body: { name: service, api_listener: { api_listener } } },
+        { kind: "route", name: service, body: { name: service, virtual_hosts } },
+      ],
+      problems,
+      parts: [],
+    };
+  },
+});
+
+/** The source of a resource that any client but a sidecar asks for by name. Null if there is no such resource. */
+export function sourceOfName(kind: ResourceKind, name: string): Source | null {
+  if (kind === "secret" || name === "" || name === "*") return null;
+  if (kind === "listener" || kind === "route") return listenerSource(name);
+  const [, service, resolver] = CLUSTER_NAME.exec(name)?.map(unescaped) ?? [];
+  if (service === undefined || resolver === undefined) return kind === "endpoints" ? serviceSource(name) : null;
+  return {
+    key: JSON.stringify(["grpc", kind, name]),
+    build(mesh) {
+      const reading = mesh.chain(service);
+      if (reading.state === "loading" || (reading.state === "failed" && !isFinal(reading.error))) return null;
+      const chain = reading.state === "loaded" ? reading.value : null;
+      const node = chain?.Nodes[`resolver:${resolver}`];
+      if (chain !== null && node?.Type === "resolver") return ofResolver(mesh, kind, name, chain, node);
+      // The routes no longer name this cluster, but the client uses it until it has the new ones. So it must not be
+      // removed or emptied while the client asks for it.
+      if (kind === "cluster") return clusterAlone(name, edsCluster(name), []);
+      return resolver === "" ? assignmentOf(name, []) : { resources: [], problems: [], parts: [] };
+    },
+  };
+}
+
+function ofResolver(
+  mesh: Mesh,
+  kind: ResourceKind,
+  name: string,
+  chain: DiscoveryChain,
+  node: ResolverNode,
+): Built | null {
+  if (kind === "endpoints") {
+    // A ring multiplies the weights of a locality and of an instance.
+    const options = { connect: false, weighsLocalities: !isHashed(node.LoadBalancer) };
+    return endpointsOf(mesh, name, targetsOf(chain, node), options);
+  }
+  const { cluster, problems } = clusterOf(name, chain, node, "grpc");
+  return clusterAlone(name, cluster, problems);
+}
+
+const clusterAlone = (name: string, cluster: EnvoyJson, problems: Problem[]): Built => ({
+  resources: [{ kind: "cluster", name, body: { ...cluster, ...NO_LIMIT } }],
+  problems,
+  parts: [],
+});
+
+function routesOfChain(chain: DiscoveryChain): { routes: EnvoyJson[]; problems: Problem[] } {
+  const built = routesOf(chain, (key) => clusterName(chain.ServiceName, chain.Nodes[key]!.Name), "grpc");
+  if (chain.EnvoyExtensions !== undefined) {
+    const message = `service ${quote(chain.ServiceName)}: EnvoyExtensions is ignored, because there is no Envoy`;
+    built.problems.push({ effect: "warning", message });
+  }
+  return built;
+}
+
+/** Makes calls fail at once. Without routes, they would wait for their deadlines. */
+const noRoutes = (service: string, error: OperationalError): { routes: EnvoyJson[]; problems: Problem[] } => ({
+  routes: [{ match: { prefix: "/" }, route: { cluster: clusterName(service, "") } }],
+  problems: [{ effect: "denied", message: `service ${quote(service)}: calls fail: ${error.message}` }],
+});
+
+/** True if the servers answered, so that waiting would not help. */
+const isFinal = ({ code }: OperationalError): boolean =>
+  code === "permission-denied" || code === "refused" || code === "invalid-request";
+
+const clusterName = (service: string, resolver: string): string => `proconsul/${escaped(service)}/${escaped(resolver)}`;
+
+const escaped = (text: string): string =>
+  text.replace(/[^\w.-]/g, (char) => `%${char.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
+const unescaped = (text: string): string =>
+  text.replace(/%([\da-f]{4})/g, (_, code: string) => String.fromCharCode(Number.parseInt(code, 16)));
