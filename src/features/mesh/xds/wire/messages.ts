@@ -2,7 +2,8 @@
 import type { JsonValue, Registry } from "@bufbuild/protobuf";
 import { gunzipChunks } from "../../../../server/snapshots/gzip-chunks.ts";
 import { decodeBase64 } from "../../../../util/base64.ts";
-import { concat, utf8 } from "../../../../util/bytes.ts";
+import { utf8 } from "../../../../util/bytes.ts";
+import { gathered } from "../../../../util/chunks.ts";
 import { lazy } from "../../../../util/lazy.ts";
 import { type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
 import { decodeNode, decodeRequest } from "./requests.ts";
@@ -36,9 +37,8 @@ export interface Wire {
 export const loadWire: () => Promise<Wire> = lazy(async () => {
   const [{ createFileRegistry, fromBinary, fromJson, toBinary, FileDescriptorSetSchema }, { DESCRIPTORS }] =
     await Promise.all([import("./protobuf.ts"), import("./descriptors.ts")]);
-  const parts: Uint8Array[] = [];
-  for await (const part of gunzipChunks(decodeBase64(DESCRIPTORS))) parts.push(part);
-  const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, concat(parts)));
+  const descriptors = await gathered(gunzipChunks(decodeBase64(DESCRIPTORS)));
+  const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptors));
   const encodeResource: Wire["encodeResource"] = ({ kind, body }) => {
     const type = registry.getMessage(TYPE_URLS[kind].split("/")[1]!)!;
     // The library refuses undefined values, which JSON drops.
