@@ -92,6 +92,8 @@ export interface Built {
 /** A pure recipe for resources. Streams with one token share the result of all sources with the same key. */
 export interface Source {
   readonly key: string;
+  /** Intentions depend on it. If it throws, or is null after a failed read, the sidecar loses its inbound listeners. */
+  readonly isGuard?: boolean;
   /** Returns null if it cannot be built yet. Its earlier result then stays in use. */
   build(mesh: Mesh): Built | null;
 }

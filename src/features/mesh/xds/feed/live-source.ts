@@ -1,0 +1,139 @@
+// A source with its last result. It is built again when one of the readings that it used changes.
+import type { OperationalError } from "../../../../types/error.ts";
+import type { Item } from "../offer.ts";
+import type { Built, Problem, Reading, Source } from "../resources/source.ts";
+import { type Feed, LimitReached, type TokenFeed } from "./feed.ts";
+import type { LiveReading, Question, Reader } from "./live-reading.ts";
+import { meshFor, type ReadingUser } from "./mesh-reads.ts";
+import type { Job } from "./work-queue.ts";
+
+const NONE: readonly never[] = [];
+
+/** A stream that uses a source. */
+export interface Watcher {
+  changed(): void;
+  end(status: "permissionDenied" | "resourceExhausted", message: string): void;
+}
+
+/** One source, for all streams of one token. */
+export class LiveSource implements Job, Reader, ReadingUser {
+  readonly key: string;
+  /** How its last build ended. Unless it was "denied", an earlier result stays. */
+  state: "loading" | "built" | "denied" | "broken" = "loading";
+  /** Why it is denied or broken. */
+  fault = "";
+  /** The last result without its resources, or null. */
+  result: Omit<Built, "resources"> | null = null;
+  items: readonly Item[] = NONE;
+  /** The services whose chains it reads. */
+  chains: readonly string[] = NONE;
+  readonly #watchers = new Set<Watcher>();
+  readonly #source: Source;
+  readonly #feed: Feed;
+  readonly #token: TokenFeed;
+  #readings: readonly LiveReading<unknown>[] = NONE;
+  /** What the current build has used. */
+  #using: { readings: Set<LiveReading<unknown>>; chains: Set<string> } | null = null;
+
+  /** Finds or starts a source, and adds a watcher to it. @throws LimitReached */
+  static watch(feed: Feed, token: TokenFeed, source: Source, watcher: Watcher): LiveSource {
+    let live = token.sources.get(source.key) as LiveSource | undefined;
+    if (live === undefined) {
+      feed.admit("sources", token.sources.size);
+      token.sources.set(source.key, (live = new LiveSource(feed, token, source)));
+    }
+    live.#watchers.add(watcher);
+    return live;
+  }
+
+  constructor(feed: Feed, token: TokenFeed, source: Source) {
+    [this.#feed, this.#token, this.#source, this.key] = [feed, token, source, source.key];
+    this.changed();
+  }
+
+  /** True if its items reflect its readings. */
+  get isCurrent(): boolean {
+    return this.state === "built" && !this.#feed.queue.has(this);
+  }
+
+  get problems(): Problem[] {
+    const warnings = [this.fault, ...this.#readings.map(({ warning }) => warning)].filter((text) => text !== "");
+    return [...(this.result?.problems ?? []), ...warnings.map((message): Problem => ({ effect: "warning", message }))];
+  }
+
+  changed(): void {
+    this.#feed.queue.add(this);
+  }
+
+  lostRight({ message }: OperationalError): void {
+    for (const watcher of Array.from(this.#watchers)) watcher.end("permissionDenied", message);
+  }
+
+  use<T>(key: string, question: () => Question<T>, isPublic: boolean = false): Reading<T> {
+    const reading = this.#feed.reading(isPublic ? null : this.#token, key, question);
+    reading.readers.add(this);
+    this.#using!.readings.add(reading);
+    return reading.current;
+  }
+
+  follows(service: string): void {
+    this.#using!.chains.add(service);
+  }
+
+  run(): void {
+    const { state, fault, items, result } = this;
+    const using = (this.#using = { readings: new Set<LiveReading<unknown>>(), chains: new Set<string>() });
+    let limit: LimitReached | null = null;
+    try {
+      const built = this.#source.build(meshFor(this.#feed.agent, this.#token.asker, this));
+      if (built === null) this.#wait(using.readings);
+      else this.#take(built);
+    } catch (error) {
+      if (error instanceof LimitReached) limit = error;
+      [this.state, this.fault] = ["broken", `Cannot build ${this.key}: ${(error as Error).message}`];
+      if (this.fault !== fault) this.#feed.log.error("failed to build xDS resources", { source: this.key, error });
+    }
+    this.#using = null;
+    // A build that stopped early will need the other readings again, and without servers they could not be read anew.
+    if (this.state !== "built") for (const reading of this.#readings) using.readings.add(reading);
+    if (this.state === "built" || using.chains.size > this.chains.length) this.chains = [...using.chains];
+    this.#keep(using.readings);
+    if (limit !== null) for (const each of Array.from(this.#watchers)) each.end("resourceExhausted", limit.message);
+    const [parts, before] = [this.result?.parts ?? NONE, result?.parts ?? NONE];
+    const isSame =
+      state === this.state &&
+      items.length === this.items.length &&
+      items.every((item, at) => item === this.items[at]) &&
+      before.length === parts.length &&
+      before.every(({ key }, at) => key === parts[at]!.key);
+    if (!isSame) for (const watcher of this.#watchers) watcher.changed();
+  }
+
+  leave(watcher: Watcher): void {
+    if (!this.#watchers.delete(watcher) || this.#watchers.size > 0) return;
+    this.#token.sources.delete(this.key);
+    this.#feed.size--;
+    this.#feed.queue.remove(this);
+    this.#keep(new Set());
+  }
+
+  #take({ resources, ...result }: Built): void {
+    const known = new Map(this.items.map((item) => [`${item.kind} ${item.name}`, item]));
+    this.items = resources.map((each) => this.#feed.encode(each, known.get(`${each.kind} ${each.name}`)));
+    [this.state, this.fault, this.result] = ["built", "", result];
+  }
+
+  #wait(readings: ReadonlySet<LiveReading<unknown>>): void {
+    const errors = [...readings].flatMap(({ current }) => (current.state === "failed" ? [current.error] : []));
+    const refusal = errors.find(({ code }) => code === "permission-denied");
+    if (refusal !== undefined)
+      [this.state, this.fault, this.result, this.items] = ["denied", refusal.message, null, NONE];
+    // The failed reading says why.
+    else [this.state, this.fault] = [errors.length > 0 ? "broken" : "loading", ""];
+  }
+
+  #keep(readings: ReadonlySet<LiveReading<unknown>>): void {
+    for (const reading of this.#readings) if (!readings.has(reading)) reading.leave(this);
+    this.#readings = [...readings];
+  }
+}

@@ -1,0 +1,187 @@
+// The requests behind each method of `Mesh`. They go through the route with the client's token, so the gate decides.
+import { toWrite } from "../../../../acl/rights.ts";
+import { type AgentAction, LOCAL_READ } from "../../../../agent/actions/action.ts";
+import { datacenterList } from "../../../../agent/actions/datacenters.ts";
+import { untilChanged } from "../../../../agent/actions/local-blocking-reads.ts";
+import type { Agent } from "../../../../agent/agent.ts";
+import { executeQuery } from "../../../../agent/serving/prepared-query-failover.ts";
+import { keyOf, type QueryEndpoint } from "../../../../endpoint/endpoint.ts";
+import { healthService } from "../../../../endpoint/health.ts";
+import { queryExecute } from "../../../../endpoint/prepared-query.ts";
+import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
+import type { Answer } from "../../../../rpc/answer.ts";
+import { askedBy, newRequest } from "../../../../rpc/request.ts";
+import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
+import type { NodeService } from "../../../../types/records.ts";
+import { quote } from "../../../../util/quote.ts";
+import { caFirstTrustDomain, caLeaf, readRoots } from "../../../ca/actions.ts";
+import { caRoots } from "../../../ca/endpoints.ts";
+import { meshSettings } from "../../actions/settings.ts";
+import { proxyNames, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
+import { proxyDefaultsGet } from "../../endpoints/central-config.ts";
+import { discoveryChain } from "../../endpoints/chains-and-exports.ts";
+import { configEntryGet } from "../../endpoints/config-entry.ts";
+import { intentionMatch } from "../../endpoints/intention.ts";
+import type { Mesh, Reading } from "../resources/source.ts";
+import type { Fetched, Question } from "./live-reading.ts";
+
+const SETTINGS_POLL_MS = 30_000;
+const QUERY_POLL_MS = 10_000;
+
+/** The source that is being built. */
+export interface ReadingUser {
+  /** Returns the reading with this key, and starts it if it is new. All tokens share a public one. */
+  use<T>(key: string, question: () => Question<T>, isPublic?: boolean): Reading<T>;
+  follows(service: string): void;
+}
+
+/** The service for which a registration speaks. */
+export const serviceOfProxy = ({ Kind, Service, Proxy }: NodeService): string =>
+  Kind === "connect-proxy" ? String(Proxy.DestinationServiceName) : Service;
+
+/** Reads a local registration. It blocks while that is `last`. */
+const localProxy: AgentAction<{ id: string; last: NodeService | null | undefined }, NodeService | null> = {
+  ...LOCAL_READ,
+  name: "xds.proxy",
+  needs({ id }, { local }) {
+    const record = local.state.services.get(id);
+    return record === undefined ? [] : [toWrite("service", serviceOfProxy(record.service))];
+  },
+  async run({ local: { state }, timers }, { id, last }, { read }) {
+    const current = (): NodeService | null => state.services.get(id)?.service ?? null;
+    const hasChanged = (): boolean => current() !== last;
+    if (read.waitMs > 0 && !hasChanged())
+      await untilChanged(timers, read, (changed) => state.watchService(id, changed), hasChanged);
+    return current();
+  },
+};
+
+const fetchedOf = <R, T>({ shared, index }: Answer<R>, pick: (value: R) => T): Fetched<T> => ({
+  value: pick(shared.read.value),
+  index,
+  fingerprint: shared.fingerprint,
+});
+
+const same = <T>(value: T): T => value;
+
+/** The mesh as one token sees it. */
+export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
+  const { route, config, datacenter: home } = agent;
+  const local = askedBy(asker);
+  const anybody = askedBy("");
+  const query = <A, R, T>(about: string, endpoint: QueryEndpoint<A, R>, args: A, pick: (value: R) => T): Reading<T> =>
+    user.use(keyOf(endpoint.name, JSON.stringify(args)), () => ({
+      about,
+      fetch: async (read) => fetchedOf(await route.query(newRequest(endpoint, args, local, read)), pick),
+    }));
+
+  /** Routing needs no certificates, so this creates no authority, and works where that is turned off. */
+  const trustDomain = (): Question<string> => ({
+    about: "the trust domain",
+    async fetch(read) {
+      const roots = fetchedOf(await route.query(newRequest(caRoots, null, anybody, read)), (ca) => ca.TrustDomain);
+      try {
+        return { ...roots, value: roots.value || (await route.act(newRequest(caFirstTrustDomain, null, anybody))) };
+      } catch (error) {
+        if (isSilence(error)) throw error;
+        return { ...roots, value: "consul" };
+      }
+    },
+  });
+
+  const settings = (): Question<boolean> => ({
+    about: "the default intention policy",
+    pollMs: SETTINGS_POLL_MS,
+    fetch: async () => ({ value: (await route.act(newRequest(meshSettings, null, anybody))).defaultAllow, index: 1 }),
+  });
+
+  const datacenters = (): Question<readonly string[]> => ({
+    about: "the list of datacenters",
+    pollMs: QUERY_POLL_MS,
+    async fetch(_read, last) {
+      const names = (await route.act(newRequest(datacenterList, null, anybody))).names.toSorted();
+      return { value: last?.join() === names.join() ? last : names, index: 1 };
+    },
+  });
+
+  return {
+    datacenter: home,
+    allowsByDefault: () => user.use("settings", settings, true),
+    chain(service, datacenter, overrides = {}) {
+      user.follows(service);
+      const domain = user.use("trust-domain", trustDomain, true);
+      if (domain.state !== "loaded") return domain;
+      const args = { service, datacenter: datacenter || home, trustDomain: domain.value, overrides };
+      const pick = (reply: object): DiscoveryChain => (reply as { Chain: DiscoveryChain }).Chain;
+      return query(`the discovery chain of ${quote(service)}`, discoveryChain, args, pick);
+    },
+    instances: ({ service, datacenter, filter, connect }) =>
+      user.use(keyOf("instances", service, datacenter || home, filter, connect), () => ({
+        about: `the instances of ${quote(service)} in ${datacenter || home}`,
+        isRemote: (datacenter || home) !== home,
+        async fetch(read) {
+          const args = { service, filter, connect, tags: [], nodeMeta: [], near: "", passing: false };
+          const answer = await route.query(newRequest(healthService, args, { asker, datacenter }, read));
+          const fetched = fetchedOf(answer, same);
+          if (answer.shared.isFiltered !== true) return fetched;
+          const needs = `it needs service:read on ${connect ? "their sidecars" : "them"} and node:read on their nodes`;
+          return { ...fetched, warning: `The token may not see some instances of ${quote(service)}: ${needs}` };
+        },
+      })),
+    preparedQuery: (idOrName, datacenter) =>
+      user.use(keyOf("query", idOrName, datacenter || home), () => ({
+        about: `the prepared query ${quote(idOrName)}`,
+        isRemote: (datacenter || home) !== home,
+        pollMs: QUERY_POLL_MS,
+        async fetch(read) {
+          const args = { idOrName, near: "", agent: config.nodeName, connect: true };
+          const answer = await executeQuery(route, newRequest(queryExecute, args, { asker, datacenter }, read), "");
+          return fetchedOf(answer, (found) => ({
+            Service: found.query.Service.Service,
+            Datacenter: found.elsewhere?.datacenter || datacenter || home,
+            Nodes: found.nodes,
+          }));
+        },
+      })),
+    proxy(id) {
+      const found = user.use<NodeService | null>(keyOf("proxy", id), () => ({
+        about: `the proxy ${quote(id)}`,
+        async fetch(read, last) {
+          const value = await route.act(newRequest(localProxy, { id, last }, local, read));
+          return { value, index: read.index + Number(value !== last) };
+        },
+      }));
+      if (found.state !== "loaded" || found.value === null) return found;
+      const names = config.enableCentralServiceConfig ? proxyNames(found.value) : null;
+      if (names === null) return found;
+      // The defaults hold the protocol, so a sidecar must not be built without them.
+      const defaults = query(`the defaults of ${quote(names.service)}`, proxyDefaultsGet, names, same);
+      if (defaults.state !== "loaded") return defaults;
+      return { state: "loaded", value: withProxyDefaults(found.value, defaults.value) };
+    },
+    intentions(destination) {
+      const args = { by: "destination", names: [destination] } as const;
+      return query(`the intentions of ${quote(destination)}`, intentionMatch, args, (lists) => lists[0]!);
+    },
+    entry: (kind, name) => query(`the ${kind} entry ${quote(name)}`, configEntryGet, { kind, name }, same),
+    datacenters: () => user.use("datacenters", datacenters, true),
+    roots: (datacenter) =>
+      user.use(
+        keyOf("roots", datacenter || home),
+        () => ({
+          about: `the root certificates of ${datacenter || home}`,
+          isRemote: (datacenter || home) !== home,
+          fetch: async (read) => fetchedOf(await readRoots(agent, { asker: "", datacenter }, read), same),
+        }),
+        true,
+      ),
+    leaf: (service) =>
+      user.use(keyOf("leaf", service), () => ({
+        about: `the certificate of ${quote(service)}`,
+        async fetch(read) {
+          const { leaf } = await route.act(newRequest(caLeaf, service, local, read));
+          return { value: leaf, index: leaf.ModifyIndex };
+        },
+      })),
+  };
+}

@@ -1,0 +1,68 @@
+// What the feed offers to a stream: encoded resources, and what it knows about the names that have none.
+import type { EnvoyJson, Resource, ResourceKind } from "./resources/source.ts";
+
+/** The kinds of resources, in the order in which they are sent. */
+export const KINDS: readonly ResourceKind[] = ["secret", "cluster", "endpoints", "listener", "route", "extension"];
+
+/** One value for each kind of resource. */
+export type ByKind<T> = Readonly<Record<ResourceKind, T>>;
+
+/** Makes one value for each kind. */
+export const byKind = <T>(make: (kind: ResourceKind) => T): ByKind<T> => ({
+  secret: make("secret"),
+  cluster: make("cluster"),
+  endpoints: make("endpoints"),
+  listener: make("listener"),
+  route: make("route"),
+  extension: make("extension"),
+});
+
+/** Names a resource. */
+export interface Reference {
+  readonly kind: ResourceKind;
+  readonly name: string;
+}
+
+/** An encoded resource. All streams that get it share the object. */
+export interface Item extends Reference {
+  /** 52 bits of a hash of `bytes`. */
+  readonly hash: number;
+  readonly bytes: Uint8Array;
+  /** Its body as text, which takes much less memory than the objects. */
+  readonly json: string;
+  /** The resources that it names. */
+  readonly uses: readonly Reference[];
+}
+
+/** Everything that is built for one stream. A name that it does not mention is still loading. */
+export interface Offer {
+  readonly items: ByKind<ReadonlyMap<string, Item>>;
+  /** Listeners and clusters without an item. They do not exist or may not be read, or else their source is broken. */
+  readonly lacking: readonly (Reference & { readonly why: "absent" | "broken" })[];
+  /** Whether `items` answers a wildcard. With "missing", the client has no proxy, but may get one later. */
+  readonly whole: "loading" | "known" | "missing";
+}
+
+/** The resources that a resource names. */
+export function usesOf({ kind, name, body }: Resource): Reference[] {
+  if (kind !== "cluster" && kind !== "listener" && kind !== "route") return [];
+  const found = new Map<string, Reference>();
+  const add = (used: ResourceKind, usedName: unknown): void => {
+    if (typeof usedName === "string") found.set(`${used} ${usedName}`, { kind: used, name: usedName });
+  };
+  const walk = (value: unknown): void => {
+    if (typeof value !== "object" || value === null) return;
+    const fields = value as EnvoyJson;
+    add("cluster", fields["cluster"]);
+    add("route", fields["route_config_name"]);
+    if (fields["sds_config"] !== undefined) add("secret", fields["name"]);
+    if (fields["config_discovery"] !== undefined) add("extension", fields["name"]);
+    const weighted = fields["weighted_clusters"] as { clusters?: EnvoyJson[] } | undefined;
+    for (const each of weighted?.clusters ?? []) add("cluster", each["name"]);
+    for (const inner of Object.values(fields)) walk(inner);
+  };
+  walk(body);
+  const eds = body["eds_cluster_config"] as EnvoyJson | undefined;
+  if (eds !== undefined) add("endpoints", eds["service_name"] ?? name);
+  return [...found.values()];
+}
