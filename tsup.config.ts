@@ -1,4 +1,5 @@
 // Builds dist/: the library entry points with their types, and the `proconsul` command.
+import { basename } from "node:path";
 import type { Plugin } from "esbuild";
 import type { Options } from "tsup";
 import { writeDeclarations } from "./scripts/declarations.ts";
@@ -44,18 +45,31 @@ export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
-/** The web page is the same large text in both builds, so the command imports the library's file. */
-const pageEntry = { "page-built": "src/features/page/page-built.js" };
-const libraryPage: Plugin = {
-  name: "library-page",
-  setup: (bundle) =>
-    bundle.onResolve({ filter: /\/page-built\.js$/ }, () => ({ path: "./page-built.js", external: true })),
+/** Large modules that import nothing. The command and the Worker use the library's files, so each is stored once. */
+const dataEntries: Record<string, string> = {
+  "page-built": "src/features/page/page-built.js",
+  "openapi-data": "src/http/openapi.json",
 };
+
+/** Leaves `dataEntries` out of a build. @param dist the path from that build's folder to dist/. */
+export const libraryData = (dist: string): Plugin => ({
+  name: "library-data",
+  setup(bundle) {
+    for (const [name, source] of Object.entries(dataEntries)) {
+      const path = `${dist}/${name}.js`;
+      const contents = `export ${source.endsWith(".json") ? "{ default }" : "*"} from "${path}";`;
+      bundle.onLoad({ filter: new RegExp(`${source.replaceAll("/", ".")}$`) }, () => ({ contents }));
+      bundle.onResolve({ filter: new RegExp(`^${path}$`) }, ({ importer }) =>
+        importer.endsWith(basename(source)) ? { path, external: true } : undefined,
+      );
+    }
+  },
+});
 
 const builds = async (): Promise<Options[]> => [
   {
     ...shared,
-    entry: { ...sharingEntries, ...pageEntry },
+    entry: { ...sharingEntries, ...dataEntries },
     esbuildPlugins: [sharedJson],
     // The chunks import each other thousands of times, so their names are short.
     esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]" }),
@@ -67,7 +81,7 @@ const builds = async (): Promise<Options[]> => [
     entry: commandEntry,
     noExternal: [/./],
     // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
-    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), sharedJson, libraryPage],
+    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), libraryData(".")],
     dts: false,
     esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases }),
   },

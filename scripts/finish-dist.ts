@@ -1,11 +1,11 @@
-// The last steps of `npm run build`, after tsup: it shortens the names of variables in dist/, and adds `proconsul/cloudflare`.
+// The last steps of `npm run build`, after tsup: it makes the files in dist/ smaller, and adds `proconsul/cloudflare`.
 import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { transformSync } from "esbuild";
 import { minifySync } from "oxc-minify";
-import { libraryEntries } from "../tsup.config.ts";
+import { libraryData, libraryEntries } from "../tsup.config.ts";
 import { buildWorker } from "./worker.ts";
+import { wrapLines } from "./wrap-lines.ts";
 
 const dist = fileURLToPath(new URL("../dist", import.meta.url));
 /** Node prints the line of an uncaught error, so lines stay short. */
@@ -18,23 +18,31 @@ function shortenNames(name: string): void {
   const options = { module: true, compress: false, mangle: MANGLE, codegen: { legalComments: "eof" } } as const;
   const { code, errors } = minifySync(name, readFileSync(path, "utf8"), options);
   if (errors.length > 0) throw new Error(`${name}: ${errors[0]?.message}`);
-  writeFileSync(path, transformSync(code, { minifyWhitespace: true, lineLimit: LINE_CHARS }).code);
+  writeFileSync(path, wrapLines(code, LINE_CHARS));
 }
 
 /** It is the same build as a clone deploys, which leaves out what a Worker never runs. */
 async function addWorker(): Promise<void> {
   const folder = join(dist, "cloudflare");
-  await buildWorker(libraryEntries.cloudflare!, folder);
+  await buildWorker(libraryEntries.cloudflare!, folder, [libraryData("..")]);
   for (const name of readdirSync(folder)) {
     const path = join(folder, name);
     if (name.endsWith(".map")) rmSync(path);
-    else if (name.includes("page-built")) writeFileSync(path, 'export * from "../page-built.js";\n');
     else writeFileSync(path, readFileSync(path, "utf8").replace(/^\/\/# sourceMappingURL=.*\n/m, ""));
   }
   const index = '"./cloudflare/index.js"';
   writeFileSync(join(dist, "cloudflare.js"), `export * from ${index};\nexport { default } from ${index};\n`);
 }
 
+function indentWithTabs(name: string): void {
+  const path = join(dist, name);
+  writeFileSync(
+    path,
+    readFileSync(path, "utf8").replaceAll(/^(?: {4})+/gm, (spaces) => "\t".repeat(spaces.length / 4)),
+  );
+}
+
 for (const name of readdirSync(dist, { recursive: true, encoding: "utf8" }))
   if (name.endsWith(".js")) shortenNames(name);
+  else if (name.endsWith(".d.ts")) indentWithTabs(name);
 await addWorker();

@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build } from "esbuild";
+import { build, type Plugin } from "esbuild";
 import { buildPage } from "./page.ts";
 import { sharedJson } from "./shared-json.ts";
 import { trimmedLibraries } from "./worker-libraries.ts";
@@ -15,7 +15,7 @@ import { afterStart, trimmedSources } from "./worker-plugins.ts";
 const root = fileURLToPath(new URL("..", import.meta.url));
 
 /** Writes index.js and what it imports into an empty folder. */
-export async function buildWorker(main: string, outdir: string): Promise<void> {
+export async function buildWorker(main: string, outdir: string, plugins: readonly Plugin[] = []): Promise<void> {
   await buildPage();
   const { outputFiles } = await build({
     absWorkingDir: root,
@@ -30,7 +30,7 @@ export async function buildWorker(main: string, outdir: string): Promise<void> {
     target: "es2024",
     conditions: ["workerd", "worker", "browser"],
     external: ["cloudflare:*"],
-    plugins: [afterStart, sharedJson, trimmedLibraries, trimmedSources],
+    plugins: [...plugins, afterStart, sharedJson, trimmedLibraries, trimmedSources],
     logLevel: "warning",
   });
   const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
