@@ -23,6 +23,7 @@ import { DescriptorBudget, descriptorLimit } from "./descriptor-limit.ts";
 import { listenDnsTcp } from "./dns-tcp.ts";
 import { listenGateway } from "./gateway-listener.ts";
 import { listenGossip } from "./gossip-listener.ts";
+import { GrpcPorts } from "./grpc/ports.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./log-output.ts";
 import { listenPeers, type PeerHandle } from "./peers.ts";
@@ -93,6 +94,7 @@ export class AgentInstance {
   /** The TLS files of the configuration that was read last. */
   #tlsPaths: readonly string[];
   #tls: NodeTls | undefined;
+  #grpc: GrpcPorts | null = null;
   #syslog: Closable | null = null;
   #lastSeen: Closable | null = null;
   #lock: DataDirLock | null = null;
@@ -195,6 +197,11 @@ export class AgentInstance {
     if (!config.disableRemoteExec)
       this.#listeners.push((await import("./remote-exec.ts")).serveRemoteExec(running.agent));
     await this.#listen(running, config);
+    // Last, so that a gRPC port never takes the address of another listener.
+    if (backupStore === undefined) {
+      this.#listeners.push((this.#grpc = new GrpcPorts(running.agent, config, this.#room, this.#tls)));
+      await this.#grpc.update(running.agent.reloaded);
+    }
 
     this.#warn(running, this.#options.warnings, config);
     if (config.pidFile !== "") {
@@ -368,6 +375,7 @@ export class AgentInstance {
       throw error;
     }
     for (const listener of this.#http) listener.limit(read.config.limits.httpMaxConnsPerClient);
+    void this.#grpc?.update(read.config);
   }
 
   /** Logs configuration warnings that are new. */

@@ -10,7 +10,7 @@ const WATCHED_NAME = /\.(?:hcl|json|pem|crt|cer)$/;
 
 /** The files and directories that the TLS settings name. */
 export const tlsPaths = ({ tls }: AgentConfig): string[] =>
-  [tls.internalRpc, tls.https]
+  [tls.internalRpc, tls.https, tls.grpc]
     .flatMap(({ caFile, caPath, certFile, keyFile }) => [caFile || caPath, certFile, keyFile])
     .filter((path) => path !== "");
 

@@ -43,7 +43,7 @@ const ALONE = {
   // A host name can change between runs, as a container's does.
   node_name: "embedded",
   bind_addr: "127.0.0.1",
-  ports: { http: -1, dns: -1, serf_wan: -1 },
+  ports: { http: -1, dns: -1, grpc_tls: -1, serf_wan: -1 },
 };
 
 const source = (name: string, settings: object): ConfigSource => ({

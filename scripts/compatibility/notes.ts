@@ -80,8 +80,9 @@ export const CHECK_NOTES: Notes = {
 export const KEY_NOTES: Notes = {
   placeholders: {
     "protocol, raft_protocol": "They are validated, but agents speak Proconsul's own protocols.",
-    "tls.*.use_auto_cert": "There is no gRPC listener.",
-    "acl_enforce_version_8, tls_prefer_server_cipher_suites, tls.https.verify_outgoing, tls.https.verify_server_hostname":
+    "tls.defaults.use_auto_cert, tls.internal_rpc.use_auto_cert, tls.https.use_auto_cert":
+      "It applies only to `tls.grpc`.",
+    "acl_enforce_version_8, tls_prefer_server_cipher_suites, tls.https.verify_outgoing, tls.https.verify_server_hostname, tls.grpc.verify_outgoing, tls.grpc.verify_server_hostname":
       "They are obsolete, or do not apply to this listener.",
   },
   differs: {

@@ -2,9 +2,11 @@
 
 /** Each reason with its keys, separated by spaces. A key that ends in `*` is a prefix. */
 const REASONS: readonly (readonly [keys: string, reason: string])[] = [
-  ["addresses.grpc* ports.grpc* tls.grpc.* performance.grpc_*", "There is no gRPC listener."],
-  ["xds.* performance.enable_xds_load_balancing", "There is no xDS server, because the agent configures no proxies."],
-  ["ports.proxy_* ports.expose_*", "The agent runs and configures no proxies."],
+  [
+    "xds.* performance.enable_xds_load_balancing",
+    "Each agent serves its own xDS clients, and sends updates without a rate limit.",
+  ],
+  ["ports.proxy_* ports.expose_*", "The agent runs no proxies, and exposes no checks through them."],
   [
     "primary_gateways* connect.enable_mesh_gateway_wan_federation federation_state_*",
     "There are no mesh gateways. Use `remote_datacenters` to reach a datacenter through one address.",

@@ -90,6 +90,11 @@ export class NodeTls extends Certificates implements AgentTls {
     return this.#clientAcceptor("", () => ["dot"]);
   }
 
+  /** The acceptor for one gRPC port. Its holder has `tls.grpc` in the place of `tls.https`. */
+  grpcAcceptor(): TlsAcceptor {
+    return this.#clientAcceptor("", () => ["h2"]);
+  }
+
   /** A check's options, with the agent's certificate and roots if `enable_agent_tls_for_checks` is on. */
   readonly checkOptions = (check: CheckTls, hostname: string): ConnectionOptions => {
     const { config, internalRpc } = this.state;

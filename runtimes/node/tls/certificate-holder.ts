@@ -72,6 +72,14 @@ export class Certificates {
     if (issuedRoots.join() !== this.#state.issuedRoots.join()) this.#state = stateOf({ ...this.#state, issuedRoots });
   }
 
+  /** Takes over the roots that were issued to another holder, and its issued certificate if `withPair`. */
+  follow(other: Certificates, withPair: boolean): void {
+    const { issuedRoots } = other.state;
+    const issuedPair = withPair ? other.state.issuedPair : null;
+    if (issuedRoots !== this.#state.issuedRoots || issuedPair !== this.#state.issuedPair)
+      this.#state = stateOf({ ...this.#state, issuedPair, issuedRoots });
+  }
+
   expiries(): CertificateExpiry[] {
     const found = new Map<string, CertificateExpiry>();
     for (const block of ["internalRpc", "https"] as const) {

@@ -12,8 +12,6 @@ function all(support: Support, rows: readonly Row[]): readonly Row[] {
 const accepted = all("accepted", [
   int("ports.proxy_min_port", { default: 20_000 }),
   int("ports.proxy_max_port", { default: 20_255 }),
-  duration("performance.grpc_keepalive_interval", { default: "30s", shown: "GRPCKeepaliveInterval" }),
-  duration("performance.grpc_keepalive_timeout", { default: "20s", shown: "GRPCKeepaliveTimeout" }),
   bool("performance.enable_xds_load_balancing", { default: true, shown: "EnableXDSLoadBalancing" }),
   string("raft_logstore.backend", { shown: "RaftLogStoreConfig.Backend" }),
   bool("raft_logstore.disable_log_cache", { shown: "RaftLogStoreConfig.DisableLogCache" }),

@@ -34,7 +34,7 @@ export class NodeRows {
     shown: "BindAddr",
     map: resolved("bindAddress"),
   });
-  /** The listening addresses for HTTP and DNS, separated by spaces. */
+  /** The listening addresses for HTTP, DNS and gRPC, separated by spaces. */
   clientAddresses: Row<string[]> = string("client_addr", {
     default: "127.0.0.1",
     shown: "ClientAddrs",
@@ -66,8 +66,7 @@ export class NodeRows {
     /** Overrides `client_addr` for this listener. */
     string("addresses.{dns,dns_tls}"),
     /** Overrides `client_addr` for this listener. `unix://<path>` is a Unix socket. */
-    string("addresses.{http,https}"),
-    string("addresses.{grpc,grpc_tls}", { support }),
+    string("addresses.{http,https,grpc,grpc_tls}"),
   ]);
   /** Returns `wan` addresses in answers about other datacenters. */
   translateWanAddrs: Row<boolean> = bool("translate_wan_addrs", { default: false, shown: "TranslateWANAddrs" });
@@ -85,15 +84,16 @@ export class NodeRows {
 }
 
 class PortRows {
-  grpcTls: Row<number> = port("ports.grpc_tls", { support, unset: (reader) => (reader.bool("server") ? 8503 : -1) });
+  /** The port for [xDS](../operating/grpc-ports.md) with TLS. Default: 8503 on a server that has a certificate. */
+  grpcTls: Row<number> = port("ports.grpc_tls", { unset: (reader) => (reader.bool("server") ? 8503 : -1) });
   /** The port of this listener. -1 disables it. */
   dns: Row<number> = port("ports.dns", { default: 8600, shown: "DNSPort" });
   /** The port of this listener. -1 disables it. */
   http: Row<number> = port("ports.http", { default: 8500, shown: "HTTPPort" });
   /** The port of this listener. -1 disables it. */
   https: Row<number> = port("ports.https", { default: -1, shown: "HTTPSPort" });
-  // gRPC serves Envoy and dataplanes, which this build does not support.
-  grpc: Row<number> = port("ports.grpc", { support, default: -1, dev: 8502 });
+  /** The port for [xDS](../operating/grpc-ports.md) without TLS. -1 disables it. */
+  grpc: Row<number> = port("ports.grpc", { default: -1, dev: 8502 });
   /** The port for DNS over TLS. -1 disables it. */
   dnsTls: Row<number> = port("ports.dns_tls", { default: -1 });
   /** The port for Raft and forwarded requests. */

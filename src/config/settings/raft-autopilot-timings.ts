@@ -28,6 +28,16 @@ class PerformanceRows {
   rpcHoldTimeoutMs: Row<number> = duration("performance.rpc_hold_timeout", { default: "7s", shown: "RPCHoldTimeout" });
   /** How long a server keeps its connections open after it has left. Default: 0. */
   leaveDrainTimeMs: Row<number> = duration("performance.leave_drain_time", { shown });
+  /** The time between pings to a gRPC client. 0 turns them off. */
+  grpcKeepaliveIntervalMs: Row<number> = duration("performance.grpc_keepalive_interval", {
+    default: "30s",
+    shown: "GRPCKeepaliveInterval",
+  });
+  /** How long a gRPC client has to answer a ping before it is dropped. */
+  grpcKeepaliveTimeoutMs: Row<number> = duration("performance.grpc_keepalive_timeout", {
+    default: "20s",
+    shown: "GRPCKeepaliveTimeout",
+  });
 }
 
 /** Raft. Its timings are already multiplied. */

@@ -3,7 +3,6 @@
 import type { SettingReader } from "../setting-reader.ts";
 import { type Block, block, bool, computed, reload, type Row, type RowContext, shown, string, strings } from "./row.ts";
 
-const support = "accepted";
 const versions = ["TLS_AUTO", "TLSv1_0", "TLSv1_1", "TLSv1_2", "TLSv1_3"];
 const cipherSuites = new Set([
   "TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA",
@@ -69,14 +68,20 @@ class TlsBlockRows {
     bool("tls.{defaults,internal_rpc}.verify_server_hostname", { reload }),
     /** Refused. Set it in `tls.defaults` or `tls.internal_rpc`. */
     bool("tls.https.verify_server_hostname", { reload }),
-    /** Refused. It applies only to gRPC, which is not supported. */
+    /** Refused. It applies only to gRPC, so set it in `tls.grpc`. */
     bool("tls.{defaults,internal_rpc,https}.use_auto_cert"),
   ]);
   grpc: Row<TlsListener> = computed(grpc, [
-    string("tls.grpc.{ca_file,ca_path,cert_file,key_file,tls_cipher_suites,tls_min_version}", { support, reload }),
-    bool("tls.grpc.verify_{incoming,outgoing,server_hostname}", { support, reload }),
-    bool("tls.grpc.use_auto_cert", { support }),
-    strings("tls.grpc.tls_ecdh_curves", { support, reload }),
+    /** Overrides `tls.defaults` for `ports.grpc_tls`. */
+    string("tls.grpc.{ca_file,ca_path,cert_file,key_file,tls_cipher_suites,tls_min_version}", { reload }),
+    /** Overrides `tls.defaults` for `ports.grpc_tls`. */
+    strings("tls.grpc.tls_ecdh_curves", { reload }),
+    /** Requires a trusted certificate from callers. */
+    bool("tls.grpc.verify_incoming", { reload }),
+    /** Refused. Set it in `tls.defaults` or `tls.internal_rpc`. */
+    bool("tls.grpc.verify_{outgoing,server_hostname}", { reload }),
+    /** Without `cert_file`, uses the certificate from `init`, `auto_encrypt` or `auto_config`. */
+    bool("tls.grpc.use_auto_cert"),
   ]);
   https: Row<TlsListener> = computed(({ reader }) => listener(reader, "https"));
   // Not in Consul, whose gossip never uses TLS.

@@ -1,0 +1,125 @@
+import assert from "node:assert/strict";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { connect } from "node:http2";
+import { connect as connectTcp, createServer } from "node:net";
+import { join } from "node:path";
+import { after, test } from "node:test";
+import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { TYPE_URLS } from "../../../../src/features/mesh/xds/resources/source.ts";
+import { eventually, temporaryDir } from "../../../support/eventually.ts";
+import { testAuthority } from "../../../support/test-authority.ts";
+import { requestBytes, responseJson } from "../../../support/xds-messages.ts";
+import { bareCall, frame } from "./client.ts";
+
+const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
+const { startAgent } = (await import(
+  `../../../../runtimes/${runtime}/index.ts`
+)) as typeof import("../../../../runtimes/node/index.ts");
+
+const dir = temporaryDir();
+after(() => dir.remove());
+
+async function takePort() {
+  const server = createServer();
+  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
+  const { port } = server.address() as { port: number };
+  return { port, free: () => new Promise<number>((done) => server.close(() => done(port))) };
+}
+const freePort = async () => (await takePort()).free();
+
+async function agentWith(name: string, config: Record<string, unknown>) {
+  const dataDir = join(dir.path, name);
+  const agent = await startAgent({ dataDir, config: { ...config, log_file: join(dir.path, `${name}.log`) } });
+  const log = () => {
+    const files = readdirSync(dir.path).filter((file) => file.startsWith(name) && file.endsWith(".log"));
+    return files.map((file) => readFileSync(join(dir.path, file), "utf8")).join("");
+  };
+  const reload = async () => assert.equal((await agent.fetch("/v1/agent/reload", { method: "PUT" })).status, 200);
+  return { ...agent, log, reload, [Symbol.asyncDispose]: agent.close };
+}
+
+/** Asks for the endpoints of a service. Returns the call once it has them, or null if the connection is refused. */
+async function subscribe(to: { port: number } | { path: string }, tls?: ConnectionOptions) {
+  const at = { host: "127.0.0.1", ...to };
+  const socket = tls ? connectTls({ ...at, servername: "agent", ALPNProtocols: ["h2"], ...tls }) : connectTcp(at);
+  const isOpen = await new Promise((resolve) =>
+    socket.on("error", () => resolve(false)).once(tls ? "secureConnect" : "connect", () => resolve(true)),
+  );
+  if (!isOpen) return null;
+  const session = connect("http://agent", { createConnection: () => socket }).on("error", () => {});
+  const call = bareCall(session);
+  let hasEnded = false;
+  void call.ended.then(() => {
+    hasEnded = true;
+    session.destroy();
+  });
+  const request = { node: { id: "test" }, type_url: TYPE_URLS.endpoints, resource_names: ["api"] };
+  call.stream.write(frame(requestBytes(request)));
+  await eventually("a response or the end", () => hasEnded || call.messages().length > 0);
+  if (hasEnded) return null;
+  assert.equal(responseJson(call.messages()[0]!).resources[0]?.cluster_name, "api");
+  return call;
+}
+
+test("an agent serves xDS on its port and its socket, and ends the streams when it stops", async () => {
+  const [port, path] = [await freePort(), join(dir.path, "grpc.sock")];
+  await using agent = await agentWith("plain", {
+    ports: { grpc: port, http: await freePort() },
+    addresses: { grpc: `127.0.0.1 unix://${path}` },
+    limits: { http_max_conns_per_client: 1 },
+  });
+  const calls = [await subscribe({ port }), await subscribe({ path })];
+  assert.equal(await subscribe({ port }), null);
+  await eventually("the log", () => /refused a connection.*http_max_conns_per_client/.test(agent.log()));
+  await agent.close();
+  for (const call of calls) assert.equal(await call?.ended, "14 The agent is stopping");
+  assert.equal(await subscribe({ port }), null);
+});
+
+test("an agent starts without the gRPC ports that it cannot open, and a reload tries them again", async () => {
+  const { pem, issue } = await testAuthority(dir.path);
+  const { files } = await issue("agent");
+  const [taken, tlsPort, cert_file] = [await takePort(), await freePort(), join(dir.path, "late.pem")];
+  await using agent = await agentWith("faulty", {
+    ports: { grpc: taken.port, grpc_tls: tlsPort, http: await freePort() },
+    tls: { grpc: { ...files, cert_file } },
+  });
+  await eventually("the log", () => /ports\.grpc_tls stays closed.*late\.pem/.test(agent.log()));
+  assert.match(agent.log(), /WARN.*ports\.grpc stays closed.*the port is in use/);
+  await taken.free();
+  copyFileSync(files.cert_file, cert_file);
+  await agent.reload();
+  await eventually("the TLS port", () => subscribe({ port: tlsPort }, { ca: pem }));
+  assert.ok(await subscribe({ port: taken.port }));
+
+  const http = await freePort();
+  await using clashing = await agentWith("clashing", { ports: { http, grpc: http } });
+  assert.equal((await fetch(`http://127.0.0.1:${http}/v1/status/leader`)).status, 200);
+  await eventually("the log", () => /ports\.grpc stays closed.*the port is in use/.test(clashing.log()));
+});
+
+test("the TLS port verifies callers, and a reload replaces its certificate unless the new one is bad", async () => {
+  const [ours, other] = [await testAuthority(dir.path), await testAuthority(dir.path)];
+  const [{ files }, caller, stranger] = [await ours.issue("agent"), await ours.issue("a"), await other.issue("agent")];
+  const port = await freePort();
+  await using agent = await agentWith("tls", {
+    ports: { grpc_tls: port },
+    tls: { grpc: { ...files, verify_incoming: true } },
+  });
+  const trusted = { ca: ours.pem, cert: caller.cert, key: caller.key };
+  const first = await subscribe({ port }, trusted);
+  assert.ok(first);
+  assert.equal(await subscribe({ port }), null);
+  assert.equal(await subscribe({ port }, { ca: ours.pem }), null);
+  assert.equal(await subscribe({ port }, { ca: ours.pem, cert: stranger.cert, key: stranger.key }), null);
+
+  writeFileSync(files.cert_file, stranger.cert);
+  await agent.reload();
+  await eventually("the log", () => /keeps its earlier TLS settings.*is not the key of/.test(agent.log()));
+  assert.ok(await subscribe({ port }, trusted));
+  writeFileSync(files.key_file, stranger.key);
+  await agent.reload();
+  assert.ok(await subscribe({ port }, { ...trusted, ca: other.pem }));
+  await agent.close();
+  assert.match(await first.ended, /^14 /);
+});
