@@ -78,7 +78,9 @@ function balancing(balancer: ChainLoadBalancer, flavour: Flavour, warn: Warn): E
     };
   }
   if (RingHashConfig === undefined) return { lb_policy: Policy.toUpperCase() };
-  const { MinimumRingSize = 0, MaximumRingSize = 0 } = RingHashConfig;
+  // A very large size is a bigint.
+  const MinimumRingSize = Number(RingHashConfig.MinimumRingSize ?? 0);
+  const MaximumRingSize = Number(RingHashConfig.MaximumRingSize ?? 0);
   const most = Math.min(MaximumRingSize || RING_SIZE.most, RING_SIZE.most);
   const least = Math.min(MinimumRingSize || RING_SIZE.least, most);
   if (MinimumRingSize > least || MaximumRingSize > most)

@@ -7,8 +7,8 @@ import { formatIp, parseIp } from "../../../../util/ip-address.ts";
 import { quote } from "../../../../util/quote.ts";
 import type { Built, EnvoyJson, Mesh, Problem, Source } from "./source.ts";
 
-/** As in Consul. */
-const WEIGHT_MAX = 128;
+/** The limit of a registration. The catalog's own API has none, and a sum of weights must fit 32 bits. */
+const WEIGHT_MAX = 65_535;
 /** In percent. Envoy then keeps all traffic in a priority while one in a thousand of its instances works. */
 const OVERPROVISIONING = 100_000;
 
@@ -148,5 +148,5 @@ function weightOf({ Service: { Weights }, Checks }: InstanceHealth, onlyPassing:
     if (Status === "critical" || onlyPassing) return 0;
     weight = Weights.Warning;
   }
-  return Math.min(weight, WEIGHT_MAX);
+  return Math.min(Number(weight), WEIGHT_MAX);
 }

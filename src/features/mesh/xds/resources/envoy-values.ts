@@ -19,7 +19,7 @@ const DURATION_MS_MAX = 315_360_000_000;
 
 /** Takes text or nanoseconds. Rounds up to milliseconds, because Envoy would read less as 0. Negative gives "0s". */
 export function envoyDuration(duration: string | number): string {
-  const ns = typeof duration === "string" ? parseDuration(duration) : duration;
+  const ns = typeof duration === "string" ? parseDuration(duration) : Number(duration);
   return `${Math.min(Math.max(Math.ceil(ns / nsPerMs), 0), DURATION_MS_MAX) / 1000}s`;
 }
 

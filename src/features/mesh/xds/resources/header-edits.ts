@@ -56,7 +56,6 @@ export function headerEdits(edits: HeaderEdits, flavour: Flavour, warn: Warn): E
       fields[`${side}_headers_to_add`] = added.map(({ key, value, action }) => ({
         header: { key, value: escaped(value) },
         append_action: action,
-        ...(value === "" && { keep_empty_value: true }),
       }));
   }
   return fields;
