@@ -25,6 +25,7 @@ export const libraryEntries: Record<string, string> = {
   index: "src/index.ts",
   client: "src/client/index.ts",
   "client/admin": "src/client/admin.ts",
+  "client/routing": "src/client/routing/index.ts",
   "storage/unstorage": "runtimes/storage/unstorage.ts",
   "storage/idb": "runtimes/storage/idb.ts",
   node: "runtimes/node/index.ts",

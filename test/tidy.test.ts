@@ -76,7 +76,7 @@ const PACKAGES: Record<string, readonly string[]> = {
   "@peculiar/asn1-x509": ["features"],
   hono: ["http", "features"],
   jose: ["features"],
-  re2js: ["filter"],
+  re2js: ["filter", "client"],
 };
 /** The files that every runtime's folder must have. */
 const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];
@@ -235,8 +235,10 @@ test("raft and gossip import neither Consul's record types nor each other", () =
 
 test("the client imports nothing outside its folder but types and helpers", () => {
   const allowed = ["client", "util", "types"];
+  // Only the routing client loads a package, and only for a route with a regular expression.
   const wrong = imports.filter(
-    ({ from, to }) => from.startsWith("src/client/") && !allowed.includes(layerOf(to) ?? ""),
+    ({ from, to }) =>
+      from.startsWith("src/client/") && from !== "src/client/routing/re2.ts" && !allowed.includes(layerOf(to) ?? ""),
   );
   assert.deepEqual(
     wrong.map(({ from, to }) => `${from} imports ${to}`),

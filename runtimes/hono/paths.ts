@@ -69,7 +69,8 @@ export function publicLocation(location: string, asked: string, { prefix, rest }
   } catch {
     return location;
   }
-  const base = from.pathname.slice(0, -rest.length);
+  // A route may have rewritten the path.
+  const base = from.pathname.endsWith(rest) ? from.pathname.slice(0, -rest.length) : "";
   if (to.origin !== from.origin || !`${to.pathname}/`.startsWith(`${base}/`)) return location;
   const path = prefix + to.pathname.slice(base.length) || "/";
   // A browser would take what follows two slashes for a host.

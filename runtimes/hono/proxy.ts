@@ -84,7 +84,10 @@ export function proxy(service: string, options: ProxyOptions = {}): Handler {
 function failure(error: unknown, discovery: Discovery): [502 | 503 | 504, string] {
   const { name } = discovery;
   if (error instanceof NoInstanceError) return [503, `${name} has no healthy instance`];
-  if (discovery.lookup().source === "none") return [503, `the instances of ${name} could not be looked up`];
+  // `proconsul/client/routing` says so itself, and its `lookup` may be about other instances.
+  const isRouted = "warnings" in discovery;
+  if (isRouted ? (error as Error | null)?.name === "RoutingError" : discovery.lookup().source === "none")
+    return [503, `the instances of ${name} could not be looked up`];
   return error instanceof TimeoutError
     ? [504, `${name} did not answer in time`]
     : [502, `the request to ${name} failed`];

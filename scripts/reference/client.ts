@@ -7,6 +7,7 @@ import { code, page, plain, table } from "./markdown.ts";
 const ENTRIES: readonly (readonly [string, string, string])[] = [
   ["proconsul/client", "src/client/index.ts", "The client for applications."],
   ["proconsul/client/admin", "src/client/admin.ts", "The same client, with the operator APIs and semaphores."],
+  ["proconsul/client/routing", "src/client/routing/index.ts", "The same client, which also obeys routes and splits."],
   ["proconsul/hono", "runtimes/hono/index.ts", "Middleware that sets `c.var.consul`, and a proxy to a service."],
   ["proconsul/testing", "runtimes/testing/index.ts", "A real agent for an application's tests."],
 ];

@@ -45,9 +45,10 @@ export class NoInstanceError extends Error {
   override readonly name: string = "NoInstanceError";
 }
 
-const IDEMPOTENT = /^(GET|HEAD|OPTIONS|PUT|DELETE)$/i;
+/** The methods that are safe to send twice. */
+export const IDEMPOTENT: RegExp = /^(GET|HEAD|OPTIONS|PUT|DELETE)$/i;
 /** Matches each runtime's errors for a failed connection attempt, which means that nothing was sent. */
-const NOT_SENT =
+export const NOT_SENT: RegExp =
   /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect/i;
 
 /** Finds and calls the instances of one service. Returned by `discover`. */
@@ -126,7 +127,7 @@ export function discover(
 }
 
 /** Joins the messages and codes of an error and its causes. */
-function errorText(error: unknown): string {
+export function errorText(error: unknown): string {
   const { code, cause, errors = [] } = error as { code?: string; cause?: unknown; errors?: unknown[] };
   return [error, code, cause && errorText(cause), errors.map(errorText)].join();
 }

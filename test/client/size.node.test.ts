@@ -35,3 +35,21 @@ test("importing one small export of the client adds less than 300 bytes to a bun
   const errors = weigh('export { ClientError } from "./src/client/index.ts"');
   assert.ok(codec < 300 && errors < 300, `${codec} and ${errors} bytes`);
 });
+
+test("the routing client is less than 18 KiB after gzip, and loads RE2 only on demand", (t) => {
+  const { outputFiles } = buildSync({
+    entryPoints: [`${root}src/client/routing/index.ts`],
+    bundle: true,
+    splitting: true,
+    outdir: "/",
+    minify: true,
+    format: "esm",
+    write: false,
+  });
+  const sizeOf = (isRe2: boolean): number =>
+    outputFiles
+      .filter(({ path }) => path.includes("re2-") === isRe2)
+      .reduce((sum, { contents }) => sum + gzipSync(contents, { level: 9 }).length, 0);
+  t.diagnostic(`${sizeOf(false)} bytes, and ${sizeOf(true)} for RE2`);
+  assert.ok(sizeOf(false) < 18 * 1024 && sizeOf(true) > 20_000, `${sizeOf(false)} bytes`);
+});
