@@ -42,7 +42,7 @@ export function datacenterFetch(
     const request = new Request(input, init);
     const { pathname } = new URL(request.url);
     // Cloudflare's edge adds `cf-ray`. An app that passes on a visitor's request must not give away full access.
-    const isOwn = !request.headers.has("cf-ray") && (pathname.startsWith("/v1/") || pathname === DNS_PATH);
+    const isOwn = !request.headers.has("cf-ray") && (/^\/v[13]\//.test(pathname) || pathname === DNS_PATH);
     return answer(request, env, isOwn);
   };
 }

@@ -134,6 +134,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     id: [STRING, "The server's ID."],
     index: [COUNT, "The LastIndex of the recovery plan.", "required"],
   },
+  "/v1/xds/service/{service}": { node: [STRING, "Asks only the agent of this node."] },
   "/v1/watch": {
     kind: [STRINGS, "Only changes to these kinds of record, such as kv, service or check."],
     since: [STRING, "Resumes after the message with this ID."],
@@ -143,6 +144,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
 const PATH: Record<string, Parameter> = {
   "{address}": [STRING, "An agent's host, with or without its gossip port."],
   "{check}": [STRING, "The check's ID."],
+  "{client}": [STRING, "The xDS client's ID or name."],
   "{datacenter}": [STRING, "The datacenter's name."],
   "{gateway}": [STRING, "The gateway's service name."],
   "{intention}": [STRING, "The intention's ID."],

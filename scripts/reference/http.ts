@@ -48,7 +48,7 @@ export async function httpPage(): Promise<string> {
   );
 }
 
-const areaOf = ({ path }: RouteRow): string => path.split("/")[2] ?? path;
+const areaOf = ({ path }: RouteRow): string => (path.startsWith("/v3/") ? "xds" : (path.split("/")[2] ?? path));
 
 const pathOf = ({ path, tail }: RouteRow): string => path.replace("*", `:${tail}`);
 

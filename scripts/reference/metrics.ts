@@ -1,4 +1,5 @@
 // The metrics reference, from what running servers register.
+import { openStream } from "../../src/features/mesh/xds/server.ts";
 import type { Platform } from "../../src/platform.ts";
 import type { Labels } from "../../src/util/metric-instruments.ts";
 import { MemoryObjects } from "../../test/features/backup/support.ts";
@@ -47,6 +48,9 @@ export async function metricsPage(): Promise<string> {
 async function populateWithCa(server: TestAgent): Promise<void> {
   await populate(server);
   await server.fetch("GET", "/v1/connect/ca/roots");
+  // The metrics of xDS exist from the first stream on.
+  openStream(server.agent, { token: null, address: "", send: () => true, end() {} });
+  await server.settle();
 }
 
 async function metricsOf(

@@ -139,6 +139,7 @@ const VARIANTS: Record<string, Variant[]> = {
   "/v1/internal/service-virtual-ip": [{ body: { Service: "web", ManualVIPs: ["10.0.0.9"] } }],
   "/v1/internal/acl/authorize": [{ body: [{ Resource: "key", Segment: "web", Access: "read" }] }],
   "/v1/internal/ui/acl-preview": [{ body: { Kind: "policy", Rules: 'acl = "read"' } }],
+  "/v3/discovery:endpoints": [{ body: { resource_names: ["web"] } }],
   "/v1/acl/login": [{ body: { AuthMethod: "web", BearerToken: JWT } }],
   "/v1/acl/auth-method": [{ body: METHOD }],
   "/v1/acl/auth-method/*": [{ body: METHOD }],

@@ -1,6 +1,5 @@
 // An agent's calls to and from other agents: sealed on its own ports, and protected by a token at gateways.
 import type { AgentConfig } from "../config/config-types.ts";
-import type { ActionEndpoint } from "../rpc/action.ts";
 import { CallDrain } from "../rpc/drain-forwarded.ts";
 import { serveAction } from "../rpc/serve-forwarded.ts";
 import { SNAPSHOT_PART_PATH } from "../rpc/forward-request.ts";
@@ -8,6 +7,7 @@ import { type GatewayCaller, GatewayDoor } from "../rpc/gateway-incoming.ts";
 import { LEGACY_CALLS } from "../rpc/legacy-calls.ts";
 import { PeerClient, PeerDoor } from "../rpc/peer-door.ts";
 import { RequestIds, RequestOutcomes } from "../rpc/deduplicate-commands.ts";
+import type { AnyEndpoint } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
 import type { AgentBasics } from "./agent-options.ts";
 import { Encryption } from "./keys/encryption.ts";
@@ -94,9 +94,9 @@ export class PeerNetwork implements Part {
     });
   }
 
-  /** Lets the members of the LAN pool call an action. */
-  serveMembers(action: ActionEndpoint<unknown, void>, route: Route): void {
-    serveAction(this.#memberDoor, action, { route, outcomes: this.outcomes });
+  /** Lets the members of the LAN pool call the actions that are `isForMembers`. */
+  serveMembers(actionOf: (name: string) => AnyEndpoint | undefined, route: Route): void {
+    serveAction(this.#memberDoor, actionOf, { route, outcomes: this.outcomes });
   }
 
   /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */

@@ -1,4 +1,5 @@
 // Agent administration: https://developer.hashicorp.com/consul/api-docs/agent
+import type { XdsClient, XdsClientDetail, XdsServiceStatus } from "../types/xds.ts";
 import { parseJson } from "./json.ts";
 import { ClientError, type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "./transport.ts";
 import type { AgentMember, AgentServiceHealth, UserMap } from "./types.ts";
@@ -26,6 +27,12 @@ export interface AgentAdminArea {
   reload(options?: RequestOptions): Promise<void>;
   /** `kind` is default, agent, agent_recovery, replication, config_file_service_registration or dns. */
   setToken(kind: string, token: string, options?: RequestOptions): Promise<void>;
+  /** Lists the agent's sidecars and other xDS clients. Not in Consul. */
+  xdsClients(options?: ReadOptions): Promise<Read<XdsClient[]>>;
+  /** Returns what one of them was sent, by its ID or name. Not in Consul. */
+  xdsClient(id: string, options?: ReadOptions): Promise<Read<XdsClientDetail>>;
+  /** Asks all agents of the datacenter, or one node's, for a service's sidecars and callers. Not in Consul. */
+  xdsService(service: string, options?: ReadOptions & { node?: string }): Promise<Read<XdsServiceStatus>>;
   /** Streams log lines until the signal is aborted. */
   monitor(options?: RequestOptions & { logLevel?: string; logJson?: boolean }): Promise<ReadableStream<Uint8Array>>;
 }
@@ -74,6 +81,9 @@ export function agentAdminArea(transport: Transport): AgentAdminArea {
     reload: (options) => put("reload", options),
     setToken: (kind, token, options) =>
       transport.write("PUT", `agent/token/${segment(kind)}`, options, {}, { Token: token }),
+    xdsClients: (options) => transport.read("agent/xds/clients", options),
+    xdsClient: (id, options) => transport.read(`agent/xds/client/${segment(id)}`, options),
+    xdsService: (name, options) => transport.read(`xds/service/${segment(name)}`, options, { node: options?.node }),
     async monitor({ logLevel, logJson, ...options } = {}) {
       const query = { loglevel: logLevel, logjson: logJson };
       const response = await transport.send({ method: "GET", path: "agent/monitor", query, options });

@@ -15,6 +15,7 @@ export const cliFeatures: CliFeatures = {
       ["services export", "services exported-services"],
       async () => (await import("./mesh/commands/services-export.ts")).serviceExports,
     ],
+    ["xds", async () => (await import("./mesh/commands/xds.ts")).xdsCommands],
     ["migrate", async () => (await import("./migration/commands/migrate.ts")).migrateCommands],
     ["migrate check", async () => (await import("./migration/commands/migrate-check.ts")).migrateCheck],
     ["ui", async () => (await import("./page/commands/ui.ts")).ui],

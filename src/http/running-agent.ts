@@ -81,7 +81,10 @@ export async function startAgent<O>(
   const agent = new Agent(options, pools, await roleMaker(options, pools));
   const { network, config, platform, timers, route, tokens, log: logger } = agent;
   // These use the agent's actions, so the agent cannot know them.
-  network.serveMembers(memberMaintenance, route);
+  network.serveMembers(
+    (name) => (name === memberMaintenance.name ? memberMaintenance : agent.endpoints.get(name)),
+    route,
+  );
   agent.add(
     new ConfiguredWatches({
       config,

@@ -7,7 +7,6 @@ import { valueForm } from "../endpoint/endpoint-list.ts";
 import { OperationalError } from "../types/error.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { fromNewerVersion, LEVELS } from "../version.ts";
-import type { ActionEndpoint } from "./action.ts";
 import type { Answer } from "./answer.ts";
 import type { Authority } from "./route-dependencies.ts";
 import type { CallDrain } from "./drain-forwarded.ts";
@@ -111,15 +110,16 @@ function answerPage(
   });
 }
 
-/** Serves one action that writes and has no result. It needs no server. */
+/** Serves the actions that are `isForMembers`. They need no server. */
 export function serveAction(
   door: PeerDoor,
-  action: ActionEndpoint<unknown, void>,
+  actionOf: (name: string) => AnyEndpoint | undefined,
   { route, outcomes }: Pick<CallServer, "route" | "outcomes">,
 ): void {
   door.serve(FORWARD_PATH, async (_from, body) => {
     const { name, id, args, token = "" } = readCall(body);
-    if (name !== action.name) throw unknownEndpoint(name);
+    const action = actionOf(name);
+    if (action?.kind !== "action" || action.isForMembers !== true) throw unknownEndpoint(name);
     if (!isRequestId(id)) throw malformedCall();
     await outcomes.once(id, () => route.act(newRequest(action, args, askedBy(token))));
     return encode({ value: null });

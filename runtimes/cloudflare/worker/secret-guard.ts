@@ -80,7 +80,7 @@ const refused = (why: string): Response =>
  * it holds no data, and it is where the user enters the secret.
  */
 export const isPagePath = (root: string, path: string): boolean =>
-  path === "/" || (`${path}/`.startsWith(root) && !/^\/(?:v1|rpc)\//.test(path) && path !== DNS_PATH);
+  path === "/" || (`${path}/`.startsWith(root) && !/^\/(?:v[13]|rpc)\//.test(path) && path !== DNS_PATH);
 
 /** A CORS preflight needs no secret, because a browser sends none with it. */
 export const isPreflight = ({ method, headers }: Request): boolean =>

@@ -20,10 +20,11 @@ interface Maintenance {
   readonly reason: string;
 }
 
-/** The only endpoint that members of the LAN pool can call on each other. */
+/** What the server calls on the member. */
 export const memberMaintenance: AgentAction<Maintenance, void> = {
   ...LOCAL_WRITE,
   name: "member.maintenance",
+  isForMembers: true,
   timeoutMs: 10_000,
   needs: (args, agent) => localMaintenance.needs(checked(args), agent),
   run: (agent, args, request) => localMaintenance.run(agent, checked(args), request),

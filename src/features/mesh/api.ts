@@ -3,6 +3,7 @@ import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
 import { meshSettings } from "./actions/settings.ts";
 import { virtualIpEnsure } from "./actions/virtual-ips.ts";
+import { xdsAsk, xdsReport, xdsService } from "./actions/xds-status.ts";
 import * as chainsAndExports from "./endpoints/chains-and-exports.ts";
 import * as configEntry from "./endpoints/config-entry.ts";
 import * as gateways from "./endpoints/gateways.ts";
@@ -16,6 +17,7 @@ import { federationStateRoutes } from "./routes/federation-states.ts";
 import { gatewayServiceRoutes } from "./routes/gateways.ts";
 import { intentionRoutes } from "./routes/intentions.ts";
 import { peeringRoutes } from "./routes/peering.ts";
+import { xdsRoutes } from "./routes/xds.ts";
 
 /** Listed in features/on-demand-api.ts. */
 export const meshApi: Api = {
@@ -26,10 +28,14 @@ export const meshApi: Api = {
     ...gatewayServiceRoutes,
     ...peeringRoutes,
     ...federationStateRoutes,
+    ...xdsRoutes,
   ],
   endpoints: [
     ...endpointsIn(chainsAndExports, configEntry, gateways, intentionWrite, intention, peering, virtualIp),
     meshSettings,
     virtualIpEnsure,
+    xdsAsk,
+    xdsReport,
+    xdsService,
   ],
 };

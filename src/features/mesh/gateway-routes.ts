@@ -14,4 +14,5 @@ export const gatewayRoutes: readonly GatewayRoute[] = [
   [/^mesh\.discovery-chain$/, "discovery-chain/*", ({ service }) => service],
   [/^mesh\.(exported-services|imported-services|peerings)$/, "$1"],
   [/^virtual-ip\.set$/, "internal/service-virtual-ip"],
+  [/^xds\.service$/, "xds/service/*", ({ service }) => service],
 ];

@@ -7,7 +7,7 @@ import type { Platform } from "../../platform.ts";
 
 /** Whether the web page is enabled, and this path is part of it or redirects to it. */
 export const isPagePath = ({ enabled, dir, contentPath }: UiConfig, path: string): boolean =>
-  (enabled || dir !== "") && !path.startsWith("/v1/") && (path === "/" || `${path}/`.startsWith(contentPath));
+  (enabled || dir !== "") && !/^\/v[13]\//.test(path) && (path === "/" || `${path}/`.startsWith(contentPath));
 
 /** Answers a request for which `isPagePath` holds. */
 export async function pageReply(

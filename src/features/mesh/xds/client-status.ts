@@ -1,14 +1,20 @@
-// Describes a stream for the status routes.
+// Describes streams for the status routes.
 import type { Agent } from "../../../agent/agent.ts";
-import type { XdsClient, XdsClientDetail, XdsState } from "../../../types/xds.ts";
+import { fold } from "../../../state/row-key.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { XdsClient, XdsClientDetail, XdsServiceClient, XdsState } from "../../../types/xds.ts";
 import type { LiveSource } from "./feed/live-source.ts";
 import { serviceOfProxy } from "./feed/mesh-reads.ts";
 import { type Item, KINDS } from "./offer.ts";
 import type { Problem } from "./resources/source.ts";
-import type { Session } from "./session.ts";
+import type { RunningStreams, ServiceReport } from "./running-streams.ts";
+import type { Session, SessionHost } from "./session.ts";
 
 const PROBLEMS_MAX = 100;
-const CHAINS_MAX = 1000;
+/** Limits for a report to the leader. */
+const REPORTED_MAX = 50;
+const REPORTED_PROBLEMS_MAX = 5;
+const LISTINGS_MAX = 16;
 
 const CLOSED: Problem = {
   effect: "denied",
@@ -23,7 +29,7 @@ const worst = (states: readonly XdsState[]): XdsState =>
   states.includes("rejected") ? "rejected" : states.includes("pending") ? "pending" : "accepted";
 
 /** The service of a sidecar whose proxy is registered, or else "". */
-export function serviceOf({ local }: Agent, { client }: Session): string {
+function serviceOf({ local }: Agent, { client }: Session): string {
   const record = client?.Kind === "sidecar" ? local.state.services.get(client.Name) : undefined;
   return record === undefined ? "" : serviceOfProxy(record.service);
 }
@@ -44,7 +50,7 @@ function chainState(session: Session, source: LiveSource): XdsState {
 }
 
 /** The status of a stream whose first request has come. */
-export function statusOf(agent: Agent, session: Session): XdsClient {
+function statusOf(agent: Agent, session: Session): XdsClient {
   const { Name, Kind, UserAgent, feed } = session.client!;
   const { subscriptions } = session.machine;
   const sources = [...feed.sources];
@@ -81,10 +87,7 @@ export function statusOf(agent: Agent, session: Session): XdsClient {
     Since: new Date(session.sinceMs).toISOString(),
     State: worst([feed.proxy?.isCurrent === false ? "pending" : "accepted", ...Resources.map(({ State }) => State)]),
     Resources,
-    Chains: [...chains.keys()]
-      .sort()
-      .slice(0, CHAINS_MAX)
-      .map((Service) => ({ Service, State: chains.get(Service)! })),
+    Chains: [...chains.keys()].sort().map((Service) => ({ Service, State: chains.get(Service)! })),
     Problems: [...new Map(problems.map(({ effect, message }) => [message, effect]))]
       .map(([Message, Effect]) => ({ Effect, Message }))
       .sort((a, b) => Number(b.Effect === "denied") - Number(a.Effect === "denied"))
@@ -93,7 +96,7 @@ export function statusOf(agent: Agent, session: Session): XdsClient {
 }
 
 /** The status with the resources that were last sent. */
-export function detailOf(agent: Agent, session: Session): XdsClientDetail {
+function detailOf(agent: Agent, session: Session): XdsClientDetail {
   const items = KINDS.flatMap((kind) => [...session.machine.subscriptions[kind].sent.values()]);
   const Sent = items.map((item) => ({
     Kind: item.kind,
@@ -102,4 +105,51 @@ export function detailOf(agent: Agent, session: Session): XdsClientDetail {
     Body: item.kind === "secret" ? { name: item.name } : (JSON.parse(item.json) as Record<string, unknown>),
   }));
   return { ...statusOf(agent, session), Sent };
+}
+
+function reportOf(clients: readonly XdsClient[], isIt: (service: string) => boolean): ServiceReport {
+  const rows = clients.map(({ Resources, Chains, Problems, ...client }): XdsServiceClient => {
+    const states = Chains.filter(({ Service }) => isIt(Service)).map(({ State }) => State);
+    return {
+      ...client,
+      FollowsChain: states.length > 0,
+      State: states.length > 0 ? worst(states) : client.State,
+      Errors: Resources.filter(({ Error }) => Error !== "").map(({ Kind, Error }) => `${Kind}: ${Error}`),
+      Problems: Problems.slice(0, REPORTED_PROBLEMS_MAX),
+    };
+  });
+  const rank = ({ State, Problems }: XdsServiceClient): number =>
+    State === "rejected" ? 3 : Problems.length > 0 ? 2 : Number(State === "pending");
+  const Clients = rows.sort((a, b) => rank(b) - rank(a)).slice(0, REPORTED_MAX);
+  return { Clients, Omitted: rows.length - Clients.length };
+}
+
+/** The status of all streams of an agent. Lists are made in slices. */
+export function streamStatus({ feed: { agent, queue }, sessions }: SessionHost): RunningStreams {
+  const known = (): Session[] => [...sessions].filter(({ client }) => client !== null);
+  let listings = 0;
+  const list = async (isWanted: (session: Session) => boolean): Promise<XdsClient[]> => {
+    if (listings >= LISTINGS_MAX) throw new OperationalError("rate-limited", "Too many such requests are running");
+    listings++;
+    const rows: XdsClient[] = [];
+    for (const each of known())
+      queue.add({ run: () => void (sessions.has(each) && isWanted(each) && rows.push(statusOf(agent, each))) });
+    await new Promise<void>((run) => queue.add({ run }));
+    listings--;
+    return rows;
+  };
+  return {
+    list: () => list(() => true),
+    async report(service) {
+      const isIt = (name: string): boolean => fold(name) === fold(service);
+      const follows = ({ client }: Session): boolean =>
+        [...client!.feed.sources].some(({ chains }) => chains.some(isIt));
+      return reportOf(await list((session) => isIt(serviceOf(agent, session)) || follows(session)), isIt);
+    },
+    find(wanted) {
+      const all = known();
+      const session = all.find(({ id }) => id === wanted) ?? all.findLast(({ client }) => client!.Name === wanted);
+      return session === undefined ? null : detailOf(agent, session);
+    },
+  };
 }

@@ -1,8 +1,6 @@
 // Serves an agent's xDS streams. A runtime's gRPC listener loads it for the first call. See DESIGN.md.
 import type { Agent } from "../../../agent/agent.ts";
-import { fold } from "../../../state/row-key.ts";
-import type { XdsClient } from "../../../types/xds.ts";
-import { detailOf, serviceOf, statusOf } from "./client-status.ts";
+import { streamStatus } from "./client-status.ts";
 import { Feed } from "./feed/feed.ts";
 import type { GrpcCall, GrpcHandler } from "./grpc-call.ts";
 import { runningStreams } from "./running-streams.ts";
@@ -14,7 +12,9 @@ const STREAMS_MAX = 10_000;
 const EARLY_MAX = 32;
 const ENDED: GrpcHandler = { receive() {}, drained() {}, closed() {} };
 
-const hosts = new WeakMap<Agent, SessionHost & { opened: number; isStopped: boolean }>();
+type Host = SessionHost & { opened: number; isStopped: boolean };
+
+const hosts = new WeakMap<Agent, Host>();
 let loaded: Wire | null = null;
 
 /** Starts to serve one call of `StreamAggregatedResources`. */
@@ -57,7 +57,7 @@ function afterLoading(agent: Agent, call: GrpcCall): GrpcHandler {
   };
 }
 
-function startHost(agent: Agent, wire: Wire): NonNullable<ReturnType<typeof hosts.get>> {
+function startHost(agent: Agent, wire: Wire): Host {
   const { metrics, tokens } = agent;
   const sessions = new Set<Session>();
   const feed = new Feed(agent, wire.encodeResource);
@@ -78,26 +78,6 @@ function startHost(agent: Agent, wire: Wire): NonNullable<ReturnType<typeof host
       for (const session of sessions) session.end("unavailable", "The agent is stopping");
     },
   });
-  const known = (): Session[] => [...sessions].filter(({ client }) => client !== null);
-  runningStreams.set(agent, {
-    list: (service) => listInSlices(host, known(), service),
-    find(wanted) {
-      const all = known();
-      const session = all.find(({ id }) => id === wanted) ?? all.findLast(({ client }) => client!.Name === wanted);
-      return session === undefined ? null : detailOf(agent, session);
-    },
-  });
+  runningStreams.set(agent, streamStatus(host));
   return host;
-}
-
-function listInSlices({ feed, sessions }: SessionHost, all: Session[], service?: string): Promise<XdsClient[]> {
-  const isIt = (name: string): boolean => service === undefined || fold(name) === fold(service);
-  const concerns = (session: Session): boolean =>
-    isIt(serviceOf(feed.agent, session)) || [...session.client!.feed.sources].some(({ chains }) => chains.some(isIt));
-  const rows: XdsClient[] = [];
-  for (const session of all)
-    feed.queue.add({
-      run: () => void (sessions.has(session) && concerns(session) && rows.push(statusOf(feed.agent, session))),
-    });
-  return new Promise((resolve) => feed.queue.add({ run: () => resolve(rows) }));
 }

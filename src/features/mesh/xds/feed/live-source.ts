@@ -94,7 +94,7 @@ export class LiveSource implements Job, Reader, ReadingUser {
       if (this.fault !== fault) this.#feed.log.error("failed to build xDS resources", { source: this.key, error });
     }
     this.#using = null;
-    // A build that stopped early will need the other readings again, and without servers they could not be read anew.
+    // A build that stopped early will need the other readings again, and without servers their values would be lost.
     if (this.state !== "built") for (const reading of this.#readings) using.readings.add(reading);
     if (this.state === "built" || using.chains.size > this.chains.length) this.chains = [...using.chains];
     this.#keep(using.readings);

@@ -1,0 +1,82 @@
+// The status of xDS clients, and endpoints for an Envoy that polls over HTTP. Consul has none of these routes.
+// https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol#rest-json-polling-subscriptions
+import { toRead } from "../../../acl/rights.ts";
+import { authorize } from "../../../agent/actions/action.ts";
+import { healthService } from "../../../endpoint/health.ts";
+import { refuseBlocked } from "../../../http/access-guard.ts";
+import type { Context } from "../../../http/handler-context.ts";
+import { type Reply, reply } from "../../../http/reply.ts";
+import type { RouteRow } from "../../../http/route-table.ts";
+import { READ_NOW } from "../../../rpc/request.ts";
+import { invalid, OperationalError } from "../../../types/error.ts";
+import { utf8 } from "../../../util/bytes.ts";
+import { list, object, string } from "../../../util/decode-json.ts";
+import { fnv1a64 } from "../../../util/fnv.ts";
+import { xdsClient, xdsClients, xdsService } from "../actions/xds-status.ts";
+import { assignmentOf } from "../xds/resources/endpoints.ts";
+import { type EnvoyJson, TYPE_URLS } from "../xds/resources/source.ts";
+
+/** Envoy asks for one at a time. */
+const NAMES_MAX = 64;
+
+/** The routes of xDS. */
+export const xdsRoutes: readonly RouteRow[] = [
+  {
+    method: "GET",
+    path: "/v1/agent/xds/clients",
+    params: [],
+    summary: "Lists this agent's xDS clients, and what they have accepted; not in Consul",
+    async handle(c) {
+      const listing = await c.act(xdsClients, null);
+      return c.reply(listing.rows, 200, c.filterHeaders(listing));
+    },
+  },
+  {
+    method: "GET",
+    path: "/v1/agent/xds/client/*",
+    tail: "client",
+    params: [],
+    summary: "Shows the resources that an xDS client was sent, without secrets; not in Consul",
+    handle: (c) => c.replyOf(xdsClient, c.requireTail("Missing client ID")),
+  },
+  {
+    method: "GET",
+    path: "/v1/xds/service/*",
+    tail: "service",
+    params: ["node"],
+    summary: "Lists a service's sidecars and the xDS clients that call it, at all agents; not in Consul",
+    handle: (c) =>
+      c.replyOf(xdsService, { service: c.requireTail("Missing service name"), node: c.query.get("node") ?? "" }),
+  },
+  {
+    method: "POST",
+    path: "/v3/discovery:endpoints",
+    params: [],
+    summary: "Gives Envoy the healthy instances of services; not in Consul",
+    handle: endpoints,
+  },
+];
+
+const discoveryRequest = object({ VersionInfo: string, ResourceNames: list(string) }, { snakeCase: true });
+
+async function endpoints(c: Context): Promise<Reply> {
+  const { VersionInfo, ResourceNames } = await c.json(discoveryRequest);
+  const names = [...new Set(ResourceNames)].sort();
+  if (names.length === 0 || names.length > NAMES_MAX || names[0] === "")
+    throw invalid(`resource_names must name 1 to ${NAMES_MAX} services`);
+  const resources: EnvoyJson[] = [];
+  for (const service of names) {
+    refuseBlocked(c.agent.config.httpConfig.blockEndpoints, `/v1/health/service/${service}`, false);
+    // Without the right, the list would be empty, and Envoy would drop the instances that it has.
+    await c.act(authorize, [toRead("service", service)]);
+    const args = { service, filter: "", connect: false, tags: [], nodeMeta: [], near: "", passing: false };
+    const { read, isFiltered } = (await c.ask(healthService, args, READ_NOW)).shared;
+    if (isFiltered === true && read.value.length === 0)
+      throw new OperationalError("permission-denied", "Permission denied: the token lacks node:read for the instances");
+    const { body } = assignmentOf(service, [{ id: service, instances: read.value }]).resources[0]!;
+    resources.push({ "@type": TYPE_URLS.endpoints, ...body });
+  }
+  const version_info = fnv1a64(utf8(JSON.stringify(resources))).toString(16);
+  if (version_info === VersionInfo) return reply(304, [], "");
+  return c.reply({ version_info, type_url: TYPE_URLS.endpoints, resources });
+}
