@@ -1,4 +1,5 @@
 // The source that a sidecar's stream starts with. Other clients get one for each name, from proxyless.ts.
+import { sidecarOf } from "./sidecar/sidecar.ts";
 import type { Problem, Source } from "./source.ts";
 
 /** The problems of a sidecar without a proxy. The feed knows this result by them. */
@@ -15,7 +16,7 @@ export function proxySource(id: string): Source {
       const proxy = mesh.proxy(id);
       if (proxy.state !== "loaded") return null;
       if (proxy.value === null) return { resources: [], problems: NOT_REGISTERED, parts: [] };
-      return null;
+      return sidecarOf(mesh, proxy.value);
     },
   };
 }

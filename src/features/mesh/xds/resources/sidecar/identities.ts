@@ -1,0 +1,58 @@
+// The SPIFFE IDs that a handshake accepts, as matchers of a certificate's URI.
+// https://github.com/spiffe/spiffe/blob/main/standards/SPIFFE-ID.md
+import { literal } from "../envoy-values.ts";
+import type { EnvoyJson } from "../source.ts";
+
+/** No certificate has a longer name. */
+const NAME_CHARS_MAX = 256;
+const NAMES_PER_PATTERN = 100;
+/** Keeps the pattern of all other names within the size that RE2 compiles. */
+const EXCLUDED_CHARS_MAX = 10_000;
+
+/** A pattern for the name of any service. */
+export const ANY_NAME = "[^/]+";
+
+/** A service's name as its identity spells it. Only certificates from Consul have names that need escapes. */
+export const nameInIdentity = (service: string): string =>
+  encodeURIComponent(service.replace(/\p{Cs}/gu, "\uFFFD"))
+    .replace(/%(?:2[46BC]|3[ABD]|40)/g, decodeURIComponent)
+    .replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`);
+
+/** The identity of one service in one datacenter. */
+export const exactIdentity = (trustDomain: string, datacenter: string, service: string): EnvoyJson => ({
+  exact: `spiffe://${trustDomain}/ns/default/dc/${datacenter}/svc/${nameInIdentity(service)}`,
+});
+
+/** The identities in any datacenter of these trust domains whose name matches a pattern. Agents have other paths. */
+export const identitiesLike = (trustDomains: readonly string[], names: string): EnvoyJson => ({
+  safe_regex: { regex: `^spiffe://(?:${trustDomains.map(literal).join("|")})/ns/default/dc/[^/]+/svc/(?:${names})$` },
+});
+
+const spelled = (services: readonly string[]): string[] =>
+  services.filter(({ length }) => length <= NAME_CHARS_MAX).map(nameInIdentity);
+
+/** Patterns that together match exactly these names. */
+export function onlyNames(services: readonly string[]): string[] {
+  const names = spelled(services).map(literal);
+  return Array.from({ length: Math.ceil(names.length / NAMES_PER_PATTERN) }, (_, at) =>
+    names.slice(at * NAMES_PER_PATTERN, (at + 1) * NAMES_PER_PATTERN).join("|"),
+  );
+}
+
+/** A pattern that matches all names but these, or null if it would be too large. RE2 has no negation. */
+export function allNamesBut(services: readonly string[]): string | null {
+  const names = spelled(services).filter(({ length }) => length <= NAME_CHARS_MAX);
+  return names.join("").length > EXCLUDED_CHARS_MAX ? null : allBut(["", ...names]);
+}
+
+/** Another name stops short of the excluded ones, or has a character that none of them has in that place. */
+function allBut(names: readonly string[]): string {
+  const byFirst = new Map<string, string[]>();
+  for (const name of names.filter(Boolean)) {
+    const first = name[0] === "-" ? "\\-" : literal(name[0]!);
+    byFirst.set(first, [...(byFirst.get(first) ?? []), name.slice(1)]);
+  }
+  const choices = [...byFirst].map(([first, rests]) => first + allBut(rests));
+  choices.push(`[^/${[...byFirst.keys()].join("")}][^/]*`);
+  return `(?:${choices.join("|")})${names.includes("") ? "" : "?"}`;
+}

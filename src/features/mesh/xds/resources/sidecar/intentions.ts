@@ -1,0 +1,126 @@
+// A service's intentions as the configuration of Envoy's RBAC filters. It travels apart from the listener, so a change
+// drains no connection, and a listener that Envoy rejects cannot hold it up.
+// https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/security/rbac_filter
+import type { Intention } from "../../../../../types/intention.ts";
+import { quote } from "../../../../../util/quote.ts";
+import { WILDCARD } from "../../../config-entry/rule-helpers.ts";
+import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import { nameInIdentity } from "./identities.ts";
+import { allowedRequests, ANY, needsJwt, type Permission } from "./permissions.ts";
+import { Report } from "./settings.ts";
+
+/** The name and the type of the filter for each kind of listener. */
+export const RBAC_FILTERS = {
+  tcp: { name: "intentions.tcp", type: "type.googleapis.com/envoy.extensions.filters.network.rbac.v3.RBAC" },
+  http: { name: "intentions.http", type: "type.googleapis.com/envoy.extensions.filters.http.rbac.v3.RBAC" },
+} as const;
+
+/** The service behind a sidecar. */
+export interface Destination {
+  readonly service: string;
+  readonly isHttp: boolean;
+  /** True if the proxy has a setting that cannot be enforced. Nobody is then let in. */
+  readonly isClosed: boolean;
+}
+
+/** Whether a source is allowed, or the intention that decides each of its requests. */
+type Verdict = boolean | Intention;
+
+/** The verdict on every source. */
+export interface Access {
+  readonly named: ReadonlyMap<string, Verdict>;
+  readonly others: Verdict;
+  readonly byDefault: boolean;
+}
+
+const NOBODY: Access = { named: new Map(), others: false, byDefault: false };
+const ENTRY = "service-intentions";
+
+const whereIs = ({ DestinationName, SourceName }: Intention): string =>
+  `${ENTRY} ${quote(DestinationName)}, source ${quote(SourceName)}: `;
+
+/** Decides as `intention check` does: the first intention that names the source or has a wildcard wins. */
+export function accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination, report: Report): Access | null {
+  if (isClosed) return NOBODY;
+  const [intentions, policy] = [mesh.intentions(service), mesh.allowsByDefault()];
+  if (intentions.state === "loading" || policy.state === "loading") return null;
+  if (intentions.state === "failed") {
+    const why = intentions.error.message;
+    report.deny(`The intentions of ${quote(service)}`, `cannot be read, so all inbound traffic is denied: ${why}`);
+    return NOBODY;
+  }
+  if (policy.state === "failed")
+    report.deny("default_intention_policy", `cannot be read, so it counts as "deny": ${policy.error.message}`);
+  const byDefault = policy.state === "loaded" && policy.value;
+
+  // Only its entry shows whether an intention requires a token. The two reads must agree on the entry's version.
+  const unmet = new Map<string, string>();
+  for (const [name, index] of new Map(intentions.value.map((each) => [each.DestinationName, each.ModifyIndex]))) {
+    const entry = mesh.entry(ENTRY, name);
+    if (entry.state === "failed") unmet.set(name, `cannot be read (${entry.error.message})`);
+    else if (entry.state === "loading" || entry.value?.ModifyIndex !== index) return null;
+    else if (needsJwt(entry.value["JWT"])) unmet.set(name, "is not supported");
+  }
+
+  const verdictOf = (intention: Intention): Verdict => {
+    const { DestinationName: name, Action, Permissions = [] } = intention;
+    if (unmet.has(name))
+      report.deny(`${ENTRY} ${quote(name)}: JWT`, `${unmet.get(name)}, so all its sources are denied`);
+    else if (Permissions.length === 0) return Action === "allow";
+    else if (isHttp) return intention;
+    else report.deny(`${whereIs(intention)}Permissions`, "need an HTTP protocol, so the source is denied");
+    return false;
+  };
+
+  const named = new Map<string, Verdict>();
+  for (const intention of intentions.value) {
+    const { SourceName, SourcePeer } = intention;
+    if (SourcePeer) report.warn(`${whereIs(intention)}Peer`, "is not supported, so the source never matches");
+    else if (SourceName === WILDCARD) return { named, others: verdictOf(intention), byDefault };
+    else if (!named.has(SourceName)) named.set(SourceName, verdictOf(intention));
+  }
+  return { named, others: byDefault, byDefault };
+}
+
+/** Both filters get rules, because Envoy keeps a listener of the other protocol if it rejects the new one. */
+export const intentionsSource = (destination: Destination): Source => ({
+  key: JSON.stringify(["intentions", destination]),
+  isGuard: true,
+  build(mesh) {
+    const report = new Report();
+    const access = accessTo(mesh, destination, report);
+    if (access === null) return null;
+    const ofRequests = (intention: Intention): EnvoyJson | null =>
+      allowedRequests(intention.Permissions as Permission[], access.byDefault, report.at(whereIs(intention)));
+    const resources = [
+      filterOf("tcp", { stat_prefix: "connect_authz", rules: rulesOf(access, () => null) }),
+      filterOf("http", { rules: rulesOf(access, ofRequests) }),
+    ];
+    return { resources, problems: report.problems, parts: [] };
+  },
+});
+
+function filterOf(kind: keyof typeof RBAC_FILTERS, config: EnvoyJson): Resource {
+  const { name, type } = RBAC_FILTERS[kind];
+  return { kind: "extension", name, body: { name, typed_config: { "@type": type, ...config } } };
+}
+
+/** The handshake has checked the form of the identity and its trust domain, so its end names the service. */
+const principalOf = (source: string): EnvoyJson => ({
+  authenticated: { principal_name: { suffix: `/svc/${nameInIdentity(source)}` } },
+});
+
+/** Always a list of what is allowed, so that whatever is left out is denied. */
+function rulesOf({ named, others }: Access, ofRequests: (intention: Intention) => EnvoyJson | null): EnvoyJson {
+  const policies: [string, EnvoyJson][] = [];
+  const add = (name: string, principals: EnvoyJson[], verdict: Verdict): void => {
+    const rule = typeof verdict === "object" ? ofRequests(verdict) : verdict && ANY;
+    if (rule && principals.length > 0) policies.push([name, { principals, permissions: [rule] }]);
+  };
+  const sources = [...named.keys()];
+  add("allowed", sources.filter((source) => named.get(source) === true).map(principalOf), true);
+  for (const [source, verdict] of named)
+    if (typeof verdict === "object") add(`from ${nameInIdentity(source)}`, [principalOf(source)], verdict);
+  add("others", [sources.length === 0 ? ANY : { not_id: { or_ids: { ids: sources.map(principalOf) } } }], others);
+  return { action: "ALLOW", policies: Object.fromEntries(policies) };
+}

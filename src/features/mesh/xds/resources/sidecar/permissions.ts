@@ -1,0 +1,154 @@
+// The HTTP `Permissions` of one intention, as a rule of Envoy's RBAC filter:
+// https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/rbac/v3/rbac.proto
+import { RE2JS } from "../../../../../filter/re2.ts";
+import type { HeaderMatch } from "../../../../../types/discovery-chain.ts";
+import type { JwtRequirement } from "../../../config-entry/intention-rules.ts";
+import { isHeaderName, wholeMatcher } from "../envoy-values.ts";
+import type { EnvoyJson } from "../source.ts";
+import type { Report } from "./settings.ts";
+
+/** One item of an intention's `Permissions`. */
+export interface Permission {
+  Action?: string;
+  HTTP?: { PathExact?: string; PathPrefix?: string; PathRegex?: string; Header?: Header[]; Methods?: string[] };
+  JWT?: JwtRequirement;
+}
+
+type Header = HeaderMatch & { Contains?: string; IgnoreCase?: boolean };
+
+/** A permission as it is enforced. */
+interface Step {
+  readonly allows: boolean;
+  readonly rule: EnvoyJson;
+}
+
+/** Says that a field cannot be enforced. */
+type Refuse = (field: string, why: string) => void;
+
+/** Matches everything, as a permission or as a principal. */
+export const ANY: EnvoyJson = { any: true };
+
+const allOf = (rules: EnvoyJson[]): EnvoyJson => (rules.length > 1 ? { and_rules: { rules } } : (rules[0] ?? ANY));
+const anyOf = (rules: EnvoyJson[]): EnvoyJson => (rules.length > 1 ? { or_rules: { rules } } : rules[0]!);
+
+/** True if a valid token is required. */
+export const needsJwt = (jwt: unknown): boolean => Object.values(jwt ?? {}).some(isSet);
+
+const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : Boolean(value));
+
+/** Matches the requests that are allowed, or is null if none is. The first permission that matches decides. */
+export function allowedRequests(
+  permissions: readonly Permission[],
+  otherwise: boolean,
+  report: Report,
+): EnvoyJson | null {
+  const steps = permissions.map((permission, at) => stepOf(permission, report.at(`Permissions[${at}].`)));
+  return firstAllows([...steps, { allows: otherwise, rule: ANY }]);
+}
+
+/** RBAC's rules have no order. Halving keeps the result small, and within protobuf's limit on nesting. */
+function firstAllows(steps: readonly Step[]): EnvoyJson | null {
+  if (!steps.some(({ allows }) => allows)) return null;
+  if (steps.every(({ allows }) => allows)) return anyOf(steps.map(({ rule }) => rule));
+  const before = steps.slice(0, steps.length >> 1);
+  const [early, late] = [firstAllows(before), firstAllows(steps.slice(before.length))];
+  if (late === null) return early;
+  const denials = before.filter(({ allows }) => !allows).map(({ rule }) => rule);
+  const reached = denials.length === 0 ? late : allOf([{ not_rule: anyOf(denials) }, late]);
+  return early === null ? reached : anyOf([early, reached]);
+}
+
+/** A condition that cannot be enforced is left out, and the permission then denies all that the others match. */
+function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, report: Report): Step {
+  let allows = Action === "allow";
+  const refuse: Refuse = (field, why) => {
+    allows = false;
+    report.deny(field, `${why}, so all requests that meet the permission's other conditions are denied`);
+  };
+  const { PathExact, PathPrefix, PathRegex, Header = [], Methods = [], ...unknownHttp } = HTTP ?? {};
+  refuseAll(unknown, "", refuse);
+  refuseAll(unknownHttp, "HTTP.", refuse);
+  if (needsJwt(JWT)) refuse("JWT", "is not supported");
+
+  const rules: EnvoyJson[] = [];
+  if (PathExact) rules.push({ url_path: { path: { exact: PathExact } } });
+  else if (PathPrefix) rules.push({ url_path: { path: { prefix: PathPrefix } } });
+  else if (PathRegex && !isSafePattern(PathRegex)) refuse("HTTP.PathRegex", "is too large or not valid RE2");
+  else if (PathRegex) rules.push({ url_path: { path: { safe_regex: { regex: PathRegex } } } });
+
+  if (Methods.some((method) => !/^[A-Z][A-Z_-]*$/.test(method)))
+    refuse("HTTP.Methods", "must be methods in upper case");
+  else if (Methods.length > 0)
+    rules.push(anyOf(Methods.map((exact) => ({ header: { name: ":method", string_match: { exact } } }))));
+
+  const headers = Header.filter((header, at) => isEnforceable(header, `HTTP.Header[${at}].`, refuse));
+  return { allows, rule: allOf([...rules, ...headers.map((header) => headerRule(header, allows))]) };
+}
+
+/** Returns true if any field is set. Such a field comes from a later version, or from Consul. */
+function refuseAll(fields: object, where: string, refuse: Refuse): boolean {
+  const names = Object.entries(fields).flatMap(([name, value]) => (isSet(value) ? [name] : []));
+  for (const name of names) refuse(where + name, "is unknown");
+  return names.length > 0;
+}
+
+function isEnforceable(header: Header, where: string, refuse: Refuse): boolean {
+  const {
+    Name,
+    Present,
+    Exact,
+    Prefix,
+    Suffix,
+    Contains,
+    Regex,
+    Invert: _invert,
+    IgnoreCase: _case,
+    ...unknown
+  } = header;
+  if (refuseAll(unknown, where, refuse)) return false;
+  if (!isHeaderName((Name ?? "").replace(/^:/, ""))) refuse(`${where}Name`, "is not the name of a header");
+  else if ([Present, Exact, Prefix, Suffix, Contains, Regex].filter(Boolean).length !== 1)
+    refuse(`${where}Name`, "needs exactly one condition");
+  else if (Regex && !isSafePattern(Regex)) refuse(`${where}Regex`, "is too large or not valid RE2");
+  else return true;
+  return false;
+}
+
+function headerRule(header: Header, allows: boolean): EnvoyJson {
+  const { Present, Exact, Prefix, Suffix, Contains, Regex, Invert = false, IgnoreCase = false } = header;
+  const name = header.Name.toLowerCase();
+  const rule = (match: EnvoyJson): EnvoyJson => ({ header: { name, ...match, invert_match: Invert } });
+  if (Present) return rule({ present_match: true });
+  if (Regex) return rule({ string_match: { safe_regex: { regex: `${IgnoreCase ? "(?i)" : ""}${Regex}` } } });
+  const texts: EnvoyJson[] = [
+    Exact ? { exact: Exact } : Prefix ? { prefix: Prefix } : Suffix ? { suffix: Suffix } : { contains: Contains },
+  ];
+  // Clients and older Envoys join a repeated header with commas. A denied value must not hide in such a list.
+  if (!allows && !Invert && !name.startsWith(":")) {
+    if (Exact) texts.push({ prefix: `${Exact},` });
+    if (Suffix) texts.push({ contains: `${Suffix},` });
+    for (const comma of [",", ", "]) {
+      if (Exact) texts.push({ suffix: comma + Exact }, { contains: `${comma}${Exact},` });
+      if (Prefix) texts.push({ contains: comma + Prefix });
+    }
+  }
+  return anyOf(texts.map((text) => rule({ string_match: { ...text, ignore_case: IgnoreCase } })));
+}
+
+/** The Unicode classes that every version of RE2 knows. Our library knows more. */
+const COMMON_CLASS =
+  /^\^?(?:L[lmotu]?|M[cen]?|N[dlo]?|P[cdefios]?|S[ckmo]?|Z[lps]?|C[cfos]?|Latin|Greek|Cyrillic|Han)$/;
+/** Well below what RE2 compiles in its default memory, and below the limit in our bootstrap. */
+const PROGRAM_SIZE_MAX = 250_000;
+
+/** True if Envoy is sure to accept a pattern. If it rejected one, it would go on with the earlier intentions. */
+function isSafePattern(pattern: string): boolean {
+  if (wholeMatcher(pattern) === null || /\p{Cs}/u.test(pattern)) return false;
+  const classes = [...pattern.matchAll(/\\[pP](?:\{([^}]*)\}|(.))|\\[^]/g)].flatMap(
+    ([, long, short]) => long ?? short ?? [],
+  );
+  if (!classes.every((name) => COMMON_CLASS.test(name))) return false;
+  // Envoy's program reads bytes, so a class of characters takes many instructions where ours takes one.
+  const widest = 16 + 2000 * classes.length + 16 * (pattern.match(/[^\0-\x7f]|\\x/g)?.length ?? 0);
+  return RE2JS.compile(pattern).programSize() * widest <= PROGRAM_SIZE_MAX;
+}

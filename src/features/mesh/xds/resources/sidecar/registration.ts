@@ -1,0 +1,117 @@
+// A sidecar's registration with its central defaults, and the fields of it that are not supported.
+// https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
+import type { ProxyDefinition, UpstreamDefinition } from "../../../../../config/definitions/proxy-definition.ts";
+import type { NodeService } from "../../../../../types/records.ts";
+import { quote } from "../../../../../util/quote.ts";
+import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import type { Listeners } from "./listeners.ts";
+import type { Report, Settings } from "./settings.ts";
+import type { TlsSettings } from "./tls.ts";
+
+/** A record leaves out its empty fields. */
+type Stored<T> = { [Field in keyof T]?: T[Field] extends (infer Item)[] ? Partial<Item>[] : Stored<T[Field]> };
+
+/** One of `Proxy.Upstreams`. */
+export type Upstream = Partial<UpstreamDefinition>;
+
+/** The `Proxy` of a registration. */
+export type Proxy = Stored<ProxyDefinition> & { MutualTLSMode?: string };
+
+/** The `mesh` entry. */
+export interface MeshEntry {
+  TransparentProxy?: { MeshDestinationsOnly?: boolean };
+  AllowEnablingPermissiveMutualTLS?: boolean;
+  ValidateClusters?: boolean;
+  Peering?: { PeerThroughMeshGateways?: boolean };
+  TLS?: { Incoming?: TlsSettings; Outgoing?: TlsSettings };
+  HTTP?: {
+    SanitizeXForwardedClientCert?: boolean;
+    Incoming?: {
+      RequestNormalization?: {
+        InsecureDisablePathNormalization?: boolean;
+        MergeSlashes?: boolean;
+        PathWithEscapedSlashesAction?: string;
+        HeadersWithUnderscoresAction?: string;
+      };
+    };
+  };
+}
+
+/** A sidecar that is being built. */
+export interface Sidecar {
+  readonly mesh: Mesh;
+  readonly instance: NodeService;
+  readonly proxy: Proxy;
+  readonly config: Settings;
+  readonly meshEntry: MeshEntry;
+  /** Where Envoy gets the resources that others name. */
+  readonly stream: EnvoyJson;
+  /** For fields below `Proxy`. */
+  readonly report: Report;
+  readonly meshReport: Report;
+  readonly listeners: Listeners;
+  /** All resources but the listeners, by kind and name. */
+  readonly resources: Map<string, Resource>;
+  readonly parts: Map<string, Source>;
+}
+
+/** The directions in which all traffic is denied. */
+export interface Closed {
+  inbound: boolean;
+  outbound: boolean;
+}
+
+const NO_EFFECT = "is not supported, and has no effect";
+
+/** Reports the settings that could guard traffic but cannot be enforced. */
+export function closedDirections({ proxy, config, report }: Sidecar): Closed {
+  const closed = { inbound: false, outbound: false };
+  for (const key of ["envoy_public_listener_json", "envoy_local_cluster_json"]) {
+    if (config.value(key) === undefined) continue;
+    closed.inbound = true;
+    config.report.deny(key, "is not supported, so inbound traffic is denied");
+  }
+  for (const { Name = "", Required, Arguments } of proxy.EnvoyExtensions ?? []) {
+    const field = `EnvoyExtensions ${quote(Name)}`;
+    // It exists to refuse requests, whether or not it is marked as required.
+    const isGuard = Name === "builtin/ext-authz";
+    if (!Required && !isGuard) {
+      report.warn(field, NO_EFFECT);
+      continue;
+    }
+    const side = Arguments?.["ListenerType"] ?? Arguments?.["Listener"] ?? (isGuard && "inbound");
+    closed.inbound ||= side !== "outbound";
+    closed.outbound ||= side !== "inbound";
+    report.deny(
+      field,
+      `is not supported, so ${side === "inbound" || side === "outbound" ? side : "all"} traffic is denied`,
+    );
+  }
+  return closed;
+}
+
+const isUsed = (value: unknown): boolean =>
+  typeof value === "object" ? Object.values(value ?? {}).some(isUsed) : Boolean(value);
+
+/** Warns of the other fields that have no effect. `defaults` is the service's `service-defaults` entry. */
+export function warnOfUnsupported(
+  { proxy, report, meshEntry, meshReport }: Sidecar,
+  defaults: EnvoyJson,
+  own: Report,
+): void {
+  if (proxy.Mode === "transparent") report.warn("Mode", 'cannot be "transparent", so only the listed upstreams work');
+  if (proxy.MutualTLSMode === "permissive") report.warn("MutualTLSMode", 'is always "strict"');
+  if (isGatewayMode(proxy.MeshGateway?.Mode)) report.warn("MeshGateway.Mode", DIRECTLY);
+  if (proxy.Expose?.Checks) report.warn("Expose.Checks", `${NO_EFFECT}: list the paths in Expose.Paths`);
+  for (const field of ["TransparentProxy", "LocalServicePorts"] as const)
+    if (isUsed(proxy[field])) report.warn(field, NO_EFFECT);
+  for (const field of ["TransparentProxy", "AllowEnablingPermissiveMutualTLS", "ValidateClusters", "Peering"] as const)
+    if (isUsed(meshEntry[field])) meshReport.warn(field, NO_EFFECT);
+  for (const field of ["RateLimits", "Destination"]) if (isUsed(defaults[field])) own.warn(field, NO_EFFECT);
+}
+
+/** True if traffic to other datacenters should pass a mesh gateway. */
+export const isGatewayMode = (mode: string | undefined): boolean => mode === "local" || mode === "remote";
+
+/** What happens instead. */
+export const DIRECTLY = "is not supported, so other datacenters are called directly";

@@ -1,0 +1,61 @@
+// Everything that one Envoy sidecar needs. The intentions, the certificates and the endpoints are parts of their own,
+// so each keeps changing whatever happens to the others. See ../../DESIGN.md.
+import type { NodeService } from "../../../../../types/records.ts";
+import { quote } from "../../../../../util/quote.ts";
+import { SAME_STREAM } from "../envoy-values.ts";
+import type { Built, Mesh } from "../source.ts";
+import { addInbound } from "./inbound.ts";
+import { Listeners } from "./listeners.ts";
+import { closedDirections, type MeshEntry, type Proxy, type Sidecar, warnOfUnsupported } from "./registration.ts";
+import { Report, Settings } from "./settings.ts";
+import { leafSource } from "./tls.ts";
+import { addUpstreams } from "./upstreams.ts";
+
+/** Envoy's limit. */
+const HEADERS_KB_MAX = 8192;
+/** The keys of `Config` that are for `connect envoy`, which reports on them. */
+const BOOTSTRAP_KEYS =
+  /^envoy_(?:(?:dog)?statsd_url|stats_\w+|(?:prometheus|ready)_bind_addr|extra_\w+|tracing_json|bootstrap_json_tpl)$/i;
+
+const nothing = (why: string): Built => ({
+  resources: [],
+  problems: [{ effect: "denied", message: `${why}. The proxy gets no listeners` }],
+  parts: [],
+});
+
+/** The resources of a proxy with its central defaults, or null while something is loading. */
+export function sidecarOf(mesh: Mesh, instance: NodeService): Built | null {
+  if (instance.Kind !== "connect-proxy")
+    return nothing(`Kind is ${quote(instance.Kind)}, and only "connect-proxy" is supported`);
+  const entry = mesh.entry("mesh", "mesh");
+  if (entry.state === "loading") return null;
+  if (entry.state === "failed") return nothing(`The mesh entry cannot be read: ${entry.error.message}`);
+  const proxy = instance.Proxy as Proxy;
+  const service = proxy.DestinationServiceName!;
+  const all = new Report();
+  const report = all.at("Proxy.");
+  const config = new Settings(proxy.Config, report.at("Config."));
+  const leaf = leafSource(service);
+  const sidecar: Sidecar = {
+    mesh,
+    instance,
+    proxy,
+    config,
+    meshEntry: (entry.value ?? {}) as MeshEntry,
+    stream: { ...SAME_STREAM, initial_fetch_timeout: config.milliseconds("xds_fetch_timeout_ms") },
+    report,
+    meshReport: all.at("mesh entry: "),
+    listeners: new Listeners(proxy.AccessLogs ?? {}, config.count("max_request_headers_kb", HEADERS_KB_MAX), report),
+    resources: new Map(),
+    parts: new Map([[leaf.key, leaf]]),
+  };
+  const defaults = mesh.entry("service-defaults", service);
+  const closed = closedDirections(sidecar);
+  addInbound(sidecar, closed.inbound);
+  if (!closed.outbound && !addUpstreams(sidecar)) return null;
+  const ofDefaults = all.at(`service-defaults ${quote(service)}: `);
+  warnOfUnsupported(sidecar, (defaults.state === "loaded" && defaults.value) || {}, ofDefaults);
+  config.finish(BOOTSTRAP_KEYS);
+  const resources = [...sidecar.resources.values(), ...sidecar.listeners.resources];
+  return { resources, problems: all.problems, parts: [...sidecar.parts.values()] };
+}

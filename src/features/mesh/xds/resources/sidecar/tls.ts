@@ -1,0 +1,175 @@
+// Mutual TLS. The certificate, the roots and the accepted identities are secrets, so a renewal changes no listener:
+// https://www.envoyproxy.io/docs/envoy/latest/configuration/security/secret
+import type { CaRoots } from "../../../../../types/ca.ts";
+import { quote } from "../../../../../util/quote.ts";
+import type { TlsVersions } from "../../../config-entry/field-rules.ts";
+import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import { allNamesBut, ANY_NAME, exactIdentity, identitiesLike, onlyNames } from "./identities.ts";
+import { type Access, accessTo, type Destination } from "./intentions.ts";
+import { Report } from "./settings.ts";
+
+/** `TLS.Incoming` or `TLS.Outgoing` of the `mesh` entry. */
+export type TlsSettings = TlsVersions & { CipherSuites?: string[] };
+
+/** A service in a datacenter. */
+export type Identity = readonly [service: string, datacenter: string];
+
+const LEAF = "leaf";
+/** The secrets that say who may connect to the public listener. */
+export const CLIENTS = { tcp: "clients.tcp", http: "clients.http" } as const;
+
+/** The suites that Consul offers for Envoy. The groups make up OpenSSL's name. */
+const SUITES =
+  /^TLS_(?:ECDHE_(ECDSA|RSA)|RSA)_WITH_(?:AES_(128_GCM_SHA256|256_GCM_SHA384|128_CBC_SHA|256_CBC_SHA)|CHACHA20_POLY1305_SHA256)$/;
+
+function cipherOf(suite: string): string[] {
+  const [found, key, aes] = SUITES.exec(suite) ?? [];
+  if (found === undefined || (key ?? aes) === undefined) return [];
+  const cipher = aes === undefined ? "CHACHA20_POLY1305" : `AES${aes.replace("_CBC", "")}`;
+  return [`${key === undefined ? "" : `ECDHE_${key}_`}${cipher}`.replaceAll("_", "-")];
+}
+
+/** The versions and suites of one direction. */
+export function tlsParameters(
+  { TLSMinVersion, TLSMaxVersion, CipherSuites = [] }: TlsSettings,
+  report: Report,
+): EnvoyJson {
+  const version = (given: string = ""): string | undefined => /^TLSv1_[0-3]$/.exec(given)?.[0];
+  const ciphers = CipherSuites.flatMap(cipherOf);
+  const most = version(TLSMaxVersion) ?? "TLSv1_3";
+  let least = version(TLSMinVersion) ?? (most < "TLSv1_2" ? most : "TLSv1_2");
+  for (const suite of CipherSuites)
+    if (cipherOf(suite).length === 0) report.warn("CipherSuites", `names ${quote(suite)}, which Envoy does not have`);
+  // An empty list would bring back Envoy's own suites. TLS 1.3 does not use the list.
+  if (ciphers.length === 0 && CipherSuites.length > 0) {
+    least = "TLSv1_3";
+    report.deny("CipherSuites", "has no suite that Envoy knows, so versions before TLS 1.3 are refused");
+  }
+  return { tls_minimum_protocol_version: least, tls_maximum_protocol_version: most, cipher_suites: ciphers };
+}
+
+/** A transport socket that shows the service's certificate, and accepts whom the secret `peers` names. */
+export function tlsSocket(
+  side: "Downstream" | "Upstream",
+  {
+    peers,
+    stream,
+    parameters,
+    alpn = [],
+  }: { peers: string; stream: EnvoyJson; parameters: EnvoyJson; alpn?: string[] },
+  more: EnvoyJson,
+): EnvoyJson {
+  const common_tls_context = {
+    tls_params: parameters,
+    tls_certificate_sds_secret_configs: [{ name: LEAF, sds_config: stream }],
+    validation_context_sds_secret_config: { name: peers, sds_config: stream },
+    alpn_protocols: alpn,
+  };
+  const type = `type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.${side}TlsContext`;
+  return { name: "tls", typed_config: { "@type": type, common_tls_context, ...more } };
+}
+
+/** The service's own certificate and key. */
+export const leafSource = (service: string): Source => ({
+  key: JSON.stringify(["leaf", service]),
+  build(mesh) {
+    const leaf = mesh.leaf(service);
+    if (leaf.state === "loading") return null;
+    if (leaf.state === "failed") {
+      const message = `${quote(service)} gets no certificate, and cannot connect without one: ${leaf.error.message}`;
+      return { resources: [], problems: [{ effect: "denied", message }], parts: [] };
+    }
+    const tls_certificate = {
+      certificate_chain: { inline_string: leaf.value.CertPEM },
+      private_key: { inline_string: leaf.value.PrivateKeyPEM },
+    };
+    return {
+      resources: [{ kind: "secret", name: LEAF, body: { name: LEAF, tls_certificate } }],
+      problems: [],
+      parts: [],
+    };
+  },
+});
+
+/** The roots of the datacenters that answer, or null while one is loading. Each datacenter has its own. */
+function rootsOf(mesh: Mesh, datacenters: readonly string[], report: Report): Map<string, CaRoots> | null {
+  const found = new Map<string, CaRoots>();
+  const readings = [...new Set(datacenters)].sort().map((name) => [name, mesh.roots(name)] as const);
+  for (const [name, roots] of readings) {
+    if (roots.state === "loading") return null;
+    if (roots.state === "loaded" && roots.value.Roots.length > 0) found.set(name, roots.value);
+    else {
+      const why = roots.state === "failed" ? roots.error.message : "it has none yet";
+      report.deny(`The roots of ${quote(name)}`, `cannot be read, so its services are not trusted: ${why}`);
+    }
+  }
+  return found;
+}
+
+function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: readonly EnvoyJson[]): Resource {
+  const certificates = new Set(
+    [...roots.values()].flatMap(({ Roots }) => Roots.map(({ RootCert }) => RootCert.trim())),
+  );
+  // Without any matcher Envoy would accept everybody. No identity is a bare word.
+  const accepted = matchers.length > 0 ? matchers : [{ exact: "nobody" }];
+  const validation_context = {
+    trusted_ca: { inline_string: `${[...certificates].join("\n")}\n` },
+    match_typed_subject_alt_names: accepted.map((matcher) => ({ san_type: "URI", matcher })),
+  };
+  return { kind: "secret", name, body: { name, validation_context } };
+}
+
+/** The secret `name`, which accepts exactly these servers. There is none if no datacenter of theirs answers. */
+export function serversOf(mesh: Mesh, name: string, servers: readonly Identity[], report: Report): Resource[] | null {
+  // Envoy waits for the secret, and needs a root even to accept nobody.
+  const roots = rootsOf(
+    mesh,
+    servers.length > 0 ? servers.map(([, datacenter]) => datacenter) : [mesh.datacenter],
+    report,
+  );
+  if (roots === null) return null;
+  const matchers = servers.flatMap(([service, datacenter]) =>
+    roots.has(datacenter) ? [exactIdentity(roots.get(datacenter)!.TrustDomain, datacenter, service)] : [],
+  );
+  return roots.size === 0 ? [] : [trustOf(name, roots, matchers)];
+}
+
+/** The secrets in `CLIENTS`. They accept the services of all datacenters, because intentions name no datacenter. */
+export const clientsSource = (destination: Destination): Source => ({
+  key: JSON.stringify(["clients", destination]),
+  build(mesh) {
+    const report = new Report();
+    const [known, access] = [mesh.datacenters(), accessTo(mesh, destination, new Report())];
+    const roots = rootsOf(mesh, [mesh.datacenter, ...(known.state === "loaded" ? known.value : [])], report);
+    if (known.state === "loading" || access === null || roots === null) return null;
+    if (known.state === "failed")
+      report.deny("The list of datacenters", `cannot be read, so only this one is trusted: ${known.error.message}`);
+    const domains = [...new Set([...roots.values()].map(({ TrustDomain }) => TrustDomain))];
+    const trust = (name: string, names: string[]): Resource =>
+      trustOf(
+        name,
+        roots,
+        names.map((pattern) => identitiesLike(domains, pattern)),
+      );
+    const overTcp = admittedNames(access, destination.isHttp ? new Report() : report);
+    const resources = roots.size === 0 ? [] : [trust(CLIENTS.http, [ANY_NAME]), trust(CLIENTS.tcp, overTcp)];
+    return { resources, problems: report.problems, parts: [] };
+  },
+});
+
+/**
+ * Envoy's RBAC filter waits for the client's first byte. A denied client that stays silent could read all that the
+ * service sends, so the handshake must refuse it.
+ */
+function admittedNames({ named, others }: Access, report: Report): string[] {
+  const sources = (isAllowed: boolean): string[] =>
+    [...named].filter(([, verdict]) => (verdict === true) === isAllowed).map(([name]) => name);
+  if (others !== true) return onlyNames(sources(true));
+  const pattern = allNamesBut(sources(false));
+  if (pattern === null)
+    report.warn(
+      "service-intentions: Sources",
+      "deny too many names for the handshake, so each is refused at its first byte",
+    );
+  return [pattern ?? ANY_NAME];
+}

@@ -1,0 +1,209 @@
+// The ways out of a service. Each upstream is a local listener that leads through its discovery chain, or a prepared
+// query, to other sidecars. An upstream that cannot be served is left out alone.
+import { instancesSeenFrom } from "../../../../../http/wan-addresses.ts";
+import { isSilence } from "../../../../../rpc/answer-cache-entry.ts";
+import type { DiscoveryChain, ResolverNode } from "../../../../../types/discovery-chain.ts";
+import { utf8 } from "../../../../../util/bytes.ts";
+import { fnv1a64 } from "../../../../../util/fnv.ts";
+import { quote } from "../../../../../util/quote.ts";
+import { clusterOf, resolversOf, targetsOf } from "../clusters.ts";
+import { assignmentOf, endpointsSource } from "../endpoints.ts";
+import { routesOf } from "../routes.ts";
+import type { EnvoyJson, Source } from "../source.ts";
+import { http2Options, isHttp2, routeTable } from "./listeners.ts";
+import { DIRECTLY, isGatewayMode, type Sidecar, type Upstream } from "./registration.ts";
+import { Report, Settings } from "./settings.ts";
+import { type Identity, serversOf, tlsParameters, tlsSocket } from "./tls.ts";
+
+const SNI_BYTES_MAX = 255;
+
+/** Adds all upstreams. Returns false if one is still loading, because Envoy would close a listener that is left out. */
+export function addUpstreams(sidecar: Sidecar): boolean {
+  const parameters = tlsParameters(sidecar.meshEntry.TLS?.Outgoing ?? {}, sidecar.meshReport.at("TLS.Outgoing."));
+  // A transparent proxy has upstreams without an address.
+  const listed = (sidecar.proxy.Upstreams ?? []).filter((each) => each.LocalBindPort || each.LocalBindSocketPath);
+  return listed.map((upstream) => addUpstream(sidecar, upstream, parameters)).every(Boolean);
+}
+
+function addUpstream(sidecar: Sidecar, upstream: Upstream, parameters: EnvoyJson): boolean {
+  const { mesh, listeners, stream } = sidecar;
+  const { DestinationName: service = "", DestinationType: type } = upstream;
+  const datacenter = upstream.Datacenter || mesh.datacenter;
+  const isQuery = type === "prepared_query";
+  const id = `${isQuery ? "prepared_query:" : ""}${service}${upstream.Datacenter ? `?dc=${datacenter}` : ""}`;
+  const report = sidecar.report.at(`Upstreams ${quote(id)}: `);
+  const config = new Settings(upstream.Config, report.at("Config."));
+  const refuse = (field: string, why: string): true => {
+    report.deny(field, `${why}, so the upstream has no listener`);
+    return true;
+  };
+  const unsupported = unsupportedField(upstream, config);
+  if (unsupported !== undefined) return refuse(unsupported, "is not supported");
+  if (datacenter !== mesh.datacenter && isGatewayMode(upstream.MeshGateway?.Mode))
+    report.warn("MeshGateway.Mode", DIRECTLY);
+
+  const [protocol, timeout] = [config.protocol(), config.milliseconds("connect_timeout_ms")];
+  const overrides = {
+    ...(protocol && { OverrideProtocol: protocol }),
+    ...(timeout && timeout !== "0s" && { OverrideConnectTimeout: timeout }),
+  };
+  const reading = isQuery ? null : mesh.chain(service, datacenter, overrides);
+  if (reading?.state === "loading") return false;
+  if (reading?.state === "failed") return refuse("its discovery chain", `cannot be read (${reading.error.message})`);
+  const chain = reading?.value ?? chainOfQuery(service, datacenter, protocol, overrides.OverrideConnectTimeout);
+  // This one works in the caller's sidecar. The destination's own sidecar answers for all others.
+  if (chain.EnvoyExtensions?.some(({ Name }) => Name === "builtin/aws-lambda"))
+    return refuse('EnvoyExtensions "builtin/aws-lambda"', "is not supported");
+
+  const common = { ...limitsOf(config), ...(isHttp2(chain.Protocol) && http2Options(false)) };
+  const isBalanced = config.oneOf("balance_outbound_connections", ["exact_balance"]) !== undefined;
+  config.finish();
+  const clusters = new Map(
+    resolversOf(chain).map(([key, node]) => [
+      key,
+      clusterFor(sidecar, { id, chain, node, isQuery, common, parameters }),
+    ]),
+  );
+  const isTcp = !["http", "http2", "grpc"].includes(chain.Protocol);
+  const statPrefix = `upstream.${service}.default.default.${datacenter}`.replaceAll(":", "_");
+  // The routes are a resource of their own, so that a change to them closes no connection.
+  const proxy = isTcp
+    ? listeners.tcpProxy(statPrefix, clusters.get(chain.StartNode)!)
+    : listeners.httpProxy(statPrefix, chain.Protocol, { rds: { route_config_name: id, config_source: stream } });
+  const place = {
+    host: upstream.LocalBindAddress ?? "127.0.0.1",
+    port: upstream.LocalBindPort ?? 0,
+    path: upstream.LocalBindSocketPath,
+    mode: upstream.LocalBindSocketMode,
+  };
+  const refusal = listeners.add(id, place, { filters: [proxy] }, { isBalanced });
+  if (refusal !== null) return refuse("LocalBindAddress, with its port or socket path,", refusal);
+  if (isTcp) return true;
+  const { routes, problems } = routesOf(chain, (key) => clusters.get(key)!, "envoy");
+  report.add(...problems);
+  sidecar.resources.set(`route ${id}`, { kind: "route", name: id, body: routeTable(id, routes) });
+  return true;
+}
+
+/** Without this field, the traffic would go elsewhere or be less protected than was asked for. */
+function unsupportedField(upstream: Upstream, config: Settings): string | undefined {
+  if (upstream.DestinationPeer) return "DestinationPeer";
+  for (const field of ["DestinationNamespace", "DestinationPartition"] as const)
+    if ((upstream[field] || "default") !== "default") return field;
+  const raw = ["envoy_listener_json", "envoy_cluster_json"].find((key) => config.value(key) !== undefined);
+  return raw && `Config.${raw}`;
+}
+
+/** A prepared query, as a chain with one target. */
+function chainOfQuery(query: string, Datacenter: string, Protocol = "tcp", ConnectTimeout = "5s"): DiscoveryChain {
+  const Name = `${query}.default.${Datacenter}.query.consul`;
+  return {
+    ServiceName: query,
+    Datacenter,
+    Protocol,
+    StartNode: "query",
+    Nodes: { query: { Type: "resolver", Name, Resolver: { ConnectTimeout, Target: "query" } } },
+    Targets: {
+      query: { ID: Name, Service: query, Datacenter, MeshGateway: {}, Subset: {}, ConnectTimeout, Name, SNI: Name },
+    },
+  };
+}
+
+interface ClusterPlan {
+  /** Of the upstream. */
+  readonly id: string;
+  readonly chain: DiscoveryChain;
+  readonly node: ResolverNode;
+  readonly isQuery: boolean;
+  readonly common: EnvoyJson;
+  readonly parameters: EnvoyJson;
+}
+
+/** Adds the cluster of a resolver with its endpoints and its secret, and returns its name. */
+function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parameters }: ClusterPlan): string {
+  const { mesh, resources, parts, stream } = sidecar;
+  const targets = targetsOf(chain, node);
+  const { ID, Name = ID, SNI = "", Service, Datacenter = mesh.datacenter } = targets[0]!;
+  const servers = targets.flatMap((target): Identity[] => (target.Peer ? [] : [[target.Service, target.Datacenter!]]));
+  // Subsets of one service share a secret, so that a new split needs no new one.
+  const peers = isQuery ? `servers.${Name}` : `servers.${hashOf(JSON.stringify(servers))}.${Service.slice(0, 64)}`;
+  const sni = /^[!-~]+$/.test(SNI) && SNI.length <= SNI_BYTES_MAX ? SNI : undefined;
+  const { cluster, problems } = clusterOf(Name, chain, node, "envoy");
+  const body = {
+    ...cluster,
+    eds_cluster_config: { eds_config: stream },
+    ...common,
+    transport_socket: tlsSocket("Upstream", { peers, stream, parameters }, { sni }),
+  };
+  // Two upstreams may reach one target with different settings.
+  const rival = resources.get(`cluster ${Name}`);
+  const name =
+    rival === undefined || JSON.stringify(rival.body) === JSON.stringify(body) ? Name : `${hashOf(id)}~${Name}`;
+  resources.set(`cluster ${name}`, { kind: "cluster", name, body: { ...body, name } });
+  sidecar.report.add(...problems);
+  const own = isQuery
+    ? [querySource(name, peers, Service, Datacenter)]
+    : [endpointsSource(name, targets, { connect: true }), serversSource(peers, servers)];
+  for (const part of own) parts.set(part.key, part);
+  return name;
+}
+
+const hashOf = (text: string): string => fnv1a64(utf8(text)).toString(16).padStart(16, "0");
+
+const serversSource = (name: string, servers: readonly Identity[]): Source => ({
+  key: JSON.stringify(["servers", name, servers]),
+  build(mesh) {
+    const report = new Report();
+    const resources = serversOf(mesh, name, servers, report);
+    return resources && { resources, problems: report.problems, parts: [] };
+  },
+});
+
+/** Only the result of a query says which service it finds, and in which datacenter. */
+const querySource = (name: string, peers: string, query: string, datacenter: string): Source => ({
+  key: JSON.stringify(["query", name, query, datacenter]),
+  build(mesh) {
+    const report = new Report();
+    const result = mesh.preparedQuery(query, datacenter);
+    if (result.state === "loading") return null;
+    if (result.state === "failed") {
+      report.deny(`The prepared query ${quote(query)}`, `fails: ${result.error.message}`);
+      // An outage of another datacenter must not take away the instances that Envoy has.
+      if (isSilence(result.error)) return { resources: [], problems: report.problems, parts: [] };
+      const nobody = serversOf(mesh, peers, [], report);
+      return (
+        nobody && { resources: [...nobody, ...assignmentOf(name, []).resources], problems: report.problems, parts: [] }
+      );
+    }
+    const { Service, Datacenter, Nodes } = result.value;
+    const secrets = serversOf(mesh, peers, [[Service, Datacenter]], report);
+    if (secrets === null) return null;
+    const instances = Datacenter === mesh.datacenter ? Nodes : instancesSeenFrom(Nodes, mesh.datacenter);
+    const { resources, problems } = assignmentOf(name, [{ id: query, instances }]);
+    return { resources: [...secrets, ...resources], problems: [...report.problems, ...problems], parts: [] };
+  },
+});
+
+/** The circuit breakers and the outlier detection. As in Consul, the latter is on with Envoy's defaults. */
+function limitsOf(config: Settings): EnvoyJson {
+  const limits = config.block("limits");
+  const threshold = {
+    max_connections: limits.count("max_connections"),
+    max_pending_requests: limits.count("max_pending_requests"),
+    max_requests: limits.count("max_concurrent_requests"),
+  };
+  const check = config.block("passive_health_check");
+  const failures = check.count("max_failures") || undefined;
+  const outlier_detection = {
+    interval: check.duration("interval"),
+    base_ejection_time: check.duration("base_ejection_time"),
+    consecutive_5xx: check.count("consecutive_5xx") || failures,
+    consecutive_gateway_failure: check.count("consecutive_gateway_failure") || undefined,
+    enforcing_consecutive_5xx: check.count("enforcing_consecutive_5xx", 100),
+    enforcing_consecutive_gateway_failure: check.count("enforcing_consecutive_gateway_failure", 100),
+    max_ejection_percent: check.count("max_ejection_percent", 100),
+  };
+  limits.finish();
+  check.finish();
+  return { circuit_breakers: { thresholds: [threshold] }, outlier_detection };
+}
