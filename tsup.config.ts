@@ -50,6 +50,7 @@ export const commandAliases: Record<string, string> = { yaml: "./node_modules/ya
 const dataEntries: Record<string, string> = {
   "page-built": "src/features/page/page-built.js",
   "openapi-data": "src/http/openapi.json",
+  "envoy-descriptors": "src/features/mesh/xds/wire/descriptors.ts",
 };
 
 /** Leaves `dataEntries` out of a build. @param dist the path from that build's folder to dist/. */

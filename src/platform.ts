@@ -7,7 +7,7 @@ import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
 import type { BackupConfig } from "./config/backup.ts";
 import type { CloudQuery } from "./config/cloud-join.ts";
-import type { StatsdAddress } from "./config/config-types.ts";
+import type { ListenAddress, StatsdAddress } from "./config/config-types.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
@@ -105,6 +105,8 @@ export interface Platform {
   readonly tls?: AgentTls;
   /** Opens the archive of a `backup` block, without making a request. Absent if the runtime cannot reach one. */
   openArchive?(config: BackupConfig, datacenter: string): Promise<ArchivePlace>;
+  /** The addresses on which a gRPC port really listens. Absent if the runtime cannot serve gRPC. */
+  readonly grpcAddresses?: ((port: "grpc" | "grpcTls") => readonly ListenAddress[]) | undefined;
   /** True if the platform implements `auto_reload_config`. Otherwise that setting is refused. */
   readonly watchesConfig?: boolean;
 }

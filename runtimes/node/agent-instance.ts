@@ -161,6 +161,7 @@ export class AgentInstance {
       peers: this.#runtime.httpPeers(),
       tls: this.#tls,
       watchesConfig: true,
+      grpcAddresses: (port) => this.#grpc?.addresses(port) ?? [],
       tool,
     });
     this.#platform = platform;

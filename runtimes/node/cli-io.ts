@@ -42,6 +42,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     archive: async (url, keyFile) =>
       (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env),
     spawn: spawnChild,
+    programs: async () => (await import("./other-programs.ts")).otherPrograms,
     serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
     browse,
     ownPackage: async () => (await import("./own-package.ts")).ownPackage(),

@@ -66,6 +66,7 @@ export interface NodePlatformOptions {
   tls?: NodeTls | undefined;
   /** The caller implements `auto_reload_config`. */
   watchesConfig?: boolean;
+  grpcAddresses?: Platform["grpcAddresses"];
   /** The words that start the `proconsul` command. Without them, the server does not prove its backups. */
   tool?: readonly string[];
 }
@@ -82,6 +83,7 @@ export class NodePlatform implements Platform {
   readonly tcp: TcpProbe;
   readonly tls?: AgentTls;
   readonly watchesConfig: boolean;
+  readonly grpcAddresses: Platform["grpcAddresses"];
   readonly dns: DnsClient = { recurse };
   readonly exec: Exec = { run: runProgram };
   readonly host: HostFacts = {
@@ -126,6 +128,7 @@ export class NodePlatform implements Platform {
     this.#wake = options.wake;
     this.openArchive = async (config, datacenter) =>
       (await import("./backup/open-archive.ts")).archivePlace(config, datacenter, options.tool);
+    this.grpcAddresses = options.grpcAddresses;
     this.watchesConfig = options.watchesConfig ?? false;
     if (options.tls !== undefined) this.tls = options.tls;
     this.peers = options.tls?.peers ?? withGossip(options.peers ?? httpPeers());

@@ -48,13 +48,17 @@ export const ROUTE_NOTES: Notes = {
 
 export const COMMAND_NOTES: Notes = {
   missing: {
-    "connect *, troubleshoot proxy, troubleshoot upstreams":
-      "The agent runs and configures no proxies, and has no xDS server.",
+    "connect proxy, connect redirect-traffic, connect expose":
+      "The only proxy is an Envoy sidecar. There are no gateways and no transparent proxy.",
+    "troubleshoot proxy, troubleshoot upstreams":
+      "`xds status` and `xds show` say what a proxy was sent, and what it rejected.",
     "peering *, services imported-services": NO_PEERING,
     "resource *": NO_RESOURCES,
     "troubleshoot ports": "It is not implemented. `nc -z` tests a port.",
   },
   differs: {
+    "connect envoy":
+      "It runs no gateways, ignores raw overrides of the bootstrap, and only warns about an untested Envoy.",
     agent: "It cannot join Consul's agents. See [moving from Consul](operating/moving-from-consul.md).",
     "acl auth-method create, login": LOGIN,
     "connect ca *": CA,

@@ -224,7 +224,7 @@ async function readTls(io: ConnectionIo, settings: ConnectionSettings, into: Tra
 }
 
 /** Joins all files in a directory and its subdirectories. */
-async function readCaDirectory(io: ConnectionIo, directory: string): Promise<string> {
+export async function readCaDirectory(io: ConnectionIo, directory: string): Promise<string> {
   const names = await io.listDir(directory).catch((error: Error) => {
     throw new CliError(`Error reading CA directory: ${error.message}`);
   });

@@ -62,6 +62,9 @@ export interface CliIo {
   /** Starts `args[0]` with the rest as arguments, without a shell. The child inherits stdout and stderr. */
   spawn(args: readonly string[], options: SpawnOptions): ChildHandle;
 
+  /** Absent if the runtime cannot hand its process to another program. */
+  programs?(): Promise<OtherPrograms>;
+
   /**
    * HTTP over TCP, using the runtime's trust store. It should have no timeout of its own, because a blocking query or
    * log stream may be silent for minutes.
@@ -106,6 +109,19 @@ export interface CliIo {
 
   /** Runs an agent until it stops, and returns the exit code. See `AgentOptions.backupStore`. */
   runAgent(args: readonly string[], backupStore?: StateStore): Promise<number>;
+}
+
+/** What it takes to run a program in a command's place. `words` start with its path. */
+export interface OtherPrograms {
+  /** Returns the path of an executable file, or null. A name without a slash is looked up on the PATH. */
+  find(name: string): string | null;
+  /** Runs a program, and returns its standard output. Rejects if it fails. */
+  output(words: readonly string[]): Promise<string>;
+  /**
+   * Replaces this process, or else passes signals on and returns the exit code. The program can read `input` from
+   * /dev/fd/0, which is a file without a name.
+   */
+  become(words: readonly string[], input: Uint8Array, env: Record<string, string>): Promise<number>;
 }
 
 /** What it takes to prepare a machine for an agent. Every method throws an error that names the path or the address. */

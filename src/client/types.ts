@@ -208,6 +208,8 @@ export interface AgentSelf {
   Member: AgentMember;
   Stats: UserMap<UserMap>;
   Meta: UserMap;
+  /** Present if a gRPC port listens. A closed port is -1. */
+  xDS?: { SupportedProxies: UserMap<string[]>; Port: number; Ports: { Plaintext: number; TLS: number } };
 }
 
 /** A member of a gossip pool. Status: 0 none, 1 alive, 2 leaving, 3 left, 4 failed. */

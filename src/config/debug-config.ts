@@ -25,7 +25,12 @@ export interface BuildFacts {
 }
 
 /** Returns `DebugConfig` as a plain object, ready for JSON. Its names are sorted, as in Consul. */
-export function sanitise(config: AgentConfig, build: BuildFacts): Shown {
+export function sanitise(
+  config: AgentConfig,
+  build: BuildFacts,
+  grpc: readonly ListenAddress[] = [],
+  grpcTls: readonly ListenAddress[] = [],
+): Shown {
   const reader = new SettingReader(configKeys, config.settings, []);
   const shown: Shown = {
     Version: build.version,
@@ -34,6 +39,11 @@ export function sanitise(config: AgentConfig, build: BuildFacts): Shown {
     Revision: build.revision,
     BuildDate: build.buildDate,
     ...addresses(config),
+    // Only the gRPC ports that really listen, because Nomad sends sidecars to them.
+    GRPCAddrs: listen(grpc),
+    GRPCTLSAddrs: listen(grpcTls),
+    GRPCPort: grpc.length > 0 ? config.ports.grpc : -1,
+    GRPCTLSPort: grpcTls.length > 0 ? config.ports.grpcTls : -1,
     ...gateways(config),
     ...aclAndTls(config),
     ...reshaped(config, reader),
@@ -90,11 +100,6 @@ const FORMS: Record<Form, (value: never, name: string) => unknown> = {
 
 /** Fields of Consul that never change here. */
 const CONSTANTS = {
-  // Nothing listens for gRPC. Nomad would send sidecars to a port that is named here.
-  GRPCAddrs: [],
-  GRPCTLSAddrs: [],
-  GRPCPort: -1,
-  GRPCTLSPort: -1,
   SegmentName: "",
   Segments: [],
   AutopilotRedundancyZoneTag: "",

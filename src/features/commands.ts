@@ -10,6 +10,7 @@ export const cliFeatures: CliFeatures = {
     ["tls", async () => (await import("./ca/commands/tls.ts")).tls],
     [["history", "diff", "undo"], async () => (await import("./history/commands/index.ts")).historyCommands],
     ["config", async () => (await import("./mesh/commands/config.ts")).configEntries],
+    ["connect envoy", async () => (await import("./mesh/commands/connect-envoy.ts")).connectEnvoy],
     ["intention", async () => (await import("./mesh/commands/intention.ts")).intentions],
     [
       ["services export", "services exported-services"],

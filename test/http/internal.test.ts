@@ -322,7 +322,7 @@ test("the rpc/methods route lists every RPC endpoint once, in order", async () =
     assert.ok(methods.includes(name), name);
 });
 
-test("an agent reports Consul's version, and no gRPC port", async () => {
+test("an agent reports Consul's version, and no gRPC port that does not listen", async () => {
   const { Config, DebugConfig } = (await agent.fetch("GET", "/v1/agent/self")).json();
   const { HumanVersion, ProconsulVersion } = (await agent.fetch("GET", "/v1/agent/version")).json();
   assert.deepEqual([Config.Version, HumanVersion, ProconsulVersion], [CONSUL_VERSION, CONSUL_VERSION, VERSION]);

@@ -24,7 +24,7 @@ export const agentSelf: AgentAction<null, unknown> = {
   run(agent) {
     const { config, lan } = agent;
     const primary = config.server ? agent.server.federation.primary.Datacenter : config.primaryDatacenter;
-    return describeAgent(config, primary, lan.coordinate, shownMember(lan.pool.self), statistics(agent));
+    return describeAgent(agent, primary, lan.coordinate, shownMember(lan.pool.self), statistics(agent));
   },
 };
 

@@ -4,18 +4,29 @@ import type { AgentConfig } from "../../config/agent-config.ts";
 import { sanitise } from "../../config/debug-config.ts";
 import type { Platform } from "../../platform.ts";
 import type { Server } from "../../server/server.ts";
+import { ENVOY_VERSIONS } from "../../types/envoy-versions.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
 import { CONSUL_VERSION, levelsText, VERSION } from "../../version.ts";
 
 /** The body of /v1/agent/self. */
 export function describeAgent(
-  config: AgentConfig,
+  { config, platform }: Pick<CountedAgent, "config" | "platform">,
   primaryDatacenter: string,
   coordinate: unknown,
   member: AgentMember,
   stats: UserMap<UserMap>,
 ): unknown {
+  const build = {
+    version: CONSUL_VERSION,
+    versionPrerelease: "",
+    versionMetadata: `proconsul-${VERSION}`,
+    revision: "",
+    buildDate: "0001-01-01 00:00:00 +0000 UTC",
+  };
+  const DebugConfig = sanitise(config, build, platform.grpcAddresses?.("grpc"), platform.grpcAddresses?.("grpcTls"));
+  const Ports = { Plaintext: DebugConfig.GRPCPort as number, TLS: DebugConfig.GRPCTLSPort as number };
+  const Port = Ports.TLS > 0 ? Ports.TLS : Ports.Plaintext;
   return {
     Config: {
       Datacenter: config.datacenter,
@@ -28,13 +39,7 @@ export function describeAgent(
       Version: CONSUL_VERSION,
       BuildDate: "0001-01-01T00:00:00Z",
     },
-    DebugConfig: sanitise(config, {
-      version: CONSUL_VERSION,
-      versionPrerelease: "",
-      versionMetadata: `proconsul-${VERSION}`,
-      revision: "",
-      buildDate: "0001-01-01 00:00:00 +0000 UTC",
-    }),
+    DebugConfig,
     Coord: coordinate,
     Member: member,
     Stats: stats,
@@ -43,6 +48,7 @@ export function describeAgent(
       ["consul-network-segment", ""],
       ["consul-version", CONSUL_VERSION],
     ]),
+    ...(Port > 0 && { xDS: { SupportedProxies: { envoy: ENVOY_VERSIONS }, Port, Ports } }),
   };
 }
 

@@ -2,10 +2,9 @@
 import { CliError, type Command } from "../command.ts";
 
 const names: readonly [name: string, what: string][] = [
-  ["connect envoy", "proxies"],
-  ["connect expose", "proxies"],
-  ["connect proxy", "proxies"],
-  ["connect redirect-traffic", "proxies"],
+  ["connect expose", "gateways"],
+  ["connect proxy", 'a proxy of its own; use "connect envoy"'],
+  ["connect redirect-traffic", "transparent proxies"],
   ["operator feature", "feature gates"],
   ["operator utilization", "usage reports"],
   ["peering", "cluster peering"],

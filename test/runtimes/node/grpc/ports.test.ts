@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { TYPE_URLS } from "../../../../src/features/mesh/xds/resources/source.ts";
+import { ENVOY_VERSIONS } from "../../../../src/types/envoy-versions.ts";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
 import { testAuthority } from "../../../support/test-authority.ts";
 import { requestBytes, responseJson } from "../../../support/xds-messages.ts";
@@ -35,7 +36,11 @@ async function agentWith(name: string, config: Record<string, unknown>) {
     return files.map((file) => readFileSync(join(dir.path, file), "utf8")).join("");
   };
   const reload = async () => assert.equal((await agent.fetch("/v1/agent/reload", { method: "PUT" })).status, 200);
-  return { ...agent, log, reload, [Symbol.asyncDispose]: agent.close };
+  const reported = async () => {
+    const { xDS, DebugConfig: shown } = (await agent.client.agent.self()).value;
+    return JSON.parse(JSON.stringify([xDS, shown.GRPCPort, shown.GRPCAddrs, shown.GRPCTLSPort, shown.GRPCTLSAddrs]));
+  };
+  return { ...agent, reported, log, reload, [Symbol.asyncDispose]: agent.close };
 }
 
 /** Asks for the endpoints of a service. Returns the call once it has them, or null if the connection is refused. */
@@ -86,11 +91,19 @@ test("an agent starts without the gRPC ports that it cannot open, and a reload t
   });
   await eventually("the log", () => /ports\.grpc_tls stays closed.*late\.pem/.test(agent.log()));
   assert.match(agent.log(), /WARN.*ports\.grpc stays closed.*the port is in use/);
+  assert.deepEqual(await agent.reported(), [null, -1, [], -1, []]);
   await taken.free();
   copyFileSync(files.cert_file, cert_file);
   await agent.reload();
   await eventually("the TLS port", () => subscribe({ port: tlsPort }, { ca: pem }));
   assert.ok(await subscribe({ port: taken.port }));
+  assert.deepEqual(await agent.reported(), [
+    { SupportedProxies: { envoy: ENVOY_VERSIONS }, Port: tlsPort, Ports: { Plaintext: taken.port, TLS: tlsPort } },
+    taken.port,
+    [`tcp://127.0.0.1:${taken.port}`],
+    tlsPort,
+    [`tcp://127.0.0.1:${tlsPort}`],
+  ]);
 
   const http = await freePort();
   await using clashing = await agentWith("clashing", { ports: { http, grpc: http } });
