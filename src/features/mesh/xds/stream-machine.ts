@@ -111,14 +111,24 @@ export class StreamMachine {
     const items = own.isWhole ? this.#wholeSet(kind) : this.#changes(kind);
     if (items === null) return;
     // One response at a time, so that a slow client gets only the latest.
-    if (own.unanswered !== null && this.#isBefore(own.sentAtMs + CLIENT_PATIENCE_MS)) return;
+    const isBusy = own.unanswered !== null && !(kind === "cluster" && this.#dropsColdCluster(items));
+    if (isBusy && this.#isBefore(own.sentAtMs + CLIENT_PATIENCE_MS)) return;
     const changed = own.isWildcard ? items.filter((item) => own.lacks(item)) : [];
     own.send(this.#nowMs, String(++this.#nonces), items);
     effects.push({ type: "send", kind, version: own.version, nonce: own.nonce, items });
+    // A cluster that comes back before this is answered must get warm again.
+    if (kind === "cluster") for (const name of own.accepted.keys()) if (!own.sent.has(name)) own.accepted.delete(name);
     // Envoy warms a changed cluster or listener until its endpoints or routes arrive again.
     for (const { uses } of changed)
       for (const used of uses)
         if (used.kind === "endpoints" || used.kind === "route") this.subscriptions[used.kind].resend(used.name);
+  }
+
+  /** Envoy answers only when all clusters are warm, and one that is no longer offered may never get its endpoints. */
+  #dropsColdCluster(next: readonly Item[]): boolean {
+    const { cluster } = this.subscriptions;
+    const kept = new Set(next.map(({ name }) => name));
+    return [...cluster.sent.keys()].some((name) => !kept.has(name) && !cluster.accepted.has(name));
   }
 
   /** The resources to send of a kind that may be sent in part, or null. */
