@@ -120,8 +120,10 @@ export function serveAction(
     const { name, id, args, token = "" } = readCall(body);
     const action = actionOf(name);
     if (action?.kind !== "action" || action.isForMembers !== true) throw unknownEndpoint(name);
-    if (!isRequestId(id)) throw malformedCall();
-    await outcomes.once(id, () => route.act(newRequest(action, args, askedBy(token))));
+    const run = (): unknown => route.act(newRequest(action, args, askedBy(token)));
+    if (!action.isWrite) await run();
+    else if (isRequestId(id)) await outcomes.once(id, run);
+    else throw malformedCall();
     return encode({ value: null });
   });
 }

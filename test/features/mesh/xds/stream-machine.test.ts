@@ -237,9 +237,11 @@ function randomOffer(random: Random): Offer {
   for (const name of ["l0", "l1", "l2"]) {
     const [form, route] = [pick(4), `${name}-r${pick(2)}`];
     if (form === 1) texts.push(`listener ${name} ${pick(2)} ${cluster()}`);
-    if (form > 1) texts.push(`listener ${name} ${pick(2)} route:${route}`, `route ${route} 1 ${cluster()} ${cluster()}`);
+    if (form > 1)
+      texts.push(`listener ${name} ${pick(2)} route:${route}`, `route ${route} 1 ${cluster()} ${cluster()}`);
   }
-  for (const name of clusters) texts.push(`cluster ${name} ${pick(2)} endpoints:${name}`, `endpoints ${name} ${pick(2)}`);
+  for (const name of clusters)
+    texts.push(`cluster ${name} ${pick(2)} endpoints:${name}`, `endpoints ${name} ${pick(2)}`);
   return offerOf(texts);
 }
 
@@ -259,7 +261,8 @@ test("under random changes and delays, Envoy never has a path to a missing clust
       else if (inbox.length > 0) envoy.take(inbox.shift()!);
       assert.deepEqual(envoy.brokenPaths, [], `seed ${seed}, turn ${turn}`);
     }
-    const texts = (of: Offer["items"]) => KINDS.flatMap((kind) => [...of[kind].values()].map(({ json }) => json)).sort();
+    const texts = (of: Offer["items"]) =>
+      KINDS.flatMap((kind) => [...of[kind].values()].map(({ json }) => json)).sort();
     assert.deepEqual([texts(envoy.active), texts(envoy.warming)], [texts(offer.items), []], `seed ${seed}`);
     assert.equal(machine.deadline, null);
   }

@@ -1,0 +1,217 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Feed } from "../../../../src/features/mesh/xds/feed/feed.ts";
+import { LiveSource } from "../../../../src/features/mesh/xds/feed/live-source.ts";
+import type { Mesh, Source } from "../../../../src/features/mesh/xds/resources/source.ts";
+import { openStream } from "../../../../src/features/mesh/xds/server.ts";
+import { loadWire } from "../../../../src/features/mesh/xds/wire/messages.ts";
+import type { XdsClient } from "../../../../src/types/xds.ts";
+import { as, manage, newToken, READ_AGENT, ROOT, statusOf, withServer } from "../../../agent/acl/fixture.ts";
+import type { TestAgent } from "../../../support/agent.ts";
+import { encodeRequest, FakeClient } from "./fake-client.ts";
+
+const NODES = 'node_prefix "" { policy = "read" }';
+const reads = (service: string) => `service "${service}" { policy = "read" }`;
+
+const register = (server: TestAgent, Service: string, Port: number) =>
+  manage(server, "PUT", "catalog/register", {
+    Node: "x",
+    Address: "10.0.0.1",
+    Service: { ID: `${Port}`, Service, Port },
+  });
+
+/** Lets all work that is due run, without advancing the clock. */
+async function until(server: TestAgent, holds: () => unknown): Promise<void> {
+  for (let turn = 0; turn < 2000 && !holds(); turn++) await server.settle();
+  assert.ok(holds(), String(holds));
+  await server.settle();
+}
+
+const clientsOf = async (server: TestAgent, token = ROOT): Promise<XdsClient[]> =>
+  (await server.fetch("GET", "/v1/agent/xds/clients", undefined, as(token))).json();
+
+test("clients with one token share their reads, get only what has changed, and leave nothing behind", () =>
+  withServer(async (server) => {
+    assert.deepEqual(await clientsOf(server), []);
+    await register(server, "api", 1);
+    await register(server, "db", 9);
+    const waiting = () => server.agent.server.blocked;
+    const idle = waiting();
+    const first = new FakeClient(server.agent, { services: ["api", "db"], token: ROOT });
+    await until(server, () => first.ports.length === 2);
+    const shared = waiting();
+    const second = new FakeClient(server.agent, { services: ["api"], metadata: { "x-consul-token": ROOT } });
+    await until(server, () => second.ports.length === 1);
+    assert.equal(waiting(), shared);
+    first.received.length = 0;
+    await register(server, "api", 2);
+    await until(server, () => second.ports.length === 2);
+    assert.deepEqual([first.received, first.ports.sort()], [["endpoints"], [1, 2, 9]]);
+    first.ask("listener", ["api"]);
+    first.handler.closed();
+    assert.equal(waiting(), shared - 2, "the chain and the instances of db");
+    second.handler.closed();
+    assert.deepEqual([waiting(), await clientsOf(server)], [idle, []]);
+  }));
+
+test("a full connection is sent nothing until it has drained", () =>
+  withServer(async (server) => {
+    await register(server, "api", 1);
+    const client = new FakeClient(server.agent, { services: ["api"], token: ROOT });
+    const witness = new FakeClient(server.agent, { services: ["api"], token: ROOT });
+    await until(server, () => client.ports.length === 1);
+    client.isFull = true;
+    for (const port of [2, 3, 4]) {
+      await register(server, "api", port);
+      await until(server, () => witness.ports.length === port);
+    }
+    assert.deepEqual(client.ports, [1, 2]);
+    client.handler.drained();
+    await until(server, () => client.ports.length === 4);
+  }));
+
+test("a name that the token may not read blocks no other, and the status says what is missing", () =>
+  withServer(async (server) => {
+    await register(server, "api", 1);
+    await register(server, "db", 9);
+    const [token, blind] = [await newToken(server, reads("api") + NODES), await newToken(server, reads("api"))];
+    const client = new FakeClient(server.agent, { services: ["api", "db"], token: token.secret });
+    const other = new FakeClient(server.agent, { services: ["api"], token: blind.secret });
+    await until(server, () => client.ports.length > 0 && other.has.endpoints.size > 0);
+    assert.deepEqual([client.ports, other.ports, client.ended], [[1], [], ""]);
+    const problems = (await clientsOf(server)).map(({ Problems }) => JSON.stringify(Problems));
+    assert.match(problems[0]!, /lacks permission 'service:read'/);
+    assert.match(problems[1]!, /node:read/);
+  }));
+
+test("a stream ends when its token is unknown, deleted or expired, loses a right, or was the default", () =>
+  withServer(async (server) => {
+    await register(server, "api", 1);
+    const make = (fields = {}) => newToken(server, reads("api") + NODES, fields);
+    const tokens = [await make(), await make(), await make({ ExpirationTTL: "1m" }), await make()];
+    await manage(server, "PUT", "agent/token/default", { Token: tokens[3]!.secret });
+    const clients = tokens.map(
+      ({ secret }, at) => new FakeClient(server.agent, { services: ["api"], token: at < 3 ? secret : undefined }),
+    );
+    const unknown = new FakeClient(server.agent, { services: ["api"], token: "made-up" });
+    await until(server, () => clients.every(({ ports }) => ports.length === 1));
+    assert.deepEqual([unknown.ended, unknown.received], ["unauthenticated: ACL not found", []]);
+    await tokens[0]!.delete();
+    await tokens[1]!.setRules(NODES);
+    await manage(server, "PUT", "agent/token/default", { Token: ROOT });
+    await server.settle();
+    assert.equal(clients[2]!.ended, "");
+    await server.advance(61_000);
+    for (const [at, why] of [
+      /ACL not found/,
+      /^permissionDenied.*service:read/,
+      /ACL not found/,
+      /default token/,
+    ].entries())
+      assert.match(clients[at]!.ended, why);
+    assert.deepEqual(await clientsOf(server), []);
+  }));
+
+test("a rejection is logged once, counted and shown, to those who may read it", () =>
+  withServer(async (server) => {
+    await register(server, "api", 1);
+    await manage(server, "PUT", "config", { Kind: "service-defaults", Name: "api", Protocol: "grpc" });
+    const client = new FakeClient(server.agent, { services: ["api"], token: ROOT });
+    await until(server, () => client.ports.length === 1);
+    const [before] = await clientsOf(server);
+    assert.deepEqual([before!.State, before!.Chains], ["accepted", [{ Service: "api", State: "accepted" }]]);
+    client.rejects = "route";
+    const Routes = [{ Match: { HTTP: { PathPrefix: "/x" } }, Destination: { Service: "api" } }];
+    await manage(server, "PUT", "config", { Kind: "service-router", Name: "api", Routes });
+    await server.advance(60_000);
+    const [after] = await clientsOf(server);
+    assert.deepEqual([after!.State, after!.Chains], ["rejected", [{ Service: "api", State: "rejected" }]]);
+    assert.equal(after!.Resources.find(({ Kind }) => Kind === "route")!.Error, "not to my taste");
+    assert.equal(server.platform.logs.filter(({ fields }) => fields?.["reason"] === "not to my taste").length, 1);
+
+    const errorsFor = async (rules: string) => {
+      const { secret } = await newToken(server, rules);
+      const { Agents } = (await server.fetch("GET", "/v1/xds/service/api", undefined, as(secret))).json();
+      return Agents.flatMap(({ Clients }: { Clients: { Errors: string[] }[] }) => Clients.map(({ Errors }) => Errors));
+    };
+    assert.deepEqual(await errorsFor(reads("api")), []);
+    assert.deepEqual(await errorsFor(reads("api") + NODES), [[]]);
+    assert.deepEqual(await errorsFor(reads("api") + NODES + READ_AGENT), [["route: not to my taste"]]);
+    const [reader, admin] = [
+      await newToken(server, READ_AGENT),
+      await newToken(server, READ_AGENT.replace("read", "write")),
+    ];
+    assert.deepEqual(await clientsOf(server, reader.secret), []);
+    for (const path of ["agent/xds/client/app", "xds/service/api"])
+      for (const { secret } of [reader, admin]) assert.equal(await statusOf(server, path, secret), 403);
+    assert.equal(await statusOf(server, "agent/xds/client/nobody", ROOT), 404);
+    assert.equal((await manage(server, "GET", "agent/xds/client/app")).text.includes(ROOT), false);
+  }));
+
+test("bad input ends only its own stream, with a reason", () =>
+  withServer(async (server) => {
+    const good = new FakeClient(server.agent, { services: ["api"], token: ROOT });
+    await until(server, () => good.has.endpoints.size > 0);
+    const endOf = (message: Uint8Array) => {
+      let ended = "";
+      const end = (...words: string[]) => void (ended = words.join(": "));
+      openStream(server.agent, { token: ROOT, address: "", send: () => true, end }).receive(message);
+      return ended;
+    };
+    assert.match(endOf(Uint8Array.of(255, 255)), /^invalidArgument: .*not a valid DiscoveryRequest/);
+    assert.match(endOf(encodeRequest({})), /^invalidArgument: .*must have a node/);
+    assert.match(endOf(encodeRequest({ node: { metadata: { "proconsul.sidecar": true } } })), /node\.id must have/);
+    assert.equal(endOf(encodeRequest({ node: { id: "x" }, type_url: "unknown" })), "");
+    assert.equal(good.ended, "");
+    await server.stop();
+    assert.equal(good.ended, "unavailable: The agent is stopping");
+  }));
+
+test("a source that throws or cannot be encoded keeps its result, says why, and recovers", () =>
+  withServer(async (server) => {
+    const feed = new Feed(server.agent, (await loadWire()).encodeResource);
+    const watcher = { changed() {}, end: () => assert.fail() };
+    const build: Source["build"] = (mesh: Mesh) => {
+      const entry = mesh.entry("service-defaults", "api");
+      if (entry.state !== "loaded") return null;
+      const protocol = entry.value?.["Protocol"] ?? "tcp";
+      if (protocol === "grpc") throw new Error("a bug");
+      const body = protocol === "http" ? { no_such_field: 1 } : { name: protocol };
+      return { resources: [{ kind: "cluster", name: "c", body }], problems: [], parts: [] };
+    };
+    const live = LiveSource.watch(feed, feed.join(ROOT, watcher), { key: "test", build }, watcher);
+    await until(server, () => live.isCurrent);
+    const after = async (Protocol: string) => {
+      await manage(server, "PUT", "config", { Kind: "service-defaults", Name: "api", Protocol });
+      await server.advance(1000);
+      return `${live.state} ${live.items[0]!.json} ${live.problems.map(({ message }) => message).join()}`;
+    };
+    assert.equal(await after("grpc"), 'broken {"name":"tcp"} Cannot build test: a bug');
+    assert.match(await after("http"), /^broken {"name":"tcp"} Cannot build test: .*no_such_field/);
+    assert.equal(await after("http2"), 'built {"name":"http2"} ');
+    assert.equal(server.platform.logs.filter(({ level }) => level === "error").length, 2);
+    live.leave(watcher);
+    assert.equal(feed.size, 0);
+  }));
+
+test("polled endpoints have a version, and a failed read is never an empty list", () =>
+  withServer(
+    async (server) => {
+      await register(server, "api", 1);
+      const poll = (body: object, token = ROOT) => server.fetch("POST", "/v3/discovery:endpoints", body, as(token));
+      const resource_names = ["api"];
+      const { version_info, resources } = (await poll({ resource_names, node: { id: "x" } })).json();
+      assert.equal(resources[0].endpoints[0].lb_endpoints[0].endpoint.address.socket_address.port_value, 1);
+      const same = await poll({ resourceNames: resource_names, versionInfo: version_info });
+      assert.deepEqual([same.status, same.text], [304, ""]);
+      await register(server, "api", 2);
+      assert.equal((await poll({ resource_names, version_info })).status, 200);
+      assert.deepEqual((await poll({ resource_names: ["unknown"] })).json().resources[0].endpoints, []);
+      for (const rules of [NODES, reads("api")])
+        assert.equal((await poll({ resource_names }, (await newToken(server, rules)).secret)).status, 403);
+      assert.equal((await poll({ resource_names: ["hidden"] })).status, 403);
+      const many = Array.from({ length: 65 }, (_, at) => `s${at}`);
+      for (const names of [[], [""], many, "api"]) assert.equal((await poll({ resource_names: names })).status, 400);
+    },
+    { settings: { http_config: { block_endpoints: ["/v1/health/service/hidden"] } } },
+  ));
