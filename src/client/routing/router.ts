@@ -35,6 +35,7 @@ export class Router {
   isClosed = false;
   readonly #open: (target: ChainTarget, isRemote: boolean) => Target;
   #plan: Plan | null = null;
+  #wasRefused = false;
 
   constructor(feedOf: FeedOf, clock: Clock, feed: Feed<ChainReply>, name: string, options: SharedOptions) {
     this.name = name;
@@ -66,6 +67,10 @@ export class Router {
     const { error } = await this.chain.ready(options).catch((failure: unknown) => ({ error: failure }));
     options.signal?.throwIfAborted();
     const plan = this.plan();
+    // Unlike an outage, this does not pass by itself.
+    const isRefused = !!plan && error instanceof RoutingError;
+    if (isRefused && !this.#wasRefused) this.#warn(`keeping the old rules: ${messageOf(error)}`);
+    this.#wasRefused = isRefused;
     if (plan) return plan;
     throw new RoutingError(`the rules of ${this.name} could not be read: ${messageOf(error)}`, { cause: error });
   }

@@ -19,7 +19,7 @@ export interface RoutingClient extends Client {
   discover(service: string, options?: DiscoverOptions): RoutedDiscovery;
 }
 
-/** Creates a client that obeys routers, splitters and resolvers. This sends no requests and starts no background work. */
+/** Creates a client that obeys the rules. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions = {}): RoutingClient {
   const client = createPlainClient(options);
   const clock = { ...systemClock, ...options.clock };

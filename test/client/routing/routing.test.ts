@@ -190,8 +190,12 @@ test("failover uses another datacenter's WAN addresses, and says when it passes 
 
 test("without the mesh, a service is called only if it has no rules", async () => {
   await using w = await world([], [v1], { connect: { enabled: false } });
-  assert.equal(await textOf(w.api({ background: false }).fetch("/")), "api-v1");
+  const api = w.api({ background: false });
+  assert.equal(await textOf(api.fetch("/")), "api-v1");
   await w.write(resolver());
+  w.skippedMs += 3_600_000;
+  for (const _ of [1, 2]) await api.fetch("/");
+  assert.match(w.warnings.join("\n"), /^routing to api: keeping the old rules: it has a service-resolver.*$/);
   await assert.rejects(w.api({ background: false }).fetch("/"), /has a service-resolver, which needs connect.enabled/);
 });
 

@@ -1,6 +1,7 @@
 // Tests the client against a real agent on every runtime, with the runtime's own `fetch`, clock and timers.
 import assert from "node:assert/strict";
 import { createClient, json, text } from "../../../src/client/index.ts";
+import { createClient as createRoutingClient } from "../../../src/client/routing/index.ts";
 
 const address = (base: string): { address: string; hostname: string; port: number } => {
   const { hostname, port, origin } = new URL(base);
@@ -17,6 +18,37 @@ async function eventually(what: string, holds: () => boolean): Promise<void> {
 
 /** Pairs of name and test. Each test uses unique keys and names. */
 export const live: [string, (base: string) => Promise<void>][] = [
+  [
+    "live: a route with a pattern, a timeout and header edits is obeyed, and so is its change",
+    async (base) => {
+      const { address: origin, hostname, port } = address(base);
+      await using consul = createRoutingClient({ address: origin });
+      const Name = `live-${unique()}`;
+      const write = (entry: object) => consul.transport.write("PUT", "config", {}, {}, { Name, ...entry });
+      const route = (value: string, more: object) => {
+        const Match = { HTTP: { PathPrefix: "/old/", Header: [{ Name: "x-group", Regex: "a|b" }] } };
+        const Destination = { PrefixRewrite: "/up/", ResponseHeaders: { Set: { "x-route": value } }, ...more };
+        return write({ Kind: "service-router", Routes: [{ Match, Destination }] });
+      };
+      await write({ Kind: "service-defaults", Protocol: "http" });
+      await route("first", { RequestTimeout: "1m" });
+      await consul.agent.registerService({ Name, Address: hostname, Port: port });
+      const service = consul.discover(Name, { background: true });
+      await eventually("the instance is known", () => service.lookup().value.length === 1);
+      const call = async (): Promise<unknown[]> => {
+        const response = await service.fetch("/old/hello", {
+          method: "POST",
+          body: "you",
+          headers: { "x-group": "b" },
+        });
+        return [await response.text(), response.headers.get("x-route"), response.url];
+      };
+      assert.deepEqual(await call(), ["hello you", "first", `${origin}/up/hello`]);
+      await route("second", { RetryOn: ["refused-stream"] });
+      await eventually("the change is seen", () => service.warnings.length === 1);
+      assert.deepEqual(await call(), ["hello you", "second", `${origin}/up/hello`]);
+    },
+  ],
   [
     "live: keys are written, read, changed by compare-and-set, and followed",
     async (base) => {

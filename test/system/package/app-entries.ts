@@ -52,7 +52,11 @@ async function program(contents: string): Promise<string> {
 }
 
 /** Starts a Worker, bundled as wrangler would, without Node's modules. */
-async function startWorker(contents: string, dir: string, bindings: Record<string, string> = {}): Promise<Miniflare> {
+export async function startWorker(
+  contents: string,
+  dir: string,
+  bindings: Record<string, string> = {},
+): Promise<Miniflare> {
   const { outputFiles } = await build({
     stdin: { contents, resolveDir: dir },
     bundle: true,

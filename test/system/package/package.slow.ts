@@ -8,6 +8,7 @@ import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agen
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
+import { routingTests } from "./routing-entry.ts";
 import { releasedTypesTest } from "./released-types.ts";
 import { workerProjectTests } from "./worker-project.ts";
 
@@ -30,6 +31,7 @@ describe("package", () => {
   after(() => built?.remove());
   appEntryTests(() => built);
   releasedTypesTest(() => built);
+  routingTests(() => built);
   workerProjectTests(() => built);
 
   test("the package contains only the built files and the documentation", () => {
