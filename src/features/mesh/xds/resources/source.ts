@@ -29,6 +29,11 @@ export interface Resource {
   readonly kind: ResourceKind;
   readonly name: string;
   readonly body: EnvoyJson;
+  /**
+   * Marks endpoints or a secret that lead nowhere, because a read has failed. Envoy would hold up everything else
+   * while it waits for them. A client that may have the real ones from an earlier stream does not get them.
+   */
+  readonly isStandIn?: boolean;
 }
 
 /** A rule that is not obeyed as written. `xds status` shows it. */
