@@ -28,7 +28,8 @@ export const otherPrograms: OtherPrograms = {
     // This process stays, so its own arguments must leave the process list. They may hold a token.
     process.title = "proconsul";
     const child = spawn(program, args, { env, stdio: [file, "inherit", "inherit"] });
-    for (const signal of FORWARDED) process.on(signal, () => child.kill(signal));
+    // After `child.kill`, Deno reports that the signal ended the child, even if it handled it.
+    for (const signal of FORWARDED) process.on(signal, () => child.exitCode ?? process.kill(child.pid!, signal));
     return new Promise((resolve, reject) => {
       child.once("error", reject).once("exit", (code, signal) => resolve(code ?? 128 + system.signals[signal!]));
     });

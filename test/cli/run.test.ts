@@ -150,6 +150,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "new worker": [1, 1],
   "operator primary move": [1, 1],
   rtt: [1, 2],
+  "connect envoy": [0, Infinity],
   "services deregister": [0, Infinity],
   "services register": [0, Infinity],
   "snapshot decode": [1, 1],

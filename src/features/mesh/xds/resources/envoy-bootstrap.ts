@@ -51,6 +51,15 @@ const IGNORED = [
   "envoy_tracing_json",
   "envoy_telemetry_collector_bind_socket_dir",
 ];
+/** The names of an upstream's cluster and listener, as statistics have them. Each `<part>` becomes a tag. */
+const NAME_FORMS = [
+  [
+    "destination",
+    "cluster",
+    String.raw`(?:<custom_hash>~)?(?:<service_subset>\.)?<service>\.<namespace>\.<datacenter>\.<routing_type>\.<trust_domain>\.consul\.`,
+  ],
+  ["upstream", "(?:tcp|http)\\.upstream", String.raw`<service>\.<namespace>\.<partition>\.<datacenter>\.`],
+] as const;
 
 const typed = (type: string, fields: object): EnvoyJson => ({
   "@type": `type.googleapis.com/envoy.${type}`,
@@ -230,5 +239,14 @@ function statsTags({ config, service, datacenter }: BootstrapInput): EnvoyJson[]
     if (name === undefined) throw invalid('envoy_stats_tags must be a list such as ["team=shop", "canary"]');
     fixed.set(name.toLowerCase(), value);
   }
-  return [...fixed].flatMap(([tag_name, fixed_value]) => (fixed_value === "" ? [] : { tag_name, fixed_value }));
+  return [
+    ...[...fixed].flatMap(([tag_name, fixed_value]) => (fixed_value === "" ? [] : { tag_name, fixed_value })),
+    ...NAME_FORMS.flatMap(([prefix, start, form]) =>
+      Array.from(form.matchAll(/<(\w+)>/g), ([, part]) => ({
+        tag_name: `consul.${prefix}.${part}`,
+        // Envoy removes the first group from the statistic's name, and takes the second as the tag's value.
+        regex: `^${start}\\.(${form.replace(/<(\w+)>/g, (_, each) => (each === part ? "([^.~]+)" : "[^.~]+"))})`,
+      })),
+    ).filter(({ tag_name }) => !fixed.has(tag_name)),
+  ];
 }

@@ -1,0 +1,114 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FakeIo } from "../../cli/fake-io.ts";
+import type { Answer } from "../../client/fake-agent.ts";
+import { runCli } from "../../support/commands.ts";
+
+const CA = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n";
+const Proxy = { DestinationServiceName: "web", DestinationServiceID: "web-1" };
+const PROXY = { ID: "p", Kind: "connect-proxy", Datacenter: "dc1", Proxy };
+const selfWith = (GRPCAddrs: string[], GRPCTLSAddrs: string[] = []) => ({
+  "GET /v1/agent/self": { body: { Config: { NodeName: "n1" }, DebugConfig: { GRPCAddrs, GRPCTLSAddrs } } },
+});
+const configured = (Config: object) => ({
+  "GET /v1/agent/service/p": { body: { ...PROXY, Proxy: { ...Proxy, Config } } },
+});
+
+async function run(line: string, answers: Record<string, Answer> = {}, env: Record<string, string> = {}) {
+  const io = new FakeIo(["connect", "envoy", "-bootstrap", ...line.split(" ").filter(Boolean)], {
+    ...selfWith(["tcp://0.0.0.0:9502"]),
+    "GET /v1/agent/services": { body: { p: PROXY, "web-1": { ID: "web-1" } } },
+    "GET /v1/agent/service/p": { body: PROXY },
+    "GET /v1/agent/service/web-1": { body: { ID: "web-1" } },
+    ...answers,
+  });
+  io.env = env;
+  io.files.set("ca.pem", Buffer.from(`${CA}-----BEGIN PRIVATE KEY-----\nhush\n-----END PRIVATE KEY-----`));
+  io.files.set("cas/a.pem", Buffer.from(CA)).set("empty.pem", Buffer.from("a"));
+  const code = await runCli(io);
+  return { code, out: io.out, err: io.err, json: code === 0 ? JSON.parse(io.out) : null };
+}
+
+test("the bootstrap names the proxy, marks it as a sidecar and carries the token", async () => {
+  const { json, err } = await run("", {}, { CONNECT_SIDECAR_FOR: "WEB-1", CONSUL_HTTP_TOKEN: "secret" });
+  assert.equal(err, "");
+  assert.deepEqual(json.node, { id: "p", cluster: "web", metadata: { "proconsul.sidecar": true } });
+  const { api_type, grpc_services } = json.dynamic_resources.ads_config;
+  assert.deepEqual(
+    [api_type, grpc_services[0].initial_metadata],
+    ["GRPC", [{ key: "x-consul-token", value: "secret" }]],
+  );
+  assert.deepEqual(json.admin.address.socket_address, { address: "127.0.0.1", port_value: 19_000 });
+});
+
+test("the agent's gRPC address and its TLS follow the flags, or else the agent", async () => {
+  const both = selfWith(["tcp://127.0.0.1:1"], ["tcp://10.0.0.1:2", "tcp://127.0.0.1:2"]);
+  const denied = { "GET /v1/agent/self": { status: 403, body: "Permission denied" } };
+  const cases: [string, Record<string, Answer>, string][] = [
+    ["", {}, "127.0.0.1:9502"],
+    ["", both, "127.0.0.1:1"],
+    ["-grpc-ca-file=ca.pem", both, "127.0.0.1:2 TLS 127.0.0.1,localhost"],
+    ["-ca-path=cas", selfWith([], ["unix:///a.sock"]), "/a.sock TLS "],
+    ["", denied, "127.0.0.1:8502"],
+    ["-grpc-addr=localhost:3 -grpc-ca-file=ca.pem", {}, "127.0.0.1:3"],
+    ["-grpc-addr=https://agent.test:3 -ca-file=ca.pem", {}, "agent.test:3 TLS agent.test"],
+    ["-grpc-addr=https://[::1]:3 -grpc-ca-path=cas -tls-server-name=a", {}, "::1:3 TLS a"],
+    // As Nomad calls it.
+    ["-grpc-addr unix://alloc/tmp/a.sock -address 127.0.0.1:19100 -namespace default", {}, "alloc/tmp/a.sock"],
+    ["-grpc-addr unix://a.sock -grpc-ca-file ca.pem -client-cert hush -client-key hush", {}, "a.sock TLS "],
+  ];
+  for (const [line, answers, expected] of cases) {
+    const { json, out, err } = await run(`-proxy-id=p ${line}`, answers);
+    assert.match(err, answers === denied ? /lacks agent:read/ : /^$/, line);
+    assert.doesNotMatch(out, /hush/);
+    const { load_assignment, transport_socket } = json.static_resources.clusters[0];
+    const { pipe, socket_address: at } = load_assignment.endpoints[0].lb_endpoints[0].endpoint.address;
+    const trust = transport_socket?.typed_config.common_tls_context.validation_context;
+    const names = trust?.match_typed_subject_alt_names.map(
+      (name: { matcher: { exact: string } }) => name.matcher.exact,
+    );
+    assert.equal(`${pipe?.path ?? `${at.address}:${at.port_value}`}${trust ? ` TLS ${names}` : ""}`, expected);
+    if (trust) assert.equal(trust.trusted_ca.inline_string, CA);
+  }
+});
+
+test("a raw override draws a warning, and -no-central-config leaves all settings out", async () => {
+  const settings = configured({ envoy_tracing_json: "{}", envoy_stats_bind_addr: "127.0.0.1:1" });
+  const [usual, bare] = [await run("-proxy-id=p", settings), await run("-proxy-id=p -no-central-config", settings)];
+  assert.match(usual.err, /^Warning: envoy_tracing_json is not supported/);
+  assert.deepEqual(
+    [usual, bare].map(({ json }) => json.static_resources.listeners.length),
+    [1, 0],
+  );
+  assert.equal(bare.err, "");
+});
+
+test("wrong input prints no bootstrap, and says what to do", async () => {
+  const twice = { "GET /v1/agent/services": { body: { p: PROXY, q: { ...PROXY, ID: "q" } } } };
+  const cases: [string, Record<string, Answer>, RegExp][] = [
+    ["", {}, /Give -sidecar-for or -proxy-id/],
+    ["-gateway=mesh", {}, /-gateway is unsupported/],
+    ["-sidecar-for=db", {}, /No sidecar is registered for the service ID "db"/],
+    ["-sidecar-for=web-1", twice, /several sidecars.*p, q/],
+    ["-proxy-id=q", {}, /No proxy with the ID "q"/],
+    ["-proxy-id=web-1", {}, /is not a proxy/],
+    ["-proxy-id=p", { "GET /v1/agent/service/p": { body: { Kind: "mesh-gateway" } } }, /no gateways/],
+    ["-proxy-id=p -node-name=n2", {}, /only its own proxies/],
+    ["-proxy-id=p", selfWith([]), /does not listen for gRPC/],
+    ["-proxy-id=p -grpc-addr=agent", {}, /-grpc-addr must be a host and a port/],
+    ["-proxy-id=p -grpc-addr=https://a:1", {}, /needs a CA/],
+    ["-proxy-id=p -grpc-ca-file=empty.pem", {}, /no certificate in PEM/],
+    ["-proxy-id=p -admin-bind=host:1", {}, /-admin-bind must have an IP address/],
+    ["-proxy-id=p -prometheus-cert-file=a -prometheus-key-file=b", {}, /and a CA/],
+    ["-proxy-id=p -prometheus-backend-port=x", {}, /must be a port/],
+    ["-proxy-id=p", configured({ envoy_prometheus_bind_addr: 9102 }), /envoy_prometheus_bind_addr must be a string/],
+    ["-proxy-id=p", configured({ envoy_statsd_url: "$UNSET" }), /envoy_statsd_url must give udp/],
+    ["-proxy-id=p", configured({ envoy_stats_flush_interval: "5" }), /must be a duration/],
+    ["-proxy-id=p", configured({ envoy_stats_tags: [1] }), /envoy_stats_tags must be a list/],
+  ];
+  for (const [line, answers, expected] of cases) {
+    const { code, out, err } = await run(line, answers);
+    assert.deepEqual([code, out], [1, ""], line);
+    assert.match(err, expected);
+  }
+});
