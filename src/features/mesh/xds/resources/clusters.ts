@@ -13,6 +13,8 @@ import type { EnvoyJson, Problem } from "./source.ts";
 
 /** The defaults and the limit of Envoy and gRPC. */
 const RING_SIZE = { least: 1024, most: 8_388_608 };
+/** gRPC has its own limit. Envoy has none, and draws that many instances for every request. */
+const CHOICES_MAX = { grpc: 10, envoy: 100 };
 
 /** The resolvers of a chain, with their keys. Each needs a cluster. */
 export const resolversOf = (chain: DiscoveryChain): [key: string, node: ResolverNode][] =>
@@ -66,7 +68,9 @@ function balancing(balancer: ChainLoadBalancer, flavour: Flavour, warn: Warn): E
     return { lb_policy: instead.toUpperCase() };
   }
   if (Policy === "least_request") {
-    const config = { choice_count: Math.max(ChoiceCount, 2) };
+    const config = { choice_count: Math.min(Math.max(ChoiceCount, 2), CHOICES_MAX[flavour]) };
+    if (config.choice_count !== ChoiceCount)
+      warn("LoadBalancer.LeastRequestConfig.ChoiceCount", `is out of range, and counts as ${config.choice_count}`);
     if (flavour === "envoy") return { lb_policy: "LEAST_REQUEST", least_request_lb_config: config };
     warn("LoadBalancer.Policy", 'is "least_request", which only gRPC for Go and Java have; others use "round_robin"');
     // A library takes the first policy that it knows.

@@ -57,8 +57,8 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, warn: Warn): Env
   }));
   return {
     ...(PathExact ? { path: PathExact } : PathRegex ? { safe_regex: regex(PathRegex) } : { prefix: PathPrefix }),
-    // As in Envoy, it has no effect on a pattern.
-    ...(CaseInsensitive && !PathRegex && { case_sensitive: false }),
+    // It has no effect on a pattern. gRPC for Java ignores case unless it is told otherwise.
+    ...(!PathRegex && (CaseInsensitive || flavour === "grpc") && { case_sensitive: !CaseInsensitive }),
     ...(headers.length > 0 && { headers }),
     ...(query.length > 0 && { query_parameters: query }),
   };

@@ -8,6 +8,7 @@ import type {
   RouteMatch,
   SplitterNode,
 } from "../../../../types/discovery-chain.ts";
+import { TIMER_MS_MAX } from "../../../../util/duration.ts";
 import { quote } from "../../../../util/quote.ts";
 import { envoyDuration, type Flavour, isHeaderName, literal, type Warn } from "./envoy-values.ts";
 import { headerEdits } from "./header-edits.ts";
@@ -148,8 +149,10 @@ function grpcAction(destination: RouteDestination, timeout: Timeout, warn: Warn)
     warn("NumRetries", `counts as ${GRPC_RETRIES_MAX}, which is gRPC's limit`);
   const retry_policy = { retry_on: statuses.join(), num_retries: Math.min(NumRetries || 1, GRPC_RETRIES_MAX) };
   const limit = envoyDuration(timeout ?? 0);
+  // Over 24 days counts as none. gRPC for Java fails every call if the timeout is 116 days or more.
+  const hasLimit = limit !== "0s" && Number.parseFloat(limit) * 1000 <= TIMER_MS_MAX;
   return {
-    ...(limit !== "0s" && { max_stream_duration: { max_stream_duration: limit } }),
+    ...(hasLimit && { max_stream_duration: { max_stream_duration: limit } }),
     ...(statuses.length > 0 && { retry_policy }),
   };
 }

@@ -39,14 +39,14 @@ test("a route that no gRPC call can take is left out, with a warning that names 
     [{ Header: [{ Name: "a b", Exact: "1", Invert: true }] }, "Header"],
   ] as const) {
     const built = route("grpc", HTTP);
-    assert.deepEqual(built.routes, [{ match: { prefix: "/" }, route: { cluster: "api" } }]);
+    assert.deepEqual(built.routes, [{ match: { prefix: "/", case_sensitive: true }, route: { cluster: "api" } }]);
     assert.match(messages(built), new RegExp(`^service-router "api": Routes\\[0]\\.Match\\.HTTP\\.${field} `));
   }
 });
 
 test("conditions that every gRPC call meets are dropped, and Envoy gets them all", () => {
   const HTTP = { Methods: ["GET", "POST"], Header: [{ Name: "Content-Type", Prefix: "application/" }] };
-  assert.deepEqual(route("grpc", HTTP).routes[0].match, { prefix: "/" });
+  assert.deepEqual(route("grpc", HTTP).routes[0].match, { prefix: "/", case_sensitive: true });
   assert.deepEqual(route("envoy", HTTP).routes[0].match.headers, [
     { name: "content-type", string_match: { prefix: "application/" } },
     { name: ":method", string_match: { safe_regex: { regex: "GET|POST" } } },
@@ -93,6 +93,7 @@ test("timeouts, retries and rewrites take each client's form", () => {
     "NumRetries",
   ]);
   assert.equal(routed("envoy", resolver({ RequestTimeout: "1m" })).routes[0].route.timeout, "60s");
+  assert.deepEqual(routed("grpc", resolver({ RequestTimeout: "3000h" })).routes[0].route, { cluster: "api" });
 });
 
 test("a header's value keeps known variables, and any other percent sign is plain text", () => {
@@ -124,6 +125,8 @@ test("gRPC gets the nearest balancer that it has, and a ring's size stays in ran
     return clusterOf("c", chain, resolversOf(chain)[0]![1], "grpc");
   };
   assert.equal(cluster({ Policy: "maglev" }).cluster.lb_policy, "RING_HASH");
+  const many = cluster({ Policy: "least_request", LeastRequestConfig: { ChoiceCount: 2 ** 31 } });
+  assert.match(JSON.stringify(many.cluster), /"choice_count":10}.*RoundRobin/);
   assert.match(messages(cluster({ Policy: "random" })), /LoadBalancer\.Policy .* "round_robin"/);
   assert.deepEqual(
     cluster({ Policy: "ring_hash", RingHashConfig: { MinimumRingSize: 2n ** 60n } }).cluster.ring_hash_lb_config,
