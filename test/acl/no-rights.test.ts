@@ -56,6 +56,9 @@ const PUBLIC_ENDPOINTS = new Set([
   "migration.read",
   "migration.write",
   "migration.restoring",
+  // They return nothing. A report goes to the leader, and counts only with a ticket from there.
+  "xds.ask",
+  "xds.report",
 ]);
 
 const ID = "0a000000-0000-4000-8000-000000000001";
@@ -114,6 +117,7 @@ const BODIES: Record<string, TestBody> = {
   "connect/intentions": INTENTION,
   "connect/intentions/*": INTENTION,
   "internal/acl/authorize": [],
+  "discovery:endpoints": { resource_names: ["hush"] },
 };
 
 /** Arguments of the endpoints that no route above reaches. The default is `{}`. */

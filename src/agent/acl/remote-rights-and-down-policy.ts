@@ -18,7 +18,7 @@ const UNRESOLVED_TTL_MS = 1000;
 /** How long `extend-cache` waits for a refresh before it uses the cached rights. DNS clients give up after 5 s. */
 const PATIENCE_MS = 2000;
 /** The accessor of a token that could not be resolved. */
-const UNRESOLVED_ACCESSOR = "unresolved";
+export const UNRESOLVED_ACCESSOR = "unresolved";
 /** The accessor of every token while the other agent has no ACLs. */
 export const INACTIVE_ACCESSOR = "acls-not-active";
 

@@ -13,6 +13,8 @@ import { encodeRequest, FakeClient } from "./fake-client.ts";
 const NODES = 'node_prefix "" { policy = "read" }';
 const reads = (service: string) => `service "${service}" { policy = "read" }`;
 
+const writes = (service: string) => `service "${service}" { policy = "write" } service_prefix "" { policy = "read" }`;
+
 const register = (server: TestAgent, Service: string, Port: number) =>
   manage(server, "PUT", "catalog/register", {
     Node: "x",
@@ -192,6 +194,109 @@ test("a source that throws or cannot be encoded keeps its result, says why, and 
     assert.equal(server.platform.logs.filter(({ level }) => level === "error").length, 2);
     live.leave(watcher);
     assert.equal(feed.size, 0);
+  }));
+
+test("a source that waits although it has all its readings gets fresh ones", () =>
+  withServer(async (server) => {
+    const feed = new Feed(server.agent, (await loadWire()).encodeResource);
+    const watcher = { changed() {}, end: () => assert.fail() };
+    const seen = new Set<unknown>();
+    const build = (mesh: Mesh) => {
+      const reading = mesh.intentions("api");
+      return reading.state === "loaded" && seen.add(reading).size > 1
+        ? { resources: [], problems: [], parts: [] }
+        : null;
+    };
+    const live = LiveSource.watch(feed, feed.join(ROOT, watcher), { key: "test", build }, watcher);
+    await server.advance(4000);
+    assert.equal(live.state, "loading");
+    await server.advance(2000);
+    assert.deepEqual([live.state, feed.size], ["built", 2]);
+  }));
+
+const WEB = {
+  Name: "web",
+  Port: 80,
+  Connect: { SidecarService: { Proxy: { Upstreams: [{ DestinationName: "api", LocalBindPort: 90 }] } } },
+};
+const PROXY = "web-sidecar-proxy";
+const intend = (server: TestAgent, Name: string) =>
+  manage(server, "PUT", "config", { Kind: "service-intentions", Name: "web", Sources: [{ Name, Action: "allow" }] });
+const rulesOf = ({ has }: FakeClient) => JSON.stringify([...has.extension.values()]);
+
+test("a sidecar waits for its proxy, needs service:write, and loses its listeners with the proxy", () =>
+  withServer(async (server) => {
+    const [token, weak] = [await newToken(server, writes("web")), await newToken(server, reads("web"))];
+    const [sidecar, intruder] = [token, weak].map(
+      ({ secret }) => new FakeClient(server.agent, { proxy: PROXY, token: secret }),
+    );
+    await server.advance(40_000);
+    assert.deepEqual([sidecar!.received, sidecar!.ended], [[], ""]);
+    assert.match((await clientsOf(server))[0]!.Problems[0]!.Message, /No proxy with this ID/);
+    await manage(server, "PUT", "agent/service/register", WEB);
+    await until(server, () => sidecar!.has.secret.size > 1 && rulesOf(sidecar!) !== "[]");
+    assert.match(intruder!.ended, /^permissionDenied.*service:write/);
+    assert.deepEqual(intruder!.received, []);
+    const shown = await manage(server, "GET", `agent/xds/client/${PROXY}`);
+    assert.deepEqual([shown.json().Service, /PRIVATE KEY/.test(shown.text)], ["web", false]);
+    await manage(server, "PUT", "agent/service/deregister/web");
+    await until(server, () => sidecar!.has.listener.size + sidecar!.has.cluster.size === 0);
+    await manage(server, "PUT", "agent/service/register", WEB);
+    await until(server, () => sidecar!.has.listener.size > 0);
+    await token.setRules(reads("web"));
+    await until(server, () => /^permissionDenied/.test(sidecar!.ended));
+  }));
+
+test("a sidecar's certificate follows time and the root, and its intentions follow a restore", () =>
+  withServer(async (server) => {
+    await manage(server, "PUT", "connect/ca/configuration", { Provider: "consul", Config: { LeafCertTTL: "1h" } });
+    await manage(server, "PUT", "agent/service/register", WEB);
+    await intend(server, "early");
+    const snapshot = (await manage(server, "GET", "snapshot")).bytes;
+    const sidecar = new FakeClient(server.agent, { proxy: PROXY, token: ROOT });
+    const leaf = () => [...sidecar.has.secret.values()].find((each) => each.tls_certificate)?.tls_certificate;
+    await until(server, () => leaf() && rulesOf(sidecar).includes("early"));
+    await intend(server, "late");
+    await until(server, () => rulesOf(sidecar).includes("late"));
+    await manage(server, "PUT", "snapshot", snapshot);
+    await until(server, () => rulesOf(sidecar).includes("early"));
+    sidecar.received.length = 0;
+    const first = leaf();
+    await manage(server, "PUT", "connect/ca/configuration?rotate", {
+      Provider: "consul",
+      Config: { LeafCertTTL: "1h" },
+    });
+    await server.advance(1000);
+    await until(server, () => leaf().certificate_chain.inline_string !== first.certificate_chain.inline_string);
+    const second = leaf();
+    await server.advance(55 * 60_000);
+    await until(server, () => leaf().certificate_chain.inline_string !== second.certificate_chain.inline_string);
+    assert.deepEqual([...new Set(sidecar.received)], ["secret"]);
+  }));
+
+test("a sidecar whose intentions cannot be built loses its inbound listener until they can", () =>
+  withServer(async (server) => {
+    await manage(server, "PUT", "agent/service/register", WEB);
+    const sidecar = new FakeClient(server.agent, { proxy: PROXY, token: ROOT });
+    const directions = () =>
+      [...sidecar.has.listener.values()]
+        .map((each) => each.traffic_direction)
+        .sort()
+        .join();
+    await until(server, () => directions() === "INBOUND,OUTBOUND");
+    const { encode } = Feed.prototype;
+    Feed.prototype.encode = function (resource, last) {
+      return JSON.stringify(resource).includes("poison") ? assert.fail("a bug") : encode.call(this, resource, last);
+    };
+    try {
+      await intend(server, "poison");
+      await until(server, () => directions() === "OUTBOUND");
+    } finally {
+      Feed.prototype.encode = encode;
+    }
+    assert.match(JSON.stringify((await clientsOf(server))[0]!.Problems), /no inbound listener.*a bug/);
+    await intend(server, "harmless");
+    await until(server, () => directions() === "INBOUND,OUTBOUND" && rulesOf(sidecar).includes("harmless"));
   }));
 
 test("polled endpoints have a version, and a failed read is never an empty list", () =>

@@ -85,9 +85,12 @@ export class Feed {
   reading<T>(token: TokenFeed | null, key: string, question: () => Question<T>): LiveReading<T> {
     const readings = token?.readings ?? this.#public;
     let reading = readings.get(key);
-    if (reading === undefined) {
+    if (reading === undefined || reading.isRetired) {
       this.admit("readings", readings.size);
-      reading = new LiveReading(this.agent, question(), () => void (readings.delete(key) && this.size--));
+      reading = new LiveReading(this.agent, question(), () => {
+        if (readings.get(key) === reading) readings.delete(key);
+        this.size--;
+      });
       readings.set(key, reading);
     }
     return reading as LiveReading<T>;

@@ -1,4 +1,5 @@
 // One value that blocking requests keep up to date, for as long as a source uses it.
+import { UNRESOLVED_ACCESSOR } from "../../../../agent/acl/remote-rights-and-down-policy.ts";
 import type { Agent } from "../../../../agent/agent.ts";
 import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
 import type { QueryOptions } from "../../../../rpc/answer.ts";
@@ -12,8 +13,14 @@ const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
 /** The least time between two requests that bring nothing new. */
 const IDLE_MS = 250;
-/** Errors that are the answer to the question. After any other, the last value stays. */
 const FINAL: ReadonlySet<ErrorCode> = new Set(["permission-denied", "not-found", "invalid-request", "refused"]);
+
+/** True for the refusal of a token that nobody could look up. It says nothing about the token. */
+export const isUnresolved = (error: unknown): boolean =>
+  error instanceof OperationalError && error.message.includes(`AccessorID '${UNRESOLVED_ACCESSOR}'`);
+
+/** True if the error is the answer to the question. Any other leaves the reading as it is. */
+const isFinal = (error: OperationalError): boolean => FINAL.has(error.code) && !isUnresolved(error);
 
 /** The result of one request. */
 export interface Fetched<T> {
@@ -28,7 +35,7 @@ export interface Fetched<T> {
 export interface Question<T> {
   /** Names it for a person, such as `the intentions of "api"`. Different questions may have the same. */
   readonly about: string;
-  /** True if it is asked in another datacenter, which may be down for good. Silence then counts as a failure. */
+  /** True if it is asked in another datacenter, which may be down for good. A first read then fails on any error. */
   readonly isRemote?: boolean;
   /** Set if the request cannot block, and is repeated after this time. */
   readonly pollMs?: number;
@@ -44,6 +51,8 @@ export interface Reader {
 
 /** A reading and its readers. */
 export class LiveReading<T> {
+  /** New readers must start another reading instead. */
+  isRetired = false;
   readonly readers: Set<Reader> = new Set();
   current: Reading<T> = { state: "loading" };
   /** What the status should say about it, or "". */
@@ -112,7 +121,7 @@ export class LiveReading<T> {
     // The route reports an outage by itself, and every reading would repeat that.
     if (failures === 1 && !isSilence(error))
       this.#agent.logs.log(error === cause ? "warn" : "error", "agent.xds", `failed to read ${about}`, { error });
-    if (current.state === "loaded" ? !FINAL.has(error.code) : isSilence(error) && !isRemote) return;
+    if (!isFinal(error) && (current.state === "loaded" || !isRemote)) return;
     if (current.state === "failed" && current.error.message === error.message) return;
     this.#set({ state: "failed", error });
     if (current.state === "loaded" && error.code === "permission-denied")

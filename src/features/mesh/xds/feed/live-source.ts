@@ -1,4 +1,5 @@
 // A source with its last result. It is built again when one of the readings that it used changes.
+import type { Timer } from "../../../../host/timers.ts";
 import type { OperationalError } from "../../../../types/error.ts";
 import type { Item } from "../offer.ts";
 import type { Built, Problem, Reading, Source } from "../resources/source.ts";
@@ -7,6 +8,8 @@ import type { LiveReading, Question, Reader } from "./live-reading.ts";
 import { meshFor, type ReadingUser } from "./mesh-reads.ts";
 import type { Job } from "./work-queue.ts";
 
+/** How long a source may wait for readings that disagree, before they are read again from the start. */
+const STALL_MS = 5000;
 const NONE: readonly never[] = [];
 
 /** A stream that uses a source. */
@@ -32,6 +35,7 @@ export class LiveSource implements Job, Reader, ReadingUser {
   readonly #feed: Feed;
   readonly #token: TokenFeed;
   #readings: readonly LiveReading<unknown>[] = NONE;
+  #stall: Timer | null = null;
   /** What the current build has used. */
   #using: { readings: Set<LiveReading<unknown>>; chains: Set<string> } | null = null;
 
@@ -83,6 +87,7 @@ export class LiveSource implements Job, Reader, ReadingUser {
   run(): void {
     const { state, fault, items, result } = this;
     const using = (this.#using = { readings: new Set<LiveReading<unknown>>(), chains: new Set<string>() });
+    this.#feed.agent.timers.cancel(this.#stall);
     let limit: LimitReached | null = null;
     try {
       const built = this.#source.build(meshFor(this.#feed.agent, this.#token.asker, this));
@@ -114,6 +119,7 @@ export class LiveSource implements Job, Reader, ReadingUser {
     this.#token.sources.delete(this.key);
     this.#feed.size--;
     this.#feed.queue.remove(this);
+    this.#feed.agent.timers.cancel(this.#stall);
     this.#keep(new Set());
   }
 
@@ -124,12 +130,23 @@ export class LiveSource implements Job, Reader, ReadingUser {
   }
 
   #wait(readings: ReadonlySet<LiveReading<unknown>>): void {
+    if ([...readings].every(({ current }) => current.state === "loaded")) this.#watchForStall([...readings]);
     const errors = [...readings].flatMap(({ current }) => (current.state === "failed" ? [current.error] : []));
     const refusal = errors.find(({ code }) => code === "permission-denied");
     if (refusal !== undefined)
       [this.state, this.fault, this.result, this.items] = ["denied", refusal.message, null, NONE];
     // The failed reading says why.
     else [this.state, this.fault] = [errors.length > 0 ? "broken" : "loading", ""];
+  }
+
+  /** A blocking read can miss a change that lowers its index, such as a restore between two requests. */
+  #watchForStall(readings: readonly LiveReading<unknown>[]): void {
+    this.#stall = this.#feed.agent.timers.after(STALL_MS, () => {
+      if (readings.some(({ warning }) => warning !== "")) return this.#watchForStall(readings);
+      for (const reading of readings) reading.isRetired = true;
+      this.#keep(new Set(this.#readings.filter(({ isRetired }) => !isRetired)));
+      this.changed();
+    });
   }
 
   #keep(readings: ReadonlySet<LiveReading<unknown>>): void {

@@ -23,7 +23,7 @@ import { discoveryChain } from "../../endpoints/chains-and-exports.ts";
 import { configEntryGet } from "../../endpoints/config-entry.ts";
 import { intentionMatch } from "../../endpoints/intention.ts";
 import type { Mesh, Reading } from "../resources/source.ts";
-import type { Fetched, Question } from "./live-reading.ts";
+import { type Fetched, isUnresolved, type Question } from "./live-reading.ts";
 
 const SETTINGS_POLL_MS = 30_000;
 const QUERY_POLL_MS = 10_000;
@@ -124,6 +124,13 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
           const answer = await route.query(newRequest(healthService, args, { asker, datacenter }, read));
           const fetched = fetchedOf(answer, same);
           if (answer.shared.isFiltered !== true) return fetched;
+          // Servers that cannot look the token up hide everything. A read that needs a right tells that apart.
+          const probe = newRequest(healthService, { ...args, connect: true }, { asker, datacenter });
+          try {
+            if (fetched.value.length === 0) await route.query(probe);
+          } catch (error) {
+            if (isUnresolved(error) || isSilence(error)) throw error;
+          }
           const needs = `it needs service:read on ${connect ? "their sidecars" : "them"} and node:read on their nodes`;
           return { ...fetched, warning: `The token may not see some instances of ${quote(service)}: ${needs}` };
         },
