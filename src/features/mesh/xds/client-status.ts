@@ -1,8 +1,10 @@
 // Describes streams for the status routes.
 import type { Agent } from "../../../agent/agent.ts";
+import { READ_NOW } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { XdsClient, XdsClientDetail, XdsServiceClient, XdsState } from "../../../types/xds.ts";
+import type { LiveReading } from "./feed/live-reading.ts";
 import type { LiveSource } from "./feed/live-source.ts";
 import { serviceOfProxy } from "./feed/mesh-reads.ts";
 import { type Item, KINDS } from "./offer.ts";
@@ -15,6 +17,8 @@ const PROBLEMS_MAX = 100;
 const REPORTED_MAX = 50;
 const REPORTED_PROBLEMS_MAX = 5;
 const LISTINGS_MAX = 16;
+const CHECKED_CHAINS_MAX = 32;
+const CHECK_MS = 1000;
 
 const CLOSED: Problem = {
   effect: "denied",
@@ -39,14 +43,33 @@ function stateOf({ machine }: Session, item: Item): XdsState {
   return own.has(item) ? "accepted" : own.hasRejected(item) ? "rejected" : "pending";
 }
 
-/** Endpoints and secrets change by themselves, so they say nothing about a chain. */
+/** A subset or a failover changes only endpoints, so those count too. */
 function chainState(session: Session, source: LiveSource): XdsState {
-  const { listener, route, cluster } = session.machine.subscriptions;
-  const isAsked = ({ kind, name }: Item): boolean =>
-    kind === "cluster" ? cluster.isWildcard || cluster.names.has(name) : kind === "listener" || kind === "route";
-  // A client that has asked for only a route or a cluster needs nothing more.
-  const items = source.items.filter(listener.isOpen ? isAsked : ({ name }) => route.names.has(name));
-  return worst([source.isCurrent ? "accepted" : "pending", ...items.map((item) => stateOf(session, item))]);
+  const { subscriptions } = session.machine;
+  const asked = source.items.filter(({ kind, name }) => {
+    const own = subscriptions[kind];
+    return own.isWildcard || own.names.has(name) || (kind === "route" && subscriptions.listener.isOpen);
+  });
+  const endpoints = asked
+    .flatMap(({ uses }) => uses.filter(({ kind }) => kind === "endpoints"))
+    .map(({ name }) => session.offer?.items.endpoints.get(name));
+  const isBehind = !source.isCurrent || session.isQueued || source.chainReadings.some(({ warning }) => warning !== "");
+  const states = [...asked, ...endpoints].map((item) => (item === undefined ? "pending" : stateOf(session, item)));
+  return worst([isBehind ? "pending" : "accepted", ...states]);
+}
+
+/**
+ * Reads these chains once more, because a blocking read may not have returned yet. Returns the latest index of each
+ * that could be read.
+ */
+async function latestIndexes({ timers }: Agent, readings: LiveReading<unknown>[]): Promise<Map<string, number>> {
+  const distinct = [...new Map(readings.map(({ question }) => [question.chain!.key, question]))];
+  const indexes = new Map<string, number>();
+  const reads = distinct.slice(0, CHECKED_CHAINS_MAX).map(async ([key, question]) => {
+    indexes.set(key, (await question.fetch(READ_NOW, undefined)).index);
+  });
+  await timers.within(CHECK_MS, Promise.allSettled(reads), () => new Error("late")).catch(() => {});
+  return indexes;
 }
 
 /** The status of a stream whose first request has come. */
@@ -107,45 +130,63 @@ function detailOf(agent: Agent, session: Session): XdsClientDetail {
   return { ...statusOf(agent, session), Sent };
 }
 
-function reportOf(clients: readonly XdsClient[], isIt: (service: string) => boolean): ServiceReport {
-  const rows = clients.map(({ Resources, Chains, Problems, ...client }): XdsServiceClient => {
-    const states = Chains.filter(({ Service }) => isIt(Service)).map(({ State }) => State);
-    return {
-      ...client,
-      FollowsChain: states.length > 0,
-      State: states.length > 0 ? worst(states) : client.State,
-      Errors: Resources.filter(({ Error }) => Error !== "").map(({ Kind, Error }) => `${Kind}: ${Error}`),
-      Problems: Problems.slice(0, REPORTED_PROBLEMS_MAX),
-    };
-  });
-  const rank = ({ State, Problems }: XdsServiceClient): number =>
-    State === "rejected" ? 3 : Problems.length > 0 ? 2 : Number(State === "pending");
-  const Clients = rows.sort((a, b) => rank(b) - rank(a)).slice(0, REPORTED_MAX);
-  return { Clients, Omitted: rows.length - Clients.length };
+function serviceClient(status: XdsClient, isIt: (service: string) => boolean, isLatest: boolean): XdsServiceClient {
+  const { Resources, Chains, Problems, ...client } = status;
+  const states = Chains.filter(({ Service }) => isIt(Service)).map(({ State }) => State);
+  return {
+    ...client,
+    FollowsChain: states.length > 0,
+    State: states.length > 0 ? worst([...states, isLatest ? "accepted" : "pending"]) : client.State,
+    Errors: Resources.filter(({ Error }) => Error !== "").map(({ Kind, Error }) => `${Kind}: ${Error}`),
+    Problems: Problems.slice(0, REPORTED_PROBLEMS_MAX),
+  };
 }
+
+const urgency = ({ State, Problems }: XdsServiceClient): number =>
+  State === "rejected" ? 3 : Problems.length > 0 ? 2 : Number(State === "pending");
 
 /** The status of all streams of an agent. Lists are made in slices. */
 export function streamStatus({ feed: { agent, queue }, sessions }: SessionHost): RunningStreams {
   const known = (): Session[] => [...sessions].filter(({ client }) => client !== null);
   let listings = 0;
-  const list = async (isWanted: (session: Session) => boolean): Promise<XdsClient[]> => {
+  const limited = async <T>(work: () => Promise<T>): Promise<T> => {
     if (listings >= LISTINGS_MAX) throw new OperationalError("rate-limited", "Too many such requests are running");
     listings++;
-    const rows: XdsClient[] = [];
-    for (const each of known())
-      queue.add({ run: () => void (sessions.has(each) && isWanted(each) && rows.push(statusOf(agent, each))) });
+    try {
+      return await work();
+    } finally {
+      listings--;
+    }
+  };
+  const inSlices = async <T>(all: readonly Session[], rowsOf: (session: Session) => T[]): Promise<T[]> => {
+    const rows: T[] = [];
+    for (const each of all) queue.add({ run: () => void (sessions.has(each) && rows.push(...rowsOf(each))) });
     await new Promise<void>((run) => queue.add({ run }));
-    listings--;
     return rows;
   };
+  const report = async (service: string): Promise<ServiceReport> => {
+    const isIt = (name: string): boolean => fold(name) === fold(service);
+    const sourcesOf = ({ client }: Session): LiveSource[] =>
+      [...client!.feed.sources].filter(({ chains }) => chains.some(isIt));
+    const readingsOf = (session: Session): LiveReading<unknown>[] =>
+      sourcesOf(session).flatMap(({ chainReadings }) =>
+        chainReadings.filter(({ question }) => isIt(question.chain!.service)),
+      );
+    const concerned = await inSlices(known(), (each) =>
+      isIt(serviceOf(agent, each)) || sourcesOf(each).length > 0 ? [each] : [],
+    );
+    const latest = await latestIndexes(agent, await inSlices(concerned, readingsOf));
+    const isLatest = ({ index, question }: LiveReading<unknown>): boolean =>
+      index >= (latest.get(question.chain!.key) ?? Infinity);
+    const rowOf = (each: Session): XdsServiceClient =>
+      serviceClient(statusOf(agent, each), isIt, readingsOf(each).every(isLatest));
+    const rows = await inSlices(concerned, (each) => [rowOf(each)]);
+    const Clients = rows.sort((a, b) => urgency(b) - urgency(a)).slice(0, REPORTED_MAX);
+    return { Clients, Omitted: rows.length - Clients.length };
+  };
   return {
-    list: () => list(() => true),
-    async report(service) {
-      const isIt = (name: string): boolean => fold(name) === fold(service);
-      const follows = ({ client }: Session): boolean =>
-        [...client!.feed.sources].some(({ chains }) => chains.some(isIt));
-      return reportOf(await list((session) => isIt(serviceOf(agent, session)) || follows(session)), isIt);
-    },
+    list: () => limited(() => inSlices(known(), (each) => [statusOf(agent, each)])),
+    report: (service) => limited(() => report(service)),
     find(wanted) {
       const all = known();
       const session = all.find(({ id }) => id === wanted) ?? all.findLast(({ client }) => client!.Name === wanted);

@@ -30,6 +30,8 @@ export interface Item extends Reference {
   readonly bytes: Uint8Array;
   /** Its body as text, which takes much less memory than the objects. */
   readonly json: string;
+  /** See `Resource`. */
+  readonly isStandIn: boolean;
   /** The resources that it names. */
   readonly uses: readonly Reference[];
 }

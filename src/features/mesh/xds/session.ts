@@ -73,6 +73,11 @@ export class Session implements GrpcHandler {
     feed.leave(this.client.token, this);
   }
 
+  /** True while its offer may be out of date. */
+  get isQueued(): boolean {
+    return this.#host.feed.queue.has(this);
+  }
+
   /** One of its sources has changed. */
   changed(): void {
     this.#host.feed.queue.add(this);

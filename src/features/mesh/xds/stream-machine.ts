@@ -137,7 +137,9 @@ export class StreamMachine {
     const offered = this.#offer.items[kind];
     const items: Item[] = [];
     for (const name of own.names) {
-      const item = offered.get(name) ?? own.sent.get(name);
+      const [next, last] = [offered.get(name), own.sent.get(name)];
+      const isWorse = next?.isStandIn === true && (last?.isStandIn === false || own.mayHave(name));
+      const item = isWorse ? last : (next ?? last);
       if (item !== undefined && own.lacks(item)) items.push(item);
     }
     const ready = kind === "route" ? this.#withWarmClusters(own, items).filter((item) => own.lacks(item)) : items;
@@ -203,7 +205,11 @@ export class StreamMachine {
     const item = cluster.sent.get(name);
     // Envoy applies the valid clusters of a response that it rejects.
     if (item === undefined || !(cluster.accepted.has(name) || cluster.hasRejected(item))) return false;
-    return item.uses.every((used) => this.subscriptions[used.kind].accepted.has(used.name));
+    return item.uses.every((used) => {
+      const own = this.subscriptions[used.kind];
+      const isKept = this.#offer.items[used.kind].get(used.name)?.isStandIn === true && own.mayHave(used.name);
+      return isKept || own.accepted.has(used.name);
+    });
   }
 
   #named(kind: ResourceKind): Item[] | null {
@@ -217,7 +223,7 @@ export class StreamMachine {
       // gRPC asks for a cluster until its last call has ended, so a cluster stays for as long as that.
       const item = items[kind].get(name) ?? (why === "absent" && kind === "listener" ? undefined : own.sent.get(name));
       if (item !== undefined) found.push(item);
-      else if (why === undefined && own.inherited.has(name)) return null;
+      else if (why === undefined && own.nonce === "" && own.inherited.has(name)) return null;
       else if (why !== "absent") unknown++;
     }
     if (unknown === 0) own.heldAtMs = null;

@@ -11,7 +11,7 @@ export class Subscription {
   readonly isWhole: boolean;
   names: ReadonlySet<string> = NONE;
   isWildcard = false;
-  /** The names of the first request, until the first response. The client may have them from an earlier stream. */
+  /** The names of the first request that it still wants. The client may have them from an earlier stream. */
   inherited: ReadonlySet<string> = NONE;
   /** True if the first request had a version. */
   hasReconnected = false;
@@ -53,6 +53,7 @@ export class Subscription {
     if (this.#isOpen && isWildcard === this.isWildcard && added.length === 0 && names.size === this.names.size)
       return false;
     if (!this.#isOpen) [this.inherited, this.hasReconnected] = [names, version !== ""];
+    else if (this.inherited.size > 0) this.inherited = new Set([...this.inherited].filter((name) => names.has(name)));
     [this.#isOpen, this.names, this.isWildcard] = [true, names, isWildcard];
     // The client may have ignored a resource that a wildcard brought before it asked for the name.
     for (const name of added) this.resend(name);
@@ -72,6 +73,11 @@ export class Subscription {
     return this.sent.get(item.name)?.hash !== item.hash || this.due?.has(item.name) === true;
   }
 
+  /** True if the client may have this resource from an earlier stream, and has not been sent it since. */
+  mayHave(name: string): boolean {
+    return this.hasReconnected && this.inherited.has(name) && !this.sent.has(name);
+  }
+
   /** Records a response. */
   send(nowMs: number, nonce: string, items: readonly Item[]): void {
     if (this.isWhole) this.unanswered = this.sent = new Map();
@@ -84,7 +90,7 @@ export class Subscription {
     let sum = 0;
     for (const { hash } of this.sent.values()) sum = (sum + hash) % HASH_RANGE;
     this.version = sum.toString(16).padStart(13, "0");
-    [this.nonce, this.sentAtMs, this.due, this.inherited] = [nonce, nowMs, null, NONE];
+    [this.nonce, this.sentAtMs, this.due] = [nonce, nowMs, null];
   }
 
   /** Records the answer to the last response. @param rejection null if the client has accepted it. */

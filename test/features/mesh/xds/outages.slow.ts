@@ -5,6 +5,7 @@ import { createAgent } from "../../../../src/index.ts";
 import { OperationalError } from "../../../../src/types/error.ts";
 import { aclOn, as, ROOT } from "../../../agent/acl/fixture.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../../server/cluster.ts";
+import { eventually } from "../../../support/eventually.ts";
 import { loadRelease } from "../../../system/upgrades/released.ts";
 import { FakeClient } from "./fake-client.ts";
 
@@ -36,13 +37,12 @@ const connect = ({ running }: Node, version = "") =>
     (who) => new FakeClient(running!.agent, { ...who, token: ROOT, version }),
   ) as [FakeClient, FakeClient];
 
-/** Making keys takes real time, so the virtual clock gets plenty. */
+/** Making keys takes real time. */
 const untilServed = (cluster: Cluster, [grpc, sidecar]: FakeClient[]) =>
-  cluster.until(
-    () => grpc!.ports.length === 1 && sidecar!.has.listener.size === 2 && sidecar!.has.secret.size > 2,
-    "both clients are served",
-    600_000,
-  );
+  eventually("both clients are served", async () => {
+    await cluster.advance(1000);
+    return grpc!.ports.length === 1 && sidecar!.has.listener.size === 2 && sidecar!.has.secret.size > 2;
+  });
 
 const sentTo = (clients: FakeClient[]) => clients.flatMap(({ received }) => received.splice(0));
 
@@ -93,10 +93,13 @@ test("a first read that fails for a passing reason sends nothing, and the status
 for (const version of ["0.2.0", "0.1.0"] as const)
   test(`an agent whose servers run ${version} ${version === "0.2.0" ? "serves" : "says why it cannot serve"}`, async () => {
     const release = await loadRelease(version);
-    const makerOf = ({ kind }: Node) => (kind === "server" ? release.createAgent : createAgent);
+    // A released module does not know this version's user maps, so it gets plain objects.
+    const old: typeof createAgent = (options) =>
+      release.createAgent({ ...options, config: structuredClone(options.config) });
+    const makerOf = ({ kind }: Node) => (kind === "server" ? old : createAgent);
     await withAgent({ makerOf }, async (cluster, _server, agent) => {
       const clients = connect(agent, "v");
-      if (version === "0.2.0") return untilServed(cluster, clients);
+      if (version === "0.2.0") return void (await untilServed(cluster, clients));
       await cluster.advance(60_000);
       assert.deepEqual(sentTo(clients), []);
       assert.match(await problemsAt(cluster, agent), /servers of this version know no/);

@@ -8,6 +8,7 @@ import { loadWire } from "../../../../src/features/mesh/xds/wire/messages.ts";
 import type { XdsClient } from "../../../../src/types/xds.ts";
 import { as, manage, newToken, READ_AGENT, ROOT, statusOf, withServer } from "../../../agent/acl/fixture.ts";
 import type { TestAgent } from "../../../support/agent.ts";
+import { eventually } from "../../../support/eventually.ts";
 import { encodeRequest, FakeClient } from "./fake-client.ts";
 
 const NODES = 'node_prefix "" { policy = "read" }';
@@ -24,8 +25,7 @@ const register = (server: TestAgent, Service: string, Port: number) =>
 
 /** Lets all work that is due run, without advancing the clock. */
 async function until(server: TestAgent, holds: () => unknown): Promise<void> {
-  for (let turn = 0; turn < 2000 && !holds(); turn++) await server.settle();
-  assert.ok(holds(), String(holds));
+  await eventually(String(holds), () => server.settle().then(() => Boolean(holds())));
   await server.settle();
 }
 
@@ -150,6 +150,32 @@ test("a rejection is logged once, counted and shown, to those who may read it", 
     assert.equal((await manage(server, "GET", "agent/xds/client/app")).text.includes(ROOT), false);
   }));
 
+test("a service's status is pending while the agent's own read lags, and covers a change of endpoints alone", () =>
+  withServer(async (server) => {
+    await register(server, "api", 1);
+    const lag = Promise.withResolvers<void>();
+    server.agent.route.detour = {
+      query: ({ endpoint, read }, here) =>
+        endpoint.name === "mesh.discovery-chain" && read.index > 0 ? lag.promise.then(here) : here(),
+      command: (_request, here) => here(),
+    };
+    const client = new FakeClient(server.agent, { services: ["api"], token: ROOT });
+    await until(server, () => client.ports.length === 1);
+    const state = async () => (await manage(server, "GET", "xds/service/api")).json().Agents[0].Clients[0].State;
+    assert.equal(await state(), "accepted");
+    await register(server, "spare", 2);
+    await manage(server, "PUT", "config", {
+      Kind: "service-resolver",
+      Name: "api",
+      Failover: { "*": { Service: "spare" } },
+    });
+    assert.equal(await state(), "pending");
+    client.rejects = "endpoints";
+    lag.resolve();
+    await server.advance(1000);
+    assert.equal(await state(), "rejected");
+  }));
+
 test("bad input ends only its own stream, with a reason", () =>
   withServer(async (server) => {
     const good = new FakeClient(server.agent, { services: ["api"], token: ROOT });
@@ -244,7 +270,7 @@ test("a sidecar waits for its proxy, needs service:write, and loses its listener
     await manage(server, "PUT", "agent/service/register", WEB);
     await until(server, () => sidecar!.has.listener.size > 0);
     await token.setRules(reads("web"));
-    await until(server, () => /^permissionDenied/.test(sidecar!.ended));
+    await until(server, () => sidecar!.ended.startsWith("permissionDenied"));
   }));
 
 test("a sidecar's certificate follows time and the root, and its intentions follow a restore", () =>

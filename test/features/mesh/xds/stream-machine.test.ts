@@ -203,6 +203,23 @@ test("without a proxy, a new sidecar waits, and one that has listeners loses the
   assert.deepEqual(running.ask("route", []), ["cluster: "]);
 });
 
+test("a stand-in lets a new cluster get warm, and never replaces what the client may have", () => {
+  const [fresh, back, running] = [stream(), stream(), settled()];
+  const offer = sidecar("a").with(1, "endpoints a stand-in");
+  fresh.offer(offer);
+  assert.deepEqual(fresh.ask("endpoints", ["a"]), ["endpoints: a stand-in"]);
+  assert.deepEqual(running.offer(offer), []);
+  back.offer(offer);
+  assert.deepEqual(back.ask("endpoints", ["a"], { version: "v" }), []);
+  back.ask("route", ["r"], { version: "v" });
+  back.accept("route");
+  back.ask("cluster", [], { version: "v" });
+  back.accept("cluster");
+  assert.deepEqual(back.offer([...offer, "listener tcp 1 cluster:a"]), []);
+  assert.deepEqual(back.ask("listener", []), ["listener: l 1, tcp 1", "route: r a"]);
+  assert.deepEqual(back.offer([...sidecar("a"), "listener tcp 1 cluster:a"]), ["endpoints: a 1"]);
+});
+
 test("too many names, or too long a one, end the stream", () => {
   const names = Array.from({ length: 10_001 }, (_, at) => `n${at}`);
   assert.deepEqual(stream().ask("route", names.slice(1)), []);

@@ -37,6 +37,8 @@ export interface Question<T> {
   readonly about: string;
   /** True if it is asked in another datacenter, which may be down for good. A first read then fails on any error. */
   readonly isRemote?: boolean;
+  /** Set for a discovery chain. Readings with the same `key` have the same index, whatever their tokens. */
+  readonly chain?: { readonly service: string; readonly key: string };
   /** Set if the request cannot block, and is repeated after this time. */
   readonly pollMs?: number;
   fetch(read: QueryOptions, last: T | undefined): Promise<Fetched<T>>;
@@ -53,19 +55,21 @@ export interface Reader {
 export class LiveReading<T> {
   /** New readers must start another reading instead. */
   isRetired = false;
+  /** Of the current value. */
+  index = 0;
+  readonly question: Question<T>;
   readonly readers: Set<Reader> = new Set();
   current: Reading<T> = { state: "loading" };
   /** What the status should say about it, or "". */
   warning = "";
   readonly #agent: Agent;
-  readonly #question: Question<T>;
   /** What waits for the end. An AbortController would take several times the memory. */
   #onGone: (() => void)[] | null;
   #fingerprint: string | undefined;
 
   /** @param ended called when its last reader has left. */
   constructor(agent: Agent, question: Question<T>, ended: () => void) {
-    [this.#agent, this.#question, this.#onGone] = [agent, question, [ended]];
+    [this.#agent, this.question, this.#onGone] = [agent, question, [ended]];
     void follow({
       isOver: () => this.#onGone === null,
       read: (index) => this.#read(index),
@@ -90,11 +94,11 @@ export class LiveReading<T> {
 
   async #read(index: number): Promise<number> {
     const { timers } = this.#agent;
-    const { pollMs } = this.#question;
+    const { pollMs } = this.question;
     const startedMs = timers.now;
     const last = this.current.state === "loaded" ? this.current.value : undefined;
     const blocking = pollMs === undefined && index > 0;
-    const fetched = await this.#question.fetch(
+    const fetched = await this.question.fetch(
       {
         consistency: "default",
         index: blocking ? index : 0,
@@ -104,7 +108,7 @@ export class LiveReading<T> {
       },
       last,
     );
-    this.#fingerprint = fetched.fingerprint;
+    [this.index, this.#fingerprint] = [fetched.index, fetched.fingerprint];
     this.warning = fetched.warning ?? "";
     if (fetched.value !== last) this.#set({ state: "loaded", value: fetched.value });
     const pauseMs = pollMs ?? (fetched.index === index ? startedMs + IDLE_MS - timers.now : 0);
@@ -114,7 +118,7 @@ export class LiveReading<T> {
 
   #failed(cause: unknown, failures: number): void {
     if (this.#onGone === null) return;
-    const { about, isRemote = false } = this.#question;
+    const { about, isRemote = false } = this.question;
     const error = cause instanceof OperationalError ? cause : new OperationalError("refused", String(cause), { cause });
     const { current } = this;
     this.warning = `Cannot read ${about}: ${error.message}`;

@@ -60,6 +60,10 @@ export class LiveSource implements Job, Reader, ReadingUser {
     return this.state === "built" && !this.#feed.queue.has(this);
   }
 
+  get chainReadings(): LiveReading<unknown>[] {
+    return this.#readings.filter(({ question }) => question.chain !== undefined);
+  }
+
   get problems(): Problem[] {
     const warnings = [this.fault, ...this.#readings.map(({ warning }) => warning)].filter((text) => text !== "");
     return [...(this.result?.problems ?? []), ...warnings.map((message): Problem => ({ effect: "warning", message }))];

@@ -113,7 +113,12 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
       if (domain.state !== "loaded") return domain;
       const args = { service, datacenter: datacenter || home, trustDomain: domain.value, overrides };
       const pick = (reply: object): DiscoveryChain => (reply as { Chain: DiscoveryChain }).Chain;
-      return query(`the discovery chain of ${quote(service)}`, discoveryChain, args, pick);
+      const key = keyOf("chain", JSON.stringify(args));
+      return user.use(key, () => ({
+        about: `the discovery chain of ${quote(service)}`,
+        chain: { service, key },
+        fetch: async (read) => fetchedOf(await route.query(newRequest(discoveryChain, args, local, read)), pick),
+      }));
     },
     instances: ({ service, datacenter, filter, connect }) =>
       user.use(keyOf("instances", service, datacenter || home, filter, connect), () => ({
