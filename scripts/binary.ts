@@ -54,6 +54,8 @@ function licencesOf(inputs: readonly string[]): string {
       .replaceAll("\r", "")
       .trim();
   const described = (folder: string): { name: string; version: string } => JSON.parse(read(folder, "package.json"));
+  // Its package has no licence file. Our notice also covers Envoy's descriptors.
+  packages.delete("node_modules/@bufbuild/protobuf");
   const sections = [...packages].sort().map((folder) => {
     const { name, version } = described(folder);
     const files = readdirSync(join(root, folder)).filter((file) => /^(?:licen[cs]e|copying|notice)/i.test(file));
@@ -61,7 +63,7 @@ function licencesOf(inputs: readonly string[]): string {
     return [`${name} ${version}`, ...files.map((file) => read(folder, file))].join("\n\n");
   });
   const bun = read("packaging/bun-notice.txt").replaceAll("@VERSION@", described("node_modules/bun").version);
-  return `${[`Proconsul\n\n${read("LICENSE")}`, bun, ...sections].join(`\n\n${"=".repeat(80)}\n`)}\n`;
+  return `${[`Proconsul\n\n${read("LICENSE")}`, bun, read("packaging/protobuf-notice.txt"), ...sections].join(`\n\n${"=".repeat(80)}\n`)}\n`;
 }
 
 if (import.meta.main) console.log((await buildBinary()).executable);

@@ -81,7 +81,7 @@ class TlsBlockRows {
     /** Refused. Set it in `tls.defaults` or `tls.internal_rpc`. */
     bool("tls.grpc.verify_{outgoing,server_hostname}", { reload }),
     /** Without `cert_file`, uses the certificate from `init`, `auto_encrypt` or `auto_config`. */
-    bool("tls.grpc.use_auto_cert"),
+    bool("tls.grpc.use_auto_cert", { reload }),
   ]);
   https: Row<TlsListener> = computed(({ reader }) => listener(reader, "https"));
   // Not in Consul, whose gossip never uses TLS.

@@ -13,6 +13,7 @@ import { buildDebian } from "../../../scripts/debian.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
 import { type AgentProcessOptions, freePorts, startAgentProcess } from "../conformance/agent-process.ts";
 import { checkTour } from "./console-examples.ts";
+import { checkStream } from "./xds-stream.ts";
 
 const dir = temporaryDir();
 const which = (program: string) =>
@@ -52,6 +53,12 @@ test("the executable runs the tour and serves the web page", needs("dig"), async
   await checkTour(agent, { cwd: alone, PATH, tool: "./proconsul" });
   const script = /page-\w+\.js/.exec(await (await fetch(`${agent.base}/ui/`)).text())?.[0];
   assert.match(await (await fetch(`${agent.base}/ui/${script}`)).text(), /Includes Preact/);
+});
+
+test("the executable serves xDS", async (t) => {
+  const [port] = (await freePorts(1)) as [number];
+  await start(t, { args: [`-grpc-port=${port}`] });
+  await checkStream(port);
 });
 
 test("the executable ignores .env and bunfig.toml, and handles --version itself instead of Bun", async (t) => {
@@ -125,6 +132,7 @@ test("the executable writes all of a long output to a slow reader", () => {
 test("the licences cover the runtime, the agent's packages and the page's packages", () => {
   for (const name of ["Bun", "hono", "preact"])
     assert.match(readFileSync(binary.licences, "utf8"), new RegExp(`^${name} \\d`, "m"));
+  assert.match(readFileSync(binary.licences, "utf8"), /^@bufbuild\/protobuf, and the descriptors of Envoy/m);
 });
 
 test("the Debian package has a working command, a valid conffile and the unit", needs("dpkg-gencontrol"), () => {

@@ -4,13 +4,14 @@ import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
+import { freePorts, RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agent-process.ts";
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
 import { routingTests } from "./routing-entry.ts";
 import { releasedTypesTest } from "./released-types.ts";
 import { workerProjectTests } from "./worker-project.ts";
+import { checkStream } from "./xds-stream.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const { version } = JSON.parse(readFileSync(join(root, "package.json"), "utf8")) as { version: string };
@@ -87,7 +88,8 @@ describe("package", () => {
   for (const runtime of RUNTIMES) {
     test(`package: on ${runtime}, the command starts an agent and queries it`, async () => {
       const command = [...runtimeCommand(runtime), join(built.dir, "node_modules/proconsul/dist/cli.js")];
-      const agent = await startAgentProcess(command);
+      const [grpcPort] = (await freePorts(1)) as [number];
+      const agent = await startAgentProcess(command, { args: [`-grpc-port=${grpcPort}`] });
       try {
         assert.match(agent.log(), new RegExp(`Version: '${version.replaceAll(".", "\\.")}' .*\\b${runtime}\\)`));
         const tool = (...words: string[]): ReturnType<typeof runProgram> =>
@@ -100,6 +102,7 @@ describe("package", () => {
         assert.deepEqual(await tool("kv", "get", "a/key"), { code: 0, out: "some value\n", err: "" });
         assert.equal((await tool("kv", "get", "a/none")).code, 1);
         assert.match((await tool("members")).out, /^n1 .*alive/m);
+        await checkStream(grpcPort);
         const wrong = await tool("agent", "-no-such-flag");
         assert.equal(wrong.code, 1);
         assert.match(wrong.err, /no-such-flag/);
