@@ -35,8 +35,8 @@ export interface Wire {
 
 /** Loads the protobuf library and the descriptors, once. */
 export const loadWire: () => Promise<Wire> = lazy(async () => {
-  const [{ createFileRegistry, fromBinary, fromJson, toBinary, FileDescriptorSetSchema }, { DESCRIPTORS }] =
-    await Promise.all([import("./protobuf.ts"), import("./descriptors.ts")]);
+  const { createFileRegistry, fromBinary, fromJson, toBinary, FileDescriptorSetSchema, DESCRIPTORS } =
+    await import("./protobuf.ts");
   const descriptors = await gathered(gunzipChunks(decodeBase64(DESCRIPTORS)));
   const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptors));
   const encodeResource: Wire["encodeResource"] = ({ kind, body }) => {
