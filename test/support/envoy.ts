@@ -23,7 +23,7 @@ import { childEnvironment, freePorts } from "../system/conformance/agent-process
 import { eventually, temporaryDir } from "./eventually.ts";
 
 /** One worker, and no shared memory, so that any number can run side by side. */
-export const ENVOY_FLAGS = ["--concurrency", "1", "--disable-hot-restart"];
+export const ENVOY_FLAGS: readonly string[] = ["--concurrency", "1", "--disable-hot-restart"];
 
 let found: string | null | undefined;
 
