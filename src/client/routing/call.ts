@@ -39,9 +39,10 @@ export async function send(
   for (const edit of split.requestEdits) edit(init.headers);
 
   const retriesMax = isStream(body) ? 0 : Math.min(retries ?? Infinity, retry.count ?? retries ?? RETRIES);
-  const isSafe = idempotent ?? (!!retry.applies || IDEMPOTENT.test(asked.method));
+  const isIdempotent = idempotent ?? IDEMPOTENT.test(asked.method);
+  const isSafe = idempotent ?? (!!retry.applies || isIdempotent);
   const isRetried = (outcome: Outcome): boolean =>
-    (isSafe || outcome === "not-sent") && (retry.applies ?? isGatewayError)(outcome);
+    (isSafe || outcome === "not-sent") && (retry.applies ?? isGatewayError)(outcome, isIdempotent);
   const start = clock.now();
   // An upload counts as activity, but `fetch` does not show it.
   const headersMs = Math.min(requestMs, isStream(body) ? Infinity : idleMs);

@@ -4,7 +4,7 @@ import type { RouteDestination } from "../../types/discovery-chain.ts";
 
 /** How an attempt ended: with a response, without a connection, or with any other error. */
 export type Outcome = Response | "not-sent" | "broken";
-type Condition = (outcome: Outcome) => boolean;
+type Condition = (outcome: Outcome, isIdempotent: boolean) => boolean;
 
 /** What a route says about retries. The client's own rules apply to what it leaves undefined. */
 export interface RetryRule {
@@ -25,7 +25,8 @@ const CONDITIONS: ReadonlyMap<string, Condition> = new Map([
   ["5xx", status((response) => response.status >= 500, true)],
   ["gateway-error", isGatewayError],
   ["reset", status(() => false, true)],
-  ["connect-failure", (outcome) => outcome === "not-sent"],
+  // Workers and browsers do not say why a request failed, so any error counts if a repetition is harmless.
+  ["connect-failure", (outcome, isIdempotent) => outcome === "not-sent" || (outcome === "broken" && isIdempotent)],
   ["retriable-4xx", status((response) => response.status === 409)],
   ["envoy-ratelimited", status(({ headers }) => headers.has("x-envoy-ratelimited"))],
   ["cancelled", grpcStatus("1")],
@@ -45,6 +46,6 @@ export function retryRuleOf(destination: RouteDestination, warn: (message: strin
   const isListed = status((response) => RetryOnStatusCodes.includes(response.status));
   return {
     count: NumRetries || 1,
-    applies: (outcome) => isListed(outcome) || names.some((name) => CONDITIONS.get(name)?.(outcome)),
+    applies: (...given) => isListed(...given) || names.some((name) => CONDITIONS.get(name)?.(...given)),
   };
 }

@@ -16,6 +16,7 @@ import { openTarget, targetKey } from "./targets.ts";
 const WATCHED_AHEAD_MAX = 16;
 /** Without watches, a request refreshes this many of its route's splits. A Worker has six connections at a time. */
 const REFRESHED_AHEAD_MAX = 4;
+const RIGHTS = ": the token needs service:read and node:read";
 
 /** The reply of `/v1/discovery-chain`. */
 export interface ChainReply {
@@ -114,6 +115,7 @@ export class Router {
       const known = target.peek();
       if (known.value.length) {
         for (const [skipped, cause] of unread) this.#warnOfSkipping(skipped, cause);
+        for (const skipped of own.slice(0, own.indexOf(given))) void this.#warnIfHidden(skipped);
         return target;
       }
       if (known.source !== "none") continue;
@@ -128,7 +130,7 @@ export class Router {
     const peer = split.targets.find(({ Peer }) => Peer);
     if (peer) throw new RoutingError(`${this.name} leads to the peer ${peer.Peer}, which this client cannot call`);
     const hidden = await Promise.all(own.map(async (given) => this.target(given).feed.filteredByAcls()));
-    const hint = hidden.includes(true) ? ": the token needs service:read and node:read" : "";
+    const hint = hidden.includes(true) ? RIGHTS : "";
     throw new NoInstanceError(`no instance of ${own.map(({ ID }) => ID).join(" or ")} is known${hint}`);
   }
 
@@ -155,6 +157,14 @@ export class Router {
     const target = this.target(given);
     if (!target.hasWarned) this.#warn(`failing over, because ${given.ID} could not be read: ${messageOf(cause)}`);
     target.hasWarned = true;
+  }
+
+  /** ACLs make a target look empty. With a watch, finding that out takes a read, so no call waits for it. */
+  async #warnIfHidden(given: ChainTarget): Promise<void> {
+    const target = this.target(given);
+    if (target.wasAskedWhy || target.peek().source !== "server") return;
+    target.wasAskedWhy = true;
+    if (await target.feed.filteredByAcls()) this.#warn(`failing over, because ACLs hide ${given.ID}${RIGHTS}`);
   }
 
   #warn(message: string): void {

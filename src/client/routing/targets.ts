@@ -26,6 +26,8 @@ export interface Target {
   readonly loads: Balancer & { budget: number; choose: Picker };
   /** True once the log has said that it cannot be read. */
   hasWarned?: boolean;
+  /** True once it is known, or being asked, whether ACLs are why it is empty. */
+  wasAskedWhy?: boolean;
 }
 
 /** Equal for targets that have the same instances. */

@@ -188,6 +188,27 @@ test("failover uses another datacenter's WAN addresses, and says when it passes 
   await assert.rejects(api.fetch("/"), (error) => error instanceof RoutingError && /dc2/.test(error.message));
 });
 
+test("failover from instances that ACLs hide is logged", async () => {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+  await using w = await world(
+    [router([{ Destination: { Service: "other" } }]), resolver({ Failover: { "*": { Service: "api" } } }, "other")],
+    [v1, { ...other, version: "v1" }],
+    { acl },
+  );
+  const write = (path: string, body: object) =>
+    w.agent.client.transport.write<{ SecretID: string }>("PUT", path, {}, {}, body);
+  await write("acl/policy", {
+    Name: "app",
+    Rules: 'service "api" { policy = "read" } node "node" { policy = "read" }',
+  });
+  const { SecretID: token } = await write("acl/token", { Policies: [{ Name: "app" }] });
+  for (const background of [true, false]) {
+    w.warnings.length = 0;
+    assert.equal(await textOf(w.api({ token, background }).fetch("/")), "api-v1");
+    await eventually("it is logged", () => /ACLs hide v1.other\S+ the token needs/.test(w.warnings.join()));
+  }
+});
+
 test("without the mesh, a service is called only if it has no rules", async () => {
   await using w = await world([], [v1], { connect: { enabled: false } });
   const api = w.api({ background: false });
@@ -246,7 +267,9 @@ test("a route's retries combine with the caller's options", async () => {
     ["codes", 429, post, 2],
     ["codes", 503, {}, 1],
     ["connect", refusal(), post, 3],
-    ["connect", new Error("reset"), {}, 1],
+    ["connect", new Error("reset"), post, 1],
+    ["connect", new Error("reset"), {}, 3],
+    ["connect", 503, {}, 1],
     ["reset", new Error("reset"), post, 2],
     ["reset", 409, post, 2],
   ];
@@ -296,6 +319,10 @@ test("a route's timeouts cover all attempts and the body", async () => {
   await w.write(resolver({ RequestTimeout: "20ms" }));
   w.reply = never;
   await assert.rejects(w.api().fetch("/"), TimeoutError);
+  // Version 0.2.0 gives that timeout as text.
+  const chain = (await textOf(w.agent.fetch("/v1/discovery-chain/api"))).replace("20000000", '"20ms"');
+  w.intercept = (url) => (url.href.includes("chain") ? new Response(chain) : undefined);
+  await assert.rejects(w.api({ background: false }).fetch("/"), /no answer within (1?\d|20) ms/);
 });
 
 test("a hash spreads keys, moves only those of a lost instance, and sets a missing cookie", async () => {

@@ -74,7 +74,7 @@ export async function tally(call: Caller, request: CaseRequest, count: number, c
   return counts;
 }
 
-/** Six standard deviations of a share that is measured with `count` calls. Chance exceeds it once in 10^8 times. */
+/** Six standard deviations of a share that is measured with `count` calls. Chance all but never exceeds it. */
 export const margin = (share: number, count: number): number => 6 * Math.sqrt((share * (1 - share)) / count) + 0.01;
 
 /** @throws AssertionError unless the client does what the table says. */
