@@ -21,7 +21,12 @@ export const writes = signal(0);
  * Reads now, after each write, whenever `version` changes, and every `everyMs` unless the datacenter sleeps.
  * `name` identifies what is read.
  */
-export function useRead<T>(name: string, read: () => Promise<T>, version?: unknown, everyMs = 10_000): Reading<T> {
+export function useRead<T>(
+  name: string,
+  read: () => Promise<T>,
+  version?: unknown,
+  everyMs: number | ((last: T) => number) = 10_000,
+): Reading<T> {
   const [state, setState] = useState<Reading<T> & { name?: string }>({ isLoaded: false });
   useEffect(() => {
     let isCurrent = true;
@@ -34,8 +39,9 @@ export function useRead<T>(name: string, read: () => Promise<T>, version?: unkno
       if (!isCurrent) return;
       const isOutage = "error" in next && !isRefusal(next.error);
       setState((old) => (isOutage && old.name === name ? { ...old, error: next.error } : { ...next, name }));
-      if (isOutage || (next.isLoaded && !agent.peek()?.Sleeps))
-        timer = setTimeout(run, isOutage ? RETRY_READ_MS : everyMs);
+      if (isOutage) timer = setTimeout(run, RETRY_READ_MS);
+      else if ("value" in next && !agent.peek()?.Sleeps)
+        timer = setTimeout(run, typeof everyMs === "number" ? everyMs : everyMs(next.value));
     };
     if (isSeen.value) void run();
     return () => {

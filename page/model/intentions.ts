@@ -1,6 +1,8 @@
 // Which intentions apply to a service, what they say in words, and how one of them changes its entry.
+import type { RouteMatch } from "../../src/types/discovery-chain.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import { isSameEntry } from "./config.ts";
+import { conditionsOf, requestsText } from "./requests.ts";
 import { byName } from "./words.ts";
 
 /** The name that stands for every service. */
@@ -80,33 +82,19 @@ export const pairText = ({ source, peer, destination }: Omit<Connection, "rule">
 
 interface Permission {
   Action: string;
-  HTTP?: Partial<Record<"PathExact" | "PathPrefix" | "PathRegex", string>> & {
-    Methods?: string[];
-    Header?: Record<string, string | boolean>[];
-  };
+  HTTP?: RouteMatch;
   JWT?: { Providers?: { Name: string; VerifyClaims?: unknown[] }[] };
-}
-
-const HEADER_TESTS = { Exact: "equal", Prefix: "start with", Suffix: "end with", Contains: "contain", Regex: "match" };
-
-function headerText(header: Record<string, string | boolean>): string {
-  const [field, verb] = Object.entries(HEADER_TESTS).find(([name]) => header[name]) ?? [];
-  const test = field ? `${verb} “${header[field]}”${header.IgnoreCase ? " in any case" : ""}` : "be present";
-  return `The header ${header.Name} must ${header.Invert ? "not " : ""}${test}.`;
 }
 
 /** One HTTP permission in words. */
 export function permissionText(permission: unknown): string {
   const { Action, HTTP = {}, JWT } = permission as Permission;
-  const { PathExact, PathPrefix, PathRegex, Methods, Header } = HTTP;
-  const path =
-    PathExact ?? (PathPrefix ? `paths that start with ${PathPrefix}` : PathRegex && `paths that match ${PathRegex}`);
   const providers = JWT?.Providers?.map(
     ({ Name, VerifyClaims }) => Name + (VerifyClaims ? " with certain claims" : ""),
   );
   return [
-    `${Action === "allow" ? "Allow" : "Deny"} ${Methods?.length ? `${Methods.join(", ")} ` : ""}requests to ${path || "any path"}.`,
-    ...(Header ?? []).map(headerText),
+    `${Action === "allow" ? "Allow" : "Deny"} ${requestsText(HTTP)}.`,
+    ...conditionsOf(HTTP),
     ...(providers ? [`They need a JWT from ${providers.join(" or ")}.`] : []),
   ].join(" ");
 }

@@ -40,7 +40,7 @@ const SIDE_ROWS_MAX = 10;
 const ROWS_MAX = 200;
 const SUGGESTIONS_MAX = 500;
 
-const ENFORCED = "Intentions take effect only through the proxies of a service mesh, which Proconsul does not run.";
+const ENFORCED = "Sidecars enforce intentions. gRPC clients without a proxy and edge clients do not.";
 const OFF = "Intentions are off. To use them, set connect { enabled = true } on the servers.";
 const ruleFor = (resource: string, name: string): string =>
   `${resource} ${JSON.stringify(name)} { policy = "read" intentions = "read" }`;

@@ -40,6 +40,7 @@ const ServiceHistory = onDemand(async () => (await import("./availability.tsx"))
 const InstanceHistory = onDemand(async () => (await import("./availability.tsx")).InstanceHistory);
 const Past = onDemand(async () => (await import("./availability.tsx")).Past);
 const ServiceIntentions = onDemand(async () => (await import("./intentions.tsx")).ServiceIntentions);
+const ServiceRoutes = onDemand(async () => (await import("./routes.tsx")).ServiceRoutes);
 
 export const Services = () => (
   <div class="pane">
@@ -196,6 +197,7 @@ export function Service({ name }: { name: string }) {
       )}
       {at && isShown ? <Past service={name} at={at} /> : service && <Instances of={service} />}
       {isShown && mayNameInstance.value && <InstanceHistory service={name} />}
+      {isShown && !at && <ServiceRoutes name={name} />}
     </Split>
   );
 }

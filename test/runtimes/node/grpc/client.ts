@@ -3,7 +3,7 @@ import type { ClientHttp2Session, ClientHttp2Stream, IncomingHttpHeaders, Outgoi
 
 export const ADS = "/envoy.service.discovery.v3.AggregatedDiscoveryService/StreamAggregatedResources";
 
-export function frame(message: Uint8Array | string, flag = 0, length = Buffer.byteLength(message)): Buffer {
+export function frame(message: Uint8Array | string, flag = 0, length: number = Buffer.byteLength(message)): Buffer {
   const head = Buffer.of(flag, 0, 0, 0, 0);
   head.writeUInt32BE(length, 1);
   return Buffer.concat([head, Buffer.from(message)]);
@@ -26,7 +26,7 @@ export function bareCall(session: ClientHttp2Session, headers: OutgoingHttpHeade
     const read = ({
       "grpc-status": code,
       "grpc-message": message = "",
-      ":status": http = 200,
+      ":status": http = "200",
     }: IncomingHttpHeaders) => {
       if (code !== undefined) resolve(`${code} ${decodeURIComponent(message as string)}`);
       else if (Number(http) !== 200) resolve(`HTTP ${http}`);
