@@ -119,19 +119,21 @@ function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: re
   return { kind: "secret", name, body: { name, validation_context } };
 }
 
-/** The secret `name`, which accepts exactly these servers. There is none if no datacenter of theirs answers. */
+/** The secret `name`, which accepts exactly these servers. It is a stand-in if no datacenter of theirs answers. */
 export function serversOf(mesh: Mesh, name: string, servers: readonly Identity[], report: Report): Resource[] | null {
-  // Envoy waits for the secret, and needs a root even to accept nobody.
   const roots = rootsOf(
     mesh,
-    servers.length > 0 ? servers.map(([, datacenter]) => datacenter) : [mesh.datacenter],
+    servers.map(([, datacenter]) => datacenter),
     report,
   );
   if (roots === null) return null;
   const matchers = servers.flatMap(([service, datacenter]) =>
     roots.has(datacenter) ? [exactIdentity(roots.get(datacenter)!.TrustDomain, datacenter, service)] : [],
   );
-  return roots.size === 0 ? [] : [trustOf(name, roots, matchers)];
+  if (roots.size > 0) return [trustOf(name, roots, matchers)];
+  // Envoy waits for the secret, and needs a root even to accept nobody.
+  const own = rootsOf(mesh, [mesh.datacenter], report);
+  return own && (own.size === 0 ? [] : [{ ...trustOf(name, own, []), isStandIn: servers.length > 0 }]);
 }
 
 /** The secrets in `CLIENTS`. They accept the services of all datacenters, because intentions name no datacenter. */

@@ -1,13 +1,12 @@
 // The ways out of a service. Each upstream is a local listener that leads through its discovery chain, or a prepared
 // query, to other sidecars. An upstream that cannot be served is left out alone.
 import { instancesSeenFrom } from "../../../../../http/wan-addresses.ts";
-import { isSilence } from "../../../../../rpc/answer-cache-entry.ts";
 import type { DiscoveryChain, ResolverNode } from "../../../../../types/discovery-chain.ts";
 import { utf8 } from "../../../../../util/bytes.ts";
 import { fnv1a64 } from "../../../../../util/fnv.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { clusterOf, resolversOf, targetsOf } from "../clusters.ts";
-import { assignmentOf, endpointsSource } from "../endpoints.ts";
+import { assignmentOf, endpointsOf, type Target } from "../endpoints.ts";
 import { routesOf } from "../routes.ts";
 import type { EnvoyJson, Source } from "../source.ts";
 import { http2Options, isHttp2, routeTable } from "./listeners.ts";
@@ -133,7 +132,8 @@ function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parame
     ...cluster,
     eds_cluster_config: { eds_config: stream },
     ...common,
-    transport_socket: tlsSocket("Upstream", { peers, stream, parameters }, { sni }),
+    // Consul's own proxy and its library for Go check no intention when a session is resumed.
+    transport_socket: tlsSocket("Upstream", { peers, stream, parameters }, { sni, max_session_keys: 0 }),
   };
   // Two upstreams may reach one target with different settings.
   const rival = resources.get(`cluster ${Name}`);
@@ -141,14 +141,26 @@ function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parame
     rival === undefined || JSON.stringify(rival.body) === JSON.stringify(body) ? Name : `${hashOf(id)}~${Name}`;
   resources.set(`cluster ${name}`, { kind: "cluster", name, body: { ...body, name } });
   sidecar.report.add(...problems);
+  if (node.Resolver.Failover?.Policy?.Regions?.length)
+    sidecar.report.warn(`Upstreams ${quote(id)}: Failover.Policy.Regions`, "is not supported, and has no effect");
   const own = isQuery
     ? [querySource(name, peers, Service, Datacenter)]
-    : [endpointsSource(name, targets, { connect: true }), serversSource(peers, servers)];
+    : [sidecarsSource(name, targets), serversSource(peers, servers)];
   for (const part of own) parts.set(part.key, part);
   return name;
 }
 
 const hashOf = (text: string): string => fnv1a64(utf8(text)).toString(16).padStart(16, "0");
+
+/** Envoy opens no listener while a cluster lacks its endpoints, so targets that cannot be read get a stand-in. */
+const sidecarsSource = (name: string, targets: readonly Target[]): Source => ({
+  key: JSON.stringify(["sidecars", name, targets]),
+  build(mesh) {
+    const built = endpointsOf(mesh, name, targets, { connect: true });
+    if (built === null || built.resources.length > 0) return built;
+    return { ...built, resources: assignmentOf(name, []).resources.map((each) => ({ ...each, isStandIn: true })) };
+  },
+});
 
 const serversSource = (name: string, servers: readonly Identity[]): Source => ({
   key: JSON.stringify(["servers", name, servers]),
@@ -168,12 +180,12 @@ const querySource = (name: string, peers: string, query: string, datacenter: str
     if (result.state === "loading") return null;
     if (result.state === "failed") {
       report.deny(`The prepared query ${quote(query)}`, `fails: ${result.error.message}`);
-      // An outage of another datacenter must not take away the instances that Envoy has.
-      if (isSilence(result.error)) return { resources: [], problems: report.problems, parts: [] };
       const nobody = serversOf(mesh, peers, [], report);
-      return (
-        nobody && { resources: [...nobody, ...assignmentOf(name, []).resources], problems: report.problems, parts: [] }
-      );
+      if (nobody === null) return null;
+      // An outage of another datacenter must not take away the instances that Envoy has.
+      const isStandIn = !["not-found", "permission-denied"].includes(result.error.code);
+      const resources = [...nobody, ...assignmentOf(name, []).resources].map((each) => ({ ...each, isStandIn }));
+      return { resources, problems: report.problems, parts: [] };
     }
     const { Service, Datacenter, Nodes } = result.value;
     const secrets = serversOf(mesh, peers, [[Service, Datacenter]], report);
