@@ -31,8 +31,7 @@ export const ROUTE_NOTES: Notes = {
       "The details of the runtime and of internal settings differ.",
     "GET agent/metrics*": "[Some metrics are absent](differences.md#metrics).",
     "GET agent/services": "Proxies are listed without their central defaults.",
-    "GET agent/service/:id, GET config/*, * discovery-chain/*":
-      "Hashes have other values. Chains have no Envoy extensions.",
+    "GET agent/service/:id, GET config/*, * discovery-chain/*": "Hashes have other values.",
     "GET catalog/connect/*, GET health/node/*": "`?tag` narrows the first, and `?node-meta` the second.",
     "PUT kv/*, DELETE kv/*":
       "A plain write keeps `LockIndex`, and [large trees are deleted in batches](differences.md#kv-and-locks).",

@@ -1,5 +1,4 @@
-// The `proxy` block of a service definition, stored in Consul's API format with empty fields omitted. This build has no
-// mesh, but its catalog holds the data that proxies read.
+// The `proxy` block of a service definition, stored in Consul's API format with empty fields omitted.
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
 import { quote } from "../../util/quote.ts";
 import { userMap } from "../../util/user-map.ts";

@@ -180,7 +180,7 @@ function describe(
   ];
   if (MeshInstances > 0)
     lines.push(
-      `Service mesh instances: ${MeshInstances}. They stay in the catalog, but Proconsul does not run a mesh.`,
+      `Service mesh instances: ${MeshInstances}. Start each sidecar again with "proconsul connect envoy". Gateways, transparent proxy and consul-dataplane do not work.`,
     );
   if (LockHolders.length > 0) {
     const more = LockHolders.length > HOLDERS_SHOWN ? ` and ${LockHolders.length - HOLDERS_SHOWN} more` : "";
