@@ -1,4 +1,4 @@
-// Reads the free-form `Config` of a proxy or an upstream. As in Consul, a key may have any case, and a number may be text:
+// Reads the `Config` of a proxy or an upstream. As in Consul, a key may have any case, and a number may be text:
 // https://developer.hashicorp.com/consul/docs/reference/proxy/envoy
 import { nsPerMs, parseDuration } from "../../../../../util/duration.ts";
 import { quote } from "../../../../../util/quote.ts";
