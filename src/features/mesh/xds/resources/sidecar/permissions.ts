@@ -1,9 +1,9 @@
 // The HTTP `Permissions` of one intention, as a rule of Envoy's RBAC filter:
 // https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/rbac/v3/rbac.proto
-import { RE2JS } from "../../../../../filter/re2.ts";
 import type { HeaderMatch } from "../../../../../types/discovery-chain.ts";
 import type { JwtRequirement } from "../../../config-entry/intention-rules.ts";
-import { isHeaderName, wholeMatcher } from "../envoy-values.ts";
+import { isEnvoyPattern } from "../envoy-patterns.ts";
+import { isHeaderName } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
 import type { Report } from "./settings.ts";
 
@@ -73,7 +73,7 @@ function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, report: Repo
   const rules: EnvoyJson[] = [];
   if (PathExact) rules.push({ url_path: { path: { exact: PathExact } } });
   else if (PathPrefix) rules.push({ url_path: { path: { prefix: PathPrefix } } });
-  else if (PathRegex && !isSafePattern(PathRegex)) refuse("HTTP.PathRegex", "is too large or not valid RE2");
+  else if (PathRegex && !isEnvoyPattern(PathRegex)) refuse("HTTP.PathRegex", "is too large or not valid RE2");
   else if (PathRegex) rules.push({ url_path: { path: { safe_regex: { regex: PathRegex } } } });
 
   if (Methods.some((method) => !/^[A-Z][A-Z_-]*$/.test(method)))
@@ -109,7 +109,7 @@ function isEnforceable(header: Header, where: string, refuse: Refuse): boolean {
   if (!isHeaderName((Name ?? "").replace(/^:/, ""))) refuse(`${where}Name`, "is not the name of a header");
   else if ([Present, Exact, Prefix, Suffix, Contains, Regex].filter(Boolean).length !== 1)
     refuse(`${where}Name`, "needs exactly one condition");
-  else if (Regex && !isSafePattern(Regex)) refuse(`${where}Regex`, "is too large or not valid RE2");
+  else if (Regex && !isEnvoyPattern(Regex)) refuse(`${where}Regex`, "is too large or not valid RE2");
   else return true;
   return false;
 }
@@ -133,22 +133,4 @@ function headerRule(header: Header, allows: boolean): EnvoyJson {
     }
   }
   return anyOf(texts.map((text) => rule({ string_match: { ...text, ignore_case: IgnoreCase } })));
-}
-
-/** The Unicode classes that every version of RE2 knows. Our library knows more. */
-const COMMON_CLASS =
-  /^\^?(?:L[lmotu]?|M[cen]?|N[dlo]?|P[cdefios]?|S[ckmo]?|Z[lps]?|C[cfos]?|Latin|Greek|Cyrillic|Han)$/;
-/** Well below what RE2 compiles in its default memory, and below the limit in our bootstrap. */
-const PROGRAM_SIZE_MAX = 250_000;
-
-/** True if Envoy is sure to accept a pattern. If it rejected one, it would go on with the earlier intentions. */
-function isSafePattern(pattern: string): boolean {
-  if (wholeMatcher(pattern) === null || /\p{Cs}/u.test(pattern)) return false;
-  const classes = [...pattern.matchAll(/\\[pP](?:\{([^}]*)\}|(.))|\\[^]/g)].flatMap(
-    ([, long, short]) => long ?? short ?? [],
-  );
-  if (!classes.every((name) => COMMON_CLASS.test(name))) return false;
-  // Envoy's program reads bytes, so a class of characters takes many instructions where ours takes one.
-  const widest = 16 + 2000 * classes.length + 16 * (pattern.match(/[^\0-\x7f]|\\x/g)?.length ?? 0);
-  return RE2JS.compile(pattern).programSize() * widest <= PROGRAM_SIZE_MAX;
 }

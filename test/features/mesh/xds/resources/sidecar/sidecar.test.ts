@@ -75,7 +75,7 @@ test("a condition that cannot be enforced is dropped, and its permission denies"
     [{ Header: [{ Name: "a", Exact: "b", Range: 1 }] }, "HTTP.Header[0].Range"],
     [{ Header: [{ Name: "a\nb", Present: true, Invert: true }] }, "HTTP.Header[0].Name"],
     [{ Header: [{ Name: "a", Regex: "(?=b)" }] }, "HTTP.Header[0].Regex"],
-    ...["(", "\\pL{900}", "\\p{Emoji}", "a".repeat(2000)].map((PathRegex): [object, string] => [
+    ...["(", "\\pL{900}", "\\p{Emoji}", "\\x{100}", "a".repeat(2000)].map((PathRegex): [object, string] => [
       { PathRegex },
       "HTTP.PathRegex",
     ]),

@@ -1,0 +1,23 @@
+// The regular expressions that Envoy accepts. They are fewer than those of our own RE2 library.
+import { RE2JS } from "../../../../filter/re2.ts";
+import { wholeMatcher } from "./envoy-values.ts";
+
+/** The Unicode classes that every version of RE2 knows. Our library knows more. */
+const COMMON_CLASS =
+  /^\^?(?:L[lmotu]?|M[cen]?|N[dlo]?|P[cdefios]?|S[ckmo]?|Z[lps]?|C[cfos]?|Latin|Greek|Cyrillic|Han)$/;
+/** Envoy reads a pattern as Latin-1, so it rejects an escape above 255. */
+const ABOVE_A_BYTE = /\\x\{0*[1-9a-f][\da-f]{2}|\\[4-7][0-7]{2}/i;
+/** Well below what RE2 compiles in its default memory, and below the limit in our bootstrap. */
+const PROGRAM_SIZE_MAX = 250_000;
+
+/** True if Envoy is sure to accept a pattern. If it rejected one, it would go on with the earlier rules. */
+export function isEnvoyPattern(pattern: string): boolean {
+  if (wholeMatcher(pattern) === null || /\p{Cs}/u.test(pattern) || ABOVE_A_BYTE.test(pattern)) return false;
+  const classes = [...pattern.matchAll(/\\[pP](?:\{([^}]*)\}|(.))|\\[^]/g)].flatMap(
+    ([, long, short]) => long ?? short ?? [],
+  );
+  if (!classes.every((name) => COMMON_CLASS.test(name))) return false;
+  // Envoy's program reads bytes, so a class of characters takes many instructions where ours takes one.
+  const widest = 16 + 2000 * classes.length + 16 * (pattern.match(/[^\0-\x7f]|\\x/g)?.length ?? 0);
+  return RE2JS.compile(pattern).programSize() * widest <= PROGRAM_SIZE_MAX;
+}
