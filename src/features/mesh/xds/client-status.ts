@@ -80,7 +80,8 @@ function statusOf(agent: Agent, session: Session): XdsClient {
   const Resources = KINDS.filter((kind) => subscriptions[kind].isOpen).map((kind) => {
     const own = subscriptions[kind];
     const offered = session.offer?.items[kind] ?? new Map<string, Item>();
-    const wanted = own.isWildcard ? [...offered.values()] : [...own.names].map((name) => offered.get(name));
+    // A listener that drains still asks for what is no longer offered.
+    const wanted = own.isWildcard ? [...offered.values()] : [...own.names].map((name) => offered.get(name) ?? own.sent.get(name));
     const isAccepted =
       own.unanswered === null &&
       (own.nonce !== "" || !own.isWildcard) &&

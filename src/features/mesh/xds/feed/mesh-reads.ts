@@ -5,6 +5,7 @@ import { datacenterList } from "../../../../agent/actions/datacenters.ts";
 import { untilChanged } from "../../../../agent/actions/local-blocking-reads.ts";
 import type { Agent } from "../../../../agent/agent.ts";
 import { executeQuery } from "../../../../agent/serving/prepared-query-failover.ts";
+import { entryNeeds } from "../../../../endpoint/config-entries.ts";
 import { keyOf, type QueryEndpoint } from "../../../../endpoint/endpoint.ts";
 import { healthService } from "../../../../endpoint/health.ts";
 import { queryExecute } from "../../../../endpoint/prepared-query.ts";
@@ -69,11 +70,17 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
   const { route, config, datacenter: home } = agent;
   const local = askedBy(asker);
   const anybody = askedBy("");
-  const query = <A, R, T>(about: string, endpoint: QueryEndpoint<A, R>, args: A, pick: (value: R) => T): Reading<T> =>
-    user.use(keyOf(endpoint.name, JSON.stringify(args)), () => ({
-      about,
-      fetch: async (read) => fetchedOf(await route.query(newRequest(endpoint, args, local, read)), pick),
-    }));
+  const query = <A, R, T>(
+    about: string,
+    endpoint: QueryEndpoint<A, R>,
+    args: A,
+    pick: (value: R) => T,
+    origin = local,
+  ): Reading<T> => {
+    const fetch: Question<T>["fetch"] = async (read) =>
+      fetchedOf(await route.query(newRequest(endpoint, args, origin, read)), pick);
+    return user.use(keyOf(endpoint.name, JSON.stringify(args)), () => ({ about, fetch }), origin === anybody);
+  };
 
   /** Routing needs no certificates, so this creates no authority, and works where that is turned off. */
   const trustDomain = (): Question<string> => ({
@@ -175,7 +182,10 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
       const args = { by: "destination", names: [destination] } as const;
       return query(`the intentions of ${quote(destination)}`, intentionMatch, args, (lists) => lists[0]!);
     },
-    entry: (kind, name) => query(`the ${kind} entry ${quote(name)}`, configEntryGet, { kind, name }, same),
+    entry(kind, name) {
+      const origin = entryNeeds(kind, name, "read").length === 0 ? anybody : local;
+      return query(`the ${kind} entry ${quote(name)}`, configEntryGet, { kind, name }, same, origin);
+    },
     datacenters: () => user.use("datacenters", datacenters, true),
     roots: (datacenter) =>
       user.use(

@@ -1,0 +1,183 @@
+// One agent with many xDS streams, each on its own HTTP/2 connection: how soon a changed instance reaches the last one,
+// the longest turn in CPU time, and the memory. It needs Linux.
+//
+//   node bench/xds/main.ts [--streams 1000] [--runtimes node,bun] [--only sidecars] [--tool dist/cli.js]
+//   node bench/xds/main.ts --idle ../before/agent.ts      compares an agent without streams with another version
+import { readFileSync } from "node:fs";
+import { resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { parseArgs } from "node:util";
+import { eventually } from "../../test/support/eventually.ts";
+import { type AgentProcess, freePorts, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
+import { ROOT, send } from "../incoming/stall.ts";
+import { quantile, TURN_FLAGS, Turns } from "../turns.ts";
+import { BenchClient } from "./client.ts";
+
+const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const { values: flags } = parseArgs({
+  options: {
+    ...TURN_FLAGS,
+    streams: { type: "string", default: "1000" },
+    tool: { type: "string", default: here("../../agent.ts") },
+    idle: { type: "string" },
+  },
+});
+const [STREAMS, ROUNDS, INSTANCES] = [Number(flags.streams), Number(flags.rounds), 20];
+const TOKEN = ROOT["X-Consul-Token"]!;
+const PATIENCE_MS = 600_000;
+
+async function start(runtime: string, tool: string, port: number): Promise<AgentProcess> {
+  const probe = runtime === "bun" ? ["--preload"] : ["--expose-gc", "--import"];
+  const agent = await startAgentProcess([runtime, ...probe, here("probe.mjs"), resolve(tool)], {
+    role: "client",
+    token: TOKEN,
+    args: ["-server", "-bootstrap-expect=1", `-grpc-port=${port}`],
+    config: {
+      acl: { enabled: true, default_policy: "deny", tokens: { initial_management: TOKEN, agent: TOKEN } },
+      connect: { enabled: true, ca_config: { csr_max_per_second: 0 } },
+      limits: { http_max_conns_per_client: 2 * STREAMS },
+    },
+  });
+  await eventually("a leader", async () => (await send(agent, "PUT", "/v1/kv/ready", "")).status === 200);
+  return agent;
+}
+
+async function put(agent: AgentProcess, path: string, body: object): Promise<string> {
+  const { status, text } = await send(agent, "PUT", `/v1/${path}`, body);
+  if (status !== 200) throw new Error(`${path}: ${text}`);
+  return text;
+}
+
+const cpuMs = ({ pid }: AgentProcess): number => Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8")) / 1e6;
+
+/** Resident and live kilobytes, after a garbage collection. */
+async function memoryOf(agent: AgentProcess): Promise<{ resident: number; live: number }> {
+  const from = agent.log().length;
+  process.kill(agent.pid!, "SIGUSR2");
+  const [, resident, live] = await eventually("the probe", () => /memory (\d+) (\d+)/.exec(agent.log().slice(from)));
+  return { resident: Number(resident) / 1000, live: Number(live) / 1000 };
+}
+
+/** The longest turn of the event loop during the work, in ms of CPU time. */
+async function turnOf(agent: AgentProcess, work: () => Promise<unknown>): Promise<number> {
+  const ask = async (): Promise<number> => {
+    const from = agent.log().length;
+    process.kill(agent.pid!, "SIGWINCH");
+    return Number((await eventually("the probe", () => /turn (\S+)\n/.exec(agent.log().slice(from))))[1]);
+  };
+  await ask();
+  await work();
+  // The agent reads what the clients have sent before it answers this.
+  await send(agent, "GET", "/v1/status/leader");
+  return ask();
+}
+
+/** An instance of `api`, or its sidecar. The round decides its port. */
+function instance(at: number, round: number, isProxy: boolean): object {
+  const proxy = { Service: "api-proxy", Kind: "connect-proxy", Proxy: { DestinationServiceName: "api" } };
+  return {
+    Node: `node-${at}`,
+    Address: `10.0.0.${at + 1}`,
+    Service: { Service: "api", Port: 1000 + round, ...(isProxy && proxy) },
+  };
+}
+
+/** Returns the token and the proxy ID of one more client. A sidecar has a service of its own, and three upstreams. */
+async function enrol(agent: AgentProcess, row: string, at: number): Promise<[string, string | null]> {
+  if (row === "grpc-one-token") return [TOKEN, null];
+  const Name = `app-${at}`;
+  const { SecretID } = JSON.parse(await put(agent, "acl/token", { ServiceIdentities: [{ ServiceName: Name }] }));
+  if (row === "grpc-own-tokens") return [SecretID, null];
+  const Upstreams = ["api", "db", "cache"].map((DestinationName, n) => ({ DestinationName, LocalBindPort: 9000 + n }));
+  const Proxy = { DestinationServiceName: Name, LocalServicePort: 80, Upstreams };
+  await put(agent, "agent/service/register", {
+    Name: `${Name}-proxy`,
+    Kind: "connect-proxy",
+    Port: 20_000 + at,
+    Proxy,
+  });
+  return [SecretID, `${Name}-proxy`];
+}
+
+async function measure(runtime: string, row: string): Promise<void> {
+  const [port] = (await freePorts(1)) as [number];
+  const agent = await start(runtime, flags.tool, port);
+  const clients: BenchClient[] = [];
+  try {
+    const isProxy = row === "sidecars";
+    for (let at = 0; at < INSTANCES; at++) await put(agent, "catalog/register", instance(at, 0, isProxy));
+    const who: [string, string | null][] = [];
+    while (who.length <= STREAMS) {
+      const length = Math.min(50, STREAMS + 1 - who.length);
+      who.push(...(await Promise.all(Array.from({ length }, (_, at) => enrol(agent, row, who.length + at)))));
+    }
+    const connect = async (some: typeof who): Promise<void> => {
+      clients.push(...some.map(([token, proxy]) => new BenchClient(port, token, proxy)));
+      const isServed = ({ counts }: BenchClient): boolean => counts.endpoints > 0 && (!isProxy || counts.secret > 0);
+      await eventually("all are served", () => clients.every(isServed), PATIENCE_MS);
+    };
+    const isAccepted = async (): Promise<boolean> =>
+      !(await send(agent, "GET", "/v1/agent/xds/clients")).text.includes('"pending"');
+    const untilAccepted = (): Promise<unknown> => eventually("all have accepted everything", isAccepted, PATIENCE_MS);
+    // The first stream loads the code, which is no cost of each stream.
+    await connect(who.splice(0, 1));
+    await untilAccepted();
+    const before = await memoryOf(agent);
+    const connectTurn = await turnOf(agent, () => connect(who));
+    await untilAccepted();
+    const statusTurn = await turnOf(agent, isAccepted);
+    const after = await memoryOf(agent);
+    const rounds = { last: [] as number[], cpu: [] as number[], turn: [] as number[] };
+    for (let round = 1; round <= ROUNDS; round++) {
+      let left = clients.length;
+      const all = Promise.withResolvers<number>();
+      for (const client of clients) client.onResponse = () => void (--left === 0 && all.resolve(performance.now()));
+      const usedMs = cpuMs(agent);
+      const change = async (): Promise<void> => {
+        const startedMs = performance.now();
+        await put(agent, "catalog/register", instance(0, round, isProxy));
+        rounds.last.push((await all.promise) - startedMs);
+      };
+      rounds.turn.push(await turnOf(agent, change));
+      rounds.cpu.push(cpuMs(agent) - usedMs);
+    }
+    const times = [quantile(rounds.last, 0.5), Math.max(...rounds.last), quantile(rounds.cpu, 0.5)];
+    const sizes = [(after.live - before.live) / STREAMS, (after.resident - before.resident) / STREAMS];
+    const cells = [...times, Math.max(...rounds.turn), connectTurn, statusTurn, ...sizes];
+    console.log(`${runtime} ${row}`.padEnd(24) + cells.map((cell) => cell.toFixed(0).padStart(13)).join(""));
+  } finally {
+    for (const client of clients) client.close();
+    await agent.stop();
+  }
+}
+
+async function compareIdle(runtime: string, other: string): Promise<void> {
+  const tools = new Map([
+    [`${runtime}, other`, other],
+    [`${runtime}, this`, flags.tool],
+  ]);
+  await new Turns(tools, ROUNDS).compare(async (tool) => {
+    const agent = await start(runtime, tool, tool === other ? -1 : (await freePorts(1))[0]!);
+    try {
+      const startMs = cpuMs(agent);
+      const { live, resident } = await memoryOf(agent);
+      const usedMs = cpuMs(agent);
+      for (let at = 0; at < 200; at++) {
+        await put(agent, "catalog/register", instance(at % INSTANCES, at, false));
+        await send(agent, "GET", "/v1/health/service/api");
+      }
+      const workMs = cpuMs(agent) - usedMs;
+      return { "start, CPU ms": startMs, "live KB": live, "resident KB": resident, "400 requests, CPU ms": workMs };
+    } finally {
+      await agent.stop();
+    }
+  });
+}
+
+const HEADS = ["last, ms", "worst, ms", "CPU, ms", "turn, ms", "at connect", "at status", "live KB", "resident KB"];
+if (flags.idle === undefined) console.log("".padEnd(24) + HEADS.map((head) => head.padStart(13)).join(""));
+for (const runtime of flags.runtimes.split(","))
+  if (flags.idle !== undefined) await compareIdle(runtime, flags.idle);
+  else
+    for (const row of ["grpc-one-token", "grpc-own-tokens", "sidecars"])
+      if (row.includes(flags.only)) await measure(runtime, row);
