@@ -81,7 +81,9 @@ function statusOf(agent: Agent, session: Session): XdsClient {
     const own = subscriptions[kind];
     const offered = session.offer?.items[kind] ?? new Map<string, Item>();
     // A listener that drains still asks for what is no longer offered.
-    const wanted = own.isWildcard ? [...offered.values()] : [...own.names].map((name) => offered.get(name) ?? own.sent.get(name));
+    const wanted = own.isWildcard
+      ? [...offered.values()]
+      : [...own.names].map((name) => offered.get(name) ?? own.sent.get(name));
     const isAccepted =
       own.unanswered === null &&
       (own.nonce !== "" || !own.isWildcard) &&

@@ -11,6 +11,8 @@ import { type StreamEffect, type StreamInput, StreamMachine } from "./stream-mac
 import type { ClientNode, Wire } from "./wire/messages.ts";
 
 const NAME_CHARS_MAX = 1024;
+const EARLY_MAX = 8;
+const EARLY_BYTES_MAX = 128 * 1024;
 const REASON_CHARS_MAX = 4096;
 
 /** What the streams of one agent have in common. */
@@ -38,6 +40,7 @@ export class Session implements GrpcHandler {
   client: Client | null = null;
   offer: Offer | null = null;
   readonly #host: SessionHost;
+  #early: Uint8Array[] | null = [];
   #timer: Timer | null = null;
 
   constructor(host: SessionHost, id: string, call: GrpcCall) {
@@ -47,6 +50,22 @@ export class Session implements GrpcHandler {
   }
 
   receive(message: Uint8Array): void {
+    // After a restart all clients come at once, and looking up a token is slow. So first messages wait for a slice.
+    if (this.#early !== null && this.#early.length < EARLY_MAX && message.length <= EARLY_BYTES_MAX) {
+      this.#early.push(message);
+      return this.changed();
+    }
+    this.#takeEarly();
+    this.#take(message);
+  }
+
+  #takeEarly(): void {
+    const messages = this.#early ?? [];
+    this.#early = null;
+    for (const message of messages) this.#take(message);
+  }
+
+  #take(message: Uint8Array): void {
     this.#guarded(() => {
       const { wire } = this.#host;
       const { kind, names, version, nonce, error, node } = wire.decodeRequest(message);
@@ -80,11 +99,13 @@ export class Session implements GrpcHandler {
 
   /** One of its sources has changed. */
   changed(): void {
-    this.#host.feed.queue.add(this);
+    if (this.#host.sessions.has(this)) this.#host.feed.queue.add(this);
   }
 
-  /** Makes a new offer. The queue calls it. */
+  /** Reads the first messages, or makes a new offer. The queue calls it. */
   run(): void {
+    if (this.#early !== null) return this.#takeEarly();
+    if (this.client === null) return;
     this.#guarded(() => {
       const { feed } = this.client!;
       this.offer = feed.offer(this.machine.subscriptions);

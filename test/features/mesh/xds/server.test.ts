@@ -180,16 +180,20 @@ test("bad input ends only its own stream, with a reason", () =>
   withServer(async (server) => {
     const good = new FakeClient(server.agent, { services: ["api"], token: ROOT });
     await until(server, () => good.has.endpoints.size > 0);
-    const endOf = (message: Uint8Array) => {
+    const endOf = async (message: Uint8Array) => {
       let ended = "";
       const end = (...words: string[]) => void (ended = words.join(": "));
       openStream(server.agent, { token: ROOT, address: "", send: () => true, end }).receive(message);
+      await server.settle();
       return ended;
     };
-    assert.match(endOf(Uint8Array.of(255, 255)), /^invalidArgument: .*not a valid DiscoveryRequest/);
-    assert.match(endOf(encodeRequest({})), /^invalidArgument: .*must have a node/);
-    assert.match(endOf(encodeRequest({ node: { metadata: { "proconsul.sidecar": true } } })), /node\.id must have/);
-    assert.equal(endOf(encodeRequest({ node: { id: "x" }, type_url: "unknown" })), "");
+    assert.match(await endOf(Uint8Array.of(255, 255)), /^invalidArgument: .*not a valid DiscoveryRequest/);
+    assert.match(await endOf(encodeRequest({})), /^invalidArgument: .*must have a node/);
+    assert.match(
+      await endOf(encodeRequest({ node: { metadata: { "proconsul.sidecar": true } } })),
+      /node\.id must have/,
+    );
+    assert.equal(await endOf(encodeRequest({ node: { id: "x" }, type_url: "unknown" })), "");
     assert.equal(good.ended, "");
     await server.stop();
     assert.equal(good.ended, "unavailable: The agent is stopping");
