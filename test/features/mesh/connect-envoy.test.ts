@@ -73,7 +73,7 @@ test("the agent's gRPC address and its TLS follow the flags, or else the agent",
 });
 
 test("a raw override draws a warning, and -no-central-config leaves all settings out", async () => {
-  const settings = configured({ envoy_tracing_json: "{}", envoy_stats_bind_addr: "127.0.0.1:1" });
+  const settings = configured({ envoy_tracing_json: "{}", Envoy_Stats_Bind_Addr: "127.0.0.1:1" });
   const [usual, bare] = [await run("-proxy-id=p", settings), await run("-proxy-id=p -no-central-config", settings)];
   assert.match(usual.err, /^Warning: envoy_tracing_json is not supported/);
   assert.deepEqual(

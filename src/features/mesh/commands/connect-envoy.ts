@@ -81,6 +81,8 @@ Install Envoy yourself. Options after -- go to it.
       `Envoy will reach the agent at ${JSON.stringify(connection.agent)}, ${connection.tls ? "with" : "without"} TLS`,
     );
     const [readyHost, readyPort] = [flags.string("envoy-ready-bind-address"), flags.number("envoy-ready-bind-port")];
+    // As in Consul, a key may have any case.
+    const settings = Object.entries(proxy.Proxy?.Config ?? {});
     const { bootstrap, warnings } = envoyBootstrap({
       ...connection,
       proxyId: proxy.ID,
@@ -89,7 +91,8 @@ Install Envoy yourself. Options after -- go to it.
       admin,
       adminLogPath: flags.string("admin-access-log-path"),
       config: {
-        ...(!flags.bool("no-central-config") && (proxy.Proxy?.Config as object)),
+        ...(!flags.bool("no-central-config") &&
+          Object.fromEntries(settings.map(([key, value]) => [key.toLowerCase(), value]))),
         ...(readyHost !== "" && readyPort !== 0 && { envoy_ready_bind_addr: joinHostPort(readyHost, readyPort) }),
       },
       env: io.env,

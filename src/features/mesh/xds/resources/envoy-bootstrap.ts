@@ -170,7 +170,11 @@ function tlsSocket(
     tls_certificates: own ? [{ certificate_chain: { filename: own.cert }, private_key: { filename: own.key } }] : [],
     validation_context: { trusted_ca: { inline_string: ca }, match_typed_subject_alt_names: names },
   };
-  const typed_config = typed(`extensions.transport_sockets.tls.v3.${side}TlsContext`, { common_tls_context });
+  const typed_config = typed(`extensions.transport_sockets.tls.v3.${side}TlsContext`, {
+    common_tls_context,
+    // As in Consul, a scraper needs no certificate. Envoy's default is about to change.
+    require_client_certificate: side === "Downstream" ? false : undefined,
+  });
   return { name: "tls", typed_config };
 }
 
