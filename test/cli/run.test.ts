@@ -160,6 +160,8 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   validate: [1, Infinity],
   "alerts test": [1, 1],
   watch: [0, Infinity],
+  "xds bootstrap": [0, Infinity],
+  "xds show": [1, 1],
 };
 
 /** As in Consul, these ignore extra words. None of them changes data. */

@@ -8,7 +8,7 @@ import { lazy } from "../../../../util/lazy.ts";
 import { type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
 import { decodeNode, decodeRequest } from "./requests.ts";
 
-export type { ClientNode, DiscoveryRequest } from "./requests.ts";
+export type { ClientNode } from "./requests.ts";
 
 /** All resources of one kind that a client gets at once. */
 export interface DiscoveryResponse {
