@@ -3,6 +3,7 @@
 // https://github.com/grpc/proposal/blob/master/A28-xds-traffic-splitting-and-routing.md
 import type { HeaderMatch, RouteMatch } from "../../../../types/discovery-chain.ts";
 import { quote } from "../../../../util/quote.ts";
+import { isEnvoyPattern } from "./envoy-patterns.ts";
 import { type Flavour, grouped, isHeaderName, type Warn, wholeMatcher } from "./envoy-values.ts";
 import type { EnvoyJson } from "./source.ts";
 
@@ -26,8 +27,8 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, warn: Warn): Env
   const patterns = { PathRegex: [{ Regex: PathRegex }], Header, QueryParam };
   for (const [field, list] of Object.entries(patterns))
     for (const { Regex } of list)
-      if (Regex && wholeMatcher(Regex) === null)
-        return never(field, `has the pattern ${quote(Regex)}, which is too large or not valid RE2`);
+      if (Regex && (flavour === "envoy" ? !isEnvoyPattern(Regex) : wholeMatcher(Regex) === null))
+        return never(field, `has the pattern ${quote(Regex)}, which is too large, or not valid RE2 for this client`);
   if (QueryParam.some(({ Name }) => Name.length > QUERY_NAME_MAX))
     return never("QueryParam", `has a name of more than ${QUERY_NAME_MAX} characters`);
   if (flavour === "grpc" && QueryParam.length > 0) return never("QueryParam", "needs a query, which gRPC calls lack");

@@ -56,6 +56,8 @@ test("conditions that every gRPC call meets are dropped, and Envoy gets them all
 test("a pattern keeps its meaning between ^ and $", () => {
   const regex = (PathRegex: string) => route("grpc", { PathRegex }).routes[0].match.safe_regex.regex;
   assert.deepEqual(["/a|/b", "\\Q/a.", "\\\\Q."].map(regex), ["(?:/a|/b)", "(?:/a\\.)", "(?:\\\\Q.)"]);
+  // Envoy reads patterns as Latin-1.
+  assert.equal(route("envoy", { PathRegex: "\\x{1F600}" }).routes.length, 1);
 });
 
 test("timeouts, retries and rewrites take each client's form", () => {
