@@ -277,6 +277,43 @@ test("a sidecar waits for its proxy, needs service:write, and loses its listener
     await until(server, () => sidecar!.ended.startsWith("permissionDenied"));
   }));
 
+test("an upstream that the token may not read does not end a sidecar's stream while another one loads", () =>
+  withServer(async (server) => {
+    const Upstreams = ["hidden", "api"].map((DestinationName, at) => ({ DestinationName, LocalBindPort: 90 + at }));
+    await manage(server, "PUT", "agent/service/register", {
+      ...WEB,
+      Connect: { SidecarService: { Proxy: { Upstreams } } },
+    });
+    const { secret } = await newToken(server, `${writes("web")} service "hidden" { policy = "deny" }`);
+    const lag = Promise.withResolvers<void>();
+    server.agent.route.detour = {
+      query: ({ endpoint, args }, here) =>
+        endpoint.name === "mesh.discovery-chain" && JSON.stringify(args).includes("api")
+          ? lag.promise.then(here)
+          : here(),
+      command: (_request, here) => here(),
+    };
+    const sidecar = new FakeClient(server.agent, { proxy: PROXY, token: secret });
+    await server.advance(1000);
+    assert.deepEqual([sidecar.ended, sidecar.received], ["", []]);
+    lag.resolve();
+    await until(server, () => sidecar.has.listener.size >= 2);
+  }));
+
+test("a token that needs too many readings loses its stream, and nothing is left", () =>
+  withServer(async (server) => {
+    const feed = new Feed(server.agent, () => assert.fail());
+    let ended = "";
+    const watcher = { changed() {}, end: (status: string) => void (ended = status) };
+    const token = feed.join(ROOT, watcher);
+    for (let at = 1; at < 25_000; at++) token.readings.set(`taken ${at}`, null!);
+    const build = (mesh: Mesh) => (mesh.intentions("a"), mesh.intentions("b"), null);
+    const live = LiveSource.watch(feed, token, { key: "test", build }, watcher);
+    await until(server, () => ended === "resourceExhausted");
+    live.leave(watcher);
+    assert.equal(feed.size, 0);
+  }));
+
 test("a sidecar's certificate follows time and the root, and its intentions follow a restore", () =>
   withServer(async (server) => {
     await manage(server, "PUT", "connect/ca/configuration", { Provider: "consul", Config: { LeafCertTTL: "1h" } });

@@ -135,7 +135,9 @@ export class LiveSource implements Job, Reader, ReadingUser {
 
   #wait(readings: ReadonlySet<LiveReading<unknown>>): void {
     if ([...readings].every(({ current }) => current.state === "loaded")) this.#watchForStall([...readings]);
-    const errors = [...readings].flatMap(({ current }) => (current.state === "failed" ? [current.error] : []));
+    // While it waits for one reading, another that has failed may be one that it can do without.
+    const settled = [...readings].some(({ current }) => current.state === "loading") ? [] : [...readings];
+    const errors = settled.flatMap(({ current }) => (current.state === "failed" ? [current.error] : []));
     const refusal = errors.find(({ code }) => code === "permission-denied");
     if (refusal !== undefined)
       [this.state, this.fault, this.result, this.items] = ["denied", refusal.message, null, NONE];
