@@ -67,7 +67,7 @@ export function apiOf(base: string, token = "") {
         return caller;
       });
     },
-    /** Waits until all clients have answered, then checks that the agent has never counted a rejection. */
+    /** Waits until all clients have all that they ask for, then checks that none has ever rejected anything. */
     async assertNothingRejected(): Promise<void> {
       const all = await eventually("every client answers", async () => {
         const rows = await clients();

@@ -44,7 +44,15 @@ test(`no call of gRPC for ${LIBRARIES.join(", ")} fails during changes`, { timeo
     const before = outcomes.map(({ length }) => length);
     const holds = () =>
       outcomes.every((own, at) => own.length >= before[at]! + 48 && distinct(own.slice(-48)) === expected);
-    await eventually(`${phase}: calls reach ${expected}`, () => failures.size > 0 || holds(), 60_000);
+    await eventually(`${phase}: calls reach ${expected}`, () => failures.size > 0 || holds(), 40_000).catch(
+      async (error: Error) => {
+        const reached = outcomes.map((own) => distinct(own.slice(-48))).join(" and ");
+        const sent = await api.run("xds", "show", callers[0]!.name);
+        throw new Error(
+          `${error.message}, but ${reached}\n${agent.log().slice(-3000)}\n${sent.replace(/\s\s+/g, " ")}`,
+        );
+      },
+    );
     assert.deepEqual([...failures], []);
   };
   const split = (names: string, through = api) => {
@@ -75,10 +83,14 @@ test(`no call of gRPC for ${LIBRARIES.join(", ")} fails during changes`, { timeo
     await restart();
     await flows("b,c");
 
-    phase = "the leader's death";
-    await (await group.settled()).signal("SIGKILL");
-    await split("a,b");
-    await flows("a,b");
+    for (const names of ["a,b", "c", "a,c", "b"]) {
+      phase = `a leader's death, and then the split ${names}`;
+      const leader = await group.settled();
+      await leader.signal("SIGKILL");
+      await split(names);
+      await flows(names);
+      leader.start();
+    }
     await api.assertNothingRejected();
   } finally {
     isOver = true;

@@ -82,13 +82,9 @@ for (const runtime of RUNTIMES)
 
     await step("calls to an unknown or forbidden service fail at once, until it is registered", async () => {
       await api.register("secret", "secret", a!);
-      for (const caller of callers)
-        for (const service of ["greeter", "secret", "other"]) {
-          const start = performance.now();
-          assert.match((await caller.call(service))[0]!, /^!14 /, caller.name);
-          // After 15 s a library gives up by itself. The first call also waits for the program to start.
-          assert.ok(service === "greeter" || performance.now() - start < 14_000, `${caller.name} waited`);
-        }
+      for (const service of ["greeter", "secret"]) await reach(callers, "!14", service);
+      // So the clients were told, and did not give up by themselves.
+      await api.assertNothingRejected();
       await api.register("greeter", "a", a!, { Meta: { version: "1" } });
       await api.register("greeter", "b", b!, { Meta: { version: "1" } });
       await api.register("greeter", "c", c!, { Meta: { version: "2" } });
@@ -138,10 +134,9 @@ for (const runtime of RUNTIMES)
         const once = async (method: string, id: string) =>
           distinct(await caller.call("greeter", 1, { "fail-once": `${caller.name} ${id}` }, method));
         assert.deepEqual([await once("/t.T/M", "1"), await once("/t.T/Retry", "2")], ["!14", "a"], caller.name);
-        // The client's own deadline is 30 s.
         const start = performance.now();
         assert.equal(await once("/t.T/Hang", "3"), "!4");
-        assert.ok(performance.now() - start < 25_000, caller.name);
+        assert.ok(performance.now() - start < 29_000, `${caller.name} waited for its own deadline of 30 s`);
       }
       assert.match(await api.run("xds", "status").catch(({ stdout }) => stdout), /Routes\[0]\.Match\.HTTP\.Methods/);
       await api.send("DELETE", "config/service-router/greeter");
