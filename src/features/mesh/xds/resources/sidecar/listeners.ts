@@ -27,7 +27,7 @@ interface Role {
 const SOCKET_PATH_BYTES_MAX = 103;
 
 /** An extension's configuration. `type` is its name below `envoy.extensions`. */
-export const typed = (type: string, fields: EnvoyJson = {}): EnvoyJson => ({
+const typed = (type: string, fields: EnvoyJson = {}): EnvoyJson => ({
   "@type": `type.googleapis.com/envoy.extensions.${type}`,
   ...fields,
 });
