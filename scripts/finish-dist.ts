@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { minifySync } from "oxc-minify";
 import { libraryData, libraryEntries } from "../tsup.config.ts";
+import { withShortImports } from "./short-imports.ts";
 import { buildWorker } from "./worker.ts";
 import { wrapLines } from "./wrap-lines.ts";
 
@@ -13,12 +14,11 @@ const LINE_CHARS = 200;
 /** Functions and classes keep their names, so that stack traces can be read. */
 const MANGLE = { toplevel: true, keepNames: { function: true, class: true } };
 
-function shortenNames(name: string): void {
-  const path = join(dist, name);
+function minified(name: string): string {
   const options = { module: true, compress: false, mangle: MANGLE, codegen: { legalComments: "eof" } } as const;
-  const { code, errors } = minifySync(name, readFileSync(path, "utf8"), options);
+  const { code, errors } = minifySync(name, readFileSync(join(dist, name), "utf8"), options);
   if (errors.length > 0) throw new Error(`${name}: ${errors[0]?.message}`);
-  writeFileSync(path, wrapLines(code, LINE_CHARS));
+  return code;
 }
 
 /** It is the same build as a clone deploys, which leaves out what a Worker never runs. */
@@ -42,7 +42,8 @@ function indentWithTabs(name: string): void {
   );
 }
 
-for (const name of readdirSync(dist, { recursive: true, encoding: "utf8" }))
-  if (name.endsWith(".js")) shortenNames(name);
-  else if (name.endsWith(".d.ts")) indentWithTabs(name);
+const names = readdirSync(dist, { recursive: true, encoding: "utf8" }).map((name) => name.replaceAll("\\", "/"));
+const modules = new Map(names.filter((name) => name.endsWith(".js")).map((name) => [name, minified(name)]));
+for (const [name, code] of withShortImports(modules)) writeFileSync(join(dist, name), wrapLines(code, LINE_CHARS));
+for (const name of names) if (name.endsWith(".d.ts")) indentWithTabs(name);
 await addWorker();
