@@ -1,7 +1,7 @@
 // Random routers, splitters, resolvers and instances that an agent stores, with many values that a client might reject.
 import type { Random } from "../../../src/util/random.ts";
 
-const PATTERNS = [
+export const PATTERNS = [
   "/a|/b",
   "/t\\.T/.*",
   "(?i)/T.*",

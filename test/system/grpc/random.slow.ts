@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { Random } from "../../../src/util/random.ts";
 import { freePorts, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { LIBRARIES } from "./libraries.ts";
-import { randomService } from "./random-entries.ts";
-import { apiOf, startBackend } from "./scene.ts";
+import { PATTERNS, randomService } from "./random-entries.ts";
+import { apiOf, reach, startBackend } from "./scene.ts";
 
 const SERVICES = Number(process.env.RANDOM_SERVICES ?? 40);
 /** A client gets all its clusters again for each new one, so it is replaced now and then. */
@@ -17,9 +17,18 @@ test(`gRPC for ${LIBRARIES.join(", ")} accepts ${SERVICES} random services`, { t
   t.after(() => agent.stop());
   const api = apiOf(agent.base);
   const ports = await Promise.all(["a", "b", "c"].map((name) => startBackend(t, name)));
+  // Few random routes get as far as their patterns, so one service has them all.
+  const Routes = [...PATTERNS, "\\p{Toto}", "\\p{Greek}", "\\pL{900}", "(?U)a+", "[[:^alpha:]]"].flatMap((Regex) => [
+    { Match: { HTTP: { PathRegex: Regex } } },
+    { Match: { HTTP: { Header: [{ Name: "x-a", Regex }] } } },
+  ]);
+  await api.entry("service-defaults", "patterns", { Protocol: "grpc" });
+  await api.entry("service-router", "patterns", { Routes });
+  await api.register("patterns", "a", ports[0]!);
   let answered = 0;
   for (let first = 1; first <= SERVICES; first += OF_ONE_CLIENT) {
     const callers = await api.callers(t, LIBRARIES);
+    await reach(callers, "a", "patterns", { "x-a": "1" });
     for (let seed = first; seed < first + OF_ONE_CLIENT && seed <= SERVICES; seed++) {
       const { entries, registrations } = randomService(new Random(seed), `s${seed}`, ports);
       for (const entry of entries) await api.send("PUT", "config", entry);

@@ -31,7 +31,7 @@ export interface InstanceGroup {
 export type Target = Pick<ChainTarget, "ID" | "Service" | "Datacenter" | "Peer" | "MeshGateway" | "Subset">;
 
 /** The endpoints called `name`. A later target takes over only if the earlier ones have no healthy instance. */
-export const endpointsSource = (name: string, targets: readonly Target[], options: EndpointOptions): Source => ({
+const endpointsSource = (name: string, targets: readonly Target[], options: EndpointOptions): Source => ({
   key: JSON.stringify(["endpoints", name, targets, options]),
   build: (mesh) => endpointsOf(mesh, name, targets, options),
 });

@@ -38,9 +38,15 @@ export function wholeMatcher(pattern: string): ((text: string) => boolean) | nul
   }
 }
 
-/** The same pattern, safe to put between `^` and `$`. Quoted text is spelled out, since it may have no end. */
+/** Quoted text, the start of a named group, an escape or a class. */
+const TOKEN = /\\Q([^]*?)(?:\\E|$)|(\(\?P?<\w+>)|\\[^]|\[\^?\]?(?:\\[^]|\[:\^?\w+:\]|[^\]\\])*\]/g;
+
+/**
+ * The same pattern, safe to put between `^` and `$`. Quoted text is spelled out, since it may have no end. Groups lose
+ * their names, because older versions of RE2 reject `(?<name>`.
+ */
 export const grouped = (pattern: string): string =>
-  `(?:${pattern.replace(/\\Q([^]*?)(?:\\E|$)|\\[^]/g, (all, text?: string) => (text === undefined ? all : literal(text)))})`;
+  `(?:${pattern.replace(TOKEN, (all, text?: string, named?: string) => (named ? "(?:" : text === undefined ? all : literal(text)))})`;
 
 /** A pattern that matches exactly this text. */
 export const literal = (text: string): string => text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&");

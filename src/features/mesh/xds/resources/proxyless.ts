@@ -17,7 +17,7 @@ const CLUSTER_NAME = /^proconsul\/([^/]*)\/([^/]*)$/;
 const NO_LIMIT: EnvoyJson = { circuit_breakers: { thresholds: [{ max_requests: 2 ** 31 - 1 }] } };
 
 /** The listener and the routes of `xds:///service`. Both have the service's name. */
-export const listenerSource = (service: string): Source => ({
+const listenerSource = (service: string): Source => ({
   key: JSON.stringify(["grpc", service]),
   build(mesh) {
     const chain = mesh.chain(service);

@@ -27,7 +27,8 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, warn: Warn): Env
   const patterns = { PathRegex: [{ Regex: PathRegex }], Header, QueryParam };
   for (const [field, list] of Object.entries(patterns))
     for (const { Regex } of list)
-      if (Regex && (flavour === "envoy" ? !isEnvoyPattern(Regex) : wholeMatcher(Regex) === null))
+      // gRPC for Python has the same RE2 as Envoy, in an older version.
+      if (Regex && !isEnvoyPattern(Regex))
         return never(field, `has the pattern ${quote(Regex)}, which is too large, or not valid RE2 for this client`);
   if (QueryParam.some(({ Name }) => Name.length > QUERY_NAME_MAX))
     return never("QueryParam", `has a name of more than ${QUERY_NAME_MAX} characters`);

@@ -56,6 +56,7 @@ test("conditions that every gRPC call meets are dropped, and Envoy gets them all
 test("a pattern keeps its meaning between ^ and $", () => {
   const regex = (PathRegex: string) => route("grpc", { PathRegex }).routes[0].match.safe_regex.regex;
   assert.deepEqual(["/a|/b", "\\Q/a.", "\\\\Q."].map(regex), ["(?:/a|/b)", "(?:/a\\.)", "(?:\\\\Q.)"]);
+  assert.equal(regex("(?<a>[(?<b>])(?P<c>d)"), "(?:(?:[(?<b>])(?:d))");
   // Envoy reads patterns as Latin-1.
   assert.equal(route("envoy", { PathRegex: "\\x{1F600}" }).routes.length, 1);
 });
