@@ -1,5 +1,5 @@
-// Web UI endpoints for gateways, intentions and topology. Proconsul runs no mesh, so the answers come from the catalog
-// and the configuration entries.
+// Web UI endpoints for gateways, intentions and topology. The answers come from the catalog and the configuration
+// entries, not from observed traffic.
 import { ALL_RIGHTS, type Rights, toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
