@@ -32,6 +32,7 @@ export interface Item extends Reference {
   readonly json: string;
   /** See `Resource`. */
   readonly isStandIn: boolean;
+  readonly isIncomplete: boolean;
   /** The resources that it names. */
   readonly uses: readonly Reference[];
 }

@@ -138,7 +138,7 @@ export class StreamMachine {
     const items: Item[] = [];
     for (const name of own.names) {
       const [next, last] = [offered.get(name), own.sent.get(name)];
-      const isWorse = next?.isStandIn === true && (last?.isStandIn === false || own.mayHave(name));
+      const isWorse = (next?.isStandIn === true && last?.isStandIn === false) || own.mayHaveBetter(next);
       const item = isWorse ? last : (next ?? last);
       if (item !== undefined && own.lacks(item)) items.push(item);
     }
@@ -207,8 +207,7 @@ export class StreamMachine {
     if (item === undefined || !(cluster.accepted.has(name) || cluster.hasRejected(item))) return false;
     return item.uses.every((used) => {
       const own = this.subscriptions[used.kind];
-      const isKept = this.#offer.items[used.kind].get(used.name)?.isStandIn === true && own.mayHave(used.name);
-      return isKept || own.accepted.has(used.name);
+      return own.mayHaveBetter(this.#offer.items[used.kind].get(used.name)) || own.accepted.has(used.name);
     });
   }
 

@@ -73,9 +73,10 @@ export class Subscription {
     return this.sent.get(item.name)?.hash !== item.hash || this.due?.has(item.name) === true;
   }
 
-  /** True if the client may have this resource from an earlier stream, and has not been sent it since. */
-  mayHave(name: string): boolean {
-    return this.hasReconnected && this.inherited.has(name) && !this.sent.has(name);
+  /** True if a failed read has shaped this item, and the client may still have the resource from an earlier stream. */
+  mayHaveBetter(item: Item | undefined): boolean {
+    if (item === undefined || !(item.isStandIn || item.isIncomplete)) return false;
+    return this.hasReconnected && this.inherited.has(item.name) && !this.sent.has(item.name);
   }
 
   /** Records a response. */

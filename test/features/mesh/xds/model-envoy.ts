@@ -13,7 +13,8 @@ export function item(json: string): Item {
   const [kind, name, , ...rest] = json.split(" ") as [ResourceKind, string, ...string[]];
   const uses = rest.map((each) => each.split(":")).map(([used, its]) => ({ kind: used, name: its }) as Reference);
   const bytes = utf8(json);
-  return { kind, name, json, bytes, uses, isStandIn: json.includes("stand-in"), hash: Number(fnv1a64(bytes) >> 12n) };
+  const marks = { isStandIn: json.includes("stand-in"), isIncomplete: json.includes("incomplete") };
+  return { kind, name, json, bytes, uses, ...marks, hash: Number(fnv1a64(bytes) >> 12n) };
 }
 
 export function offerOf(texts: readonly string[], more: Partial<Offer> = {}): Offer {

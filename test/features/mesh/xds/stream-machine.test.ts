@@ -220,6 +220,15 @@ test("a stand-in lets a new cluster get warm, and never replaces what the client
   assert.deepEqual(back.offer([...sidecar("a"), "listener tcp 1 cluster:a"]), ["endpoints: a 1"]);
 });
 
+test("incomplete endpoints replace those that were sent, but not those from an earlier stream", () => {
+  const [back, running] = [stream(), settled()];
+  const offer = sidecar("a").with(1, "endpoints a incomplete");
+  assert.deepEqual(running.offer(offer), ["endpoints: a incomplete"]);
+  back.offer(offer);
+  assert.deepEqual(back.ask("endpoints", ["a"], { version: "v" }), []);
+  assert.deepEqual(back.offer(sidecar("a")), ["endpoints: a 1"]);
+});
+
 test("too many names, or too long a one, end the stream", () => {
   const names = Array.from({ length: 10_001 }, (_, at) => `n${at}`);
   assert.deepEqual(stream().ask("route", names.slice(1)), []);

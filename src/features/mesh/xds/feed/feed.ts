@@ -98,13 +98,14 @@ export class Feed {
 
   /** Returns `last` if the resource has not changed. @throws Error if it is not valid. */
   encode(resource: Resource, last: Item | undefined): Item {
-    const { kind, name, body, isStandIn = false } = resource;
+    const { kind, name, body, isStandIn = false, isIncomplete = false } = resource;
     const json = JSON.stringify(body);
     const known = last?.json === json ? last : this.#recent.get(json);
-    if (known?.kind === kind && known.name === name && known.isStandIn === isStandIn) return known;
+    const hasSameMarks = known?.isStandIn === isStandIn && known.isIncomplete === isIncomplete;
+    if (hasSameMarks && known.kind === kind && known.name === name) return known;
     const bytes = this.#encodeResource(resource);
     const hash = Number.parseInt(hex(sha256(bytes).subarray(0, 7)).slice(1), 16);
-    const item = { kind, name, hash, bytes, json, isStandIn, uses: usesOf(resource) };
+    const item = { kind, name, hash, bytes, json, isStandIn, isIncomplete, uses: usesOf(resource) };
     if (this.#recent.size === 0) this.agent.timers.after(SHARED_MS, () => this.#recent.clear());
     this.#recent.set(json, item);
     return item;

@@ -50,7 +50,8 @@ export function endpointsOf(
   const problems: Problem[] = [];
   const groups: InstanceGroup[] = [];
   let isLoading = false;
-  let isUnknown = false;
+  /** The positions of the targets that cannot be read. */
+  const unknown: number[] = [];
   for (const [at, target] of targets.entries()) {
     const { ID: id, Service: service, Datacenter: datacenter = mesh.datacenter, Subset } = target;
     const warn = (what: string): number =>
@@ -72,7 +73,7 @@ export function endpointsOf(
       warn(`its instances cannot be read: ${reading.error.message}`);
       // These come from a filter that can never match.
       if (reading.error.code === "invalid-request" || reading.error.code === "refused") continue;
-      isUnknown ||= at === 0;
+      unknown.push(at);
       // The servers of this datacenter are away. That is no reason to leave it.
       if (at === 0 && !isRemote) return { resources: [], problems, parts: [] };
     }
@@ -80,11 +81,9 @@ export function endpointsOf(
   const built = assignmentOf(name, groups, options);
   const isEmpty = (built.resources[0]!.body["endpoints"] as unknown[]).length === 0;
   if (isEmpty && isLoading) return null;
-  return {
-    resources: isEmpty && isUnknown ? [] : built.resources,
-    problems: [...problems, ...built.problems],
-    parts: [],
-  };
+  let { resources } = built;
+  if (isEmpty && unknown.length > 0) resources = unknown[0] === 0 ? [] : [{ ...resources[0]!, isIncomplete: true }];
+  return { resources, problems: [...problems, ...built.problems], parts: [] };
 }
 
 /** One `endpoints` resource. Each group with a healthy instance is a priority. */

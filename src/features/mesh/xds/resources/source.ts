@@ -34,6 +34,11 @@ export interface Resource {
    * while it waits for them. A client that may have the real ones from an earlier stream does not get them.
    */
   readonly isStandIn?: boolean;
+  /**
+   * Marks empty endpoints whose failover target cannot be read. They replace what this stream has sent. But a client
+   * that has reconnected may have that target's instances, and keeps them.
+   */
+  readonly isIncomplete?: boolean;
 }
 
 /** A rule that is not obeyed as written. `xds status` shows it. */

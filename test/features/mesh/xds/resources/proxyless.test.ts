@@ -204,6 +204,15 @@ test("a failover target that is slow or unknown neither holds up nor empties an 
   assert.equal(endpoints("no-leader", far), undefined);
 });
 
+test("empty endpoints are incomplete if a failover target cannot be read", () => {
+  const entries = [resolver({ Failover: { "*": { Datacenters: ["dc2"] } } })];
+  const isIncomplete = (own: Json, dc2: Json) =>
+    build("endpoints", API, entries, { "api dc1": own, "api dc2": dc2 }).resources[0].isIncomplete === true;
+  assert.equal(isIncomplete([], "datacenter-unreachable"), true);
+  assert.equal(isIncomplete([], []), false);
+  assert.equal(isIncomplete([instance(1)], "datacenter-unreachable"), false);
+});
+
 test("a cluster that the routes no longer name is neither removed nor emptied", () => {
   const moved = [resolver({ Redirect: { Service: "b" } })];
   assert.equal(build("cluster", API, moved).resources[0].name, API);
