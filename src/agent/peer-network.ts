@@ -32,6 +32,8 @@ const GATEWAY_PATHS = [
 
 /** Both directions of one agent's calls. */
 export class PeerNetwork implements Part {
+  /** By name. It is filled before the start. */
+  readonly memberActions: Map<string, AnyEndpoint> = new Map();
   readonly encryption: Encryption;
   readonly client: PeerClient;
   /** Calls members of the LAN pool at their gossip addresses. */
@@ -94,9 +96,9 @@ export class PeerNetwork implements Part {
     });
   }
 
-  /** Lets the members of the LAN pool call the actions that are `isForMembers`. */
-  serveMembers(actionOf: (name: string) => AnyEndpoint | undefined, route: Route): void {
-    serveAction(this.#memberDoor, actionOf, { route, outcomes: this.outcomes });
+  /** Lets the members of the LAN pool call `memberActions`. */
+  serveMembers(route: Route): void {
+    serveAction(this.#memberDoor, this.memberActions, { route, outcomes: this.outcomes });
   }
 
   /** Answers a call from another agent. `from` is its IP address. Errors become replies, so it never rejects. */

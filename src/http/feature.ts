@@ -15,6 +15,8 @@ export interface Api {
   readonly watches?: readonly Watch[];
   /** The queries, commands and actions that other agents may call by name. Each replaces an earlier one of its name. */
   readonly endpoints?: readonly AnyEndpoint[];
+  /** The actions that any member of the LAN pool may call on any other. They return nothing. */
+  readonly memberActions?: readonly AnyEndpoint[];
 }
 
 /** An optional part of the product. `O` holds the options of `createAgent` that only it reads. */

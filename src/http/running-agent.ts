@@ -81,10 +81,8 @@ export async function startAgent<O>(
   const agent = new Agent(options, pools, await roleMaker(options, pools));
   const { network, config, platform, timers, route, tokens, log: logger } = agent;
   // These use the agent's actions, so the agent cannot know them.
-  network.serveMembers(
-    (name) => (name === memberMaintenance.name ? memberMaintenance : agent.endpoints.get(name)),
-    route,
-  );
+  network.memberActions.set(memberMaintenance.name, memberMaintenance);
+  network.serveMembers(route);
   agent.add(
     new ConfiguredWatches({
       config,
@@ -105,6 +103,8 @@ export async function startAgent<O>(
   const serve = (apis: readonly Api[], routes: readonly RouteRow[]): void => {
     for (const endpoint of apis.flatMap(({ endpoints = [] }) => endpoints))
       agent.endpoints.set(endpoint.name, endpoint);
+    for (const action of apis.flatMap(({ memberActions = [] }) => memberActions))
+      network.memberActions.set(action.name, action);
     app.serve(routes);
   };
   const first = [core, ...features];

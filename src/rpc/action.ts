@@ -21,8 +21,6 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly readsStore?: true;
   /** Other datacenters cannot call it through a gateway. */
   readonly isClosedAtGateway?: true;
-  /** Any member of the LAN pool can call it on any other, although it runs `at` the agent. It returns nothing. */
-  readonly isForMembers?: true;
   /** How long a forwarded call may take. By default as long as a command. */
   readonly timeoutMs?: number;
   /** A forwarded call ends as soon as its server seems lost, instead of waiting for the timeout. */

@@ -110,16 +110,16 @@ function answerPage(
   });
 }
 
-/** Serves the actions that are `isForMembers`. They need no server. */
+/** Serves actions that have no result. They need no server. */
 export function serveAction(
   door: PeerDoor,
-  actionOf: (name: string) => AnyEndpoint | undefined,
+  actions: ReadonlyMap<string, AnyEndpoint>,
   { route, outcomes }: Pick<CallServer, "route" | "outcomes">,
 ): void {
   door.serve(FORWARD_PATH, async (_from, body) => {
     const { name, id, args, token = "" } = readCall(body);
-    const action = actionOf(name);
-    if (action?.kind !== "action" || action.isForMembers !== true) throw unknownEndpoint(name);
+    const action = actions.get(name);
+    if (action?.kind !== "action") throw unknownEndpoint(name);
     const run = (): unknown => route.act(newRequest(action, args, askedBy(token)));
     if (!action.isWrite) await run();
     else if (isRequestId(id)) await outcomes.once(id, run);

@@ -56,8 +56,7 @@ const PUBLIC_ENDPOINTS = new Set([
   "migration.read",
   "migration.write",
   "migration.restoring",
-  // They return nothing. A report goes to the leader, and counts only with a ticket from there.
-  "xds.ask",
+  // It returns nothing, and counts only with a ticket from the leader.
   "xds.report",
 ]);
 

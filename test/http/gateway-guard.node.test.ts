@@ -123,7 +123,6 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "migration.write",
     "virtual-ip.ensure",
     "virtual-ip.get",
-    "xds.ask",
     "xds.report",
   ]);
 });

@@ -24,7 +24,6 @@ interface Maintenance {
 export const memberMaintenance: AgentAction<Maintenance, void> = {
   ...LOCAL_WRITE,
   name: "member.maintenance",
-  isForMembers: true,
   timeoutMs: 10_000,
   needs: (args, agent) => localMaintenance.needs(checked(args), agent),
   run: (agent, args, request) => localMaintenance.run(agent, checked(args), request),

@@ -34,8 +34,8 @@ export const meshApi: Api = {
     ...endpointsIn(chainsAndExports, configEntry, gateways, intentionWrite, intention, peering, virtualIp),
     meshSettings,
     virtualIpEnsure,
-    xdsAsk,
     xdsReport,
     xdsService,
   ],
+  memberActions: [xdsAsk],
 };

@@ -74,8 +74,6 @@ export const xdsReport: AgentAction<{ ticket: string; report: ServiceReport }, v
 export const xdsAsk: AgentAction<{ ticket: string; service: string }, void> = {
   ...LOCAL_READ,
   name: "xds.ask",
-  isForMembers: true,
-  isClosedAtGateway: true,
   timeoutMs: CALL_MS,
   needs: noToken,
   async run(agent, args) {

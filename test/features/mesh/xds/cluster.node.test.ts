@@ -23,7 +23,7 @@ test("without servers a client keeps what it has, also at a restarted agent, and
     await cluster.until(() => client.ports.length === 1, "the client has the instance");
     await cluster.until(() => server.running!.agent.members(false).length === 5, "all have joined");
 
-    old.running!.agent.endpoints.delete("xds.ask");
+    old.running!.agent.network.memberActions.delete("xds.ask");
     await gone.crash();
     const survey = async (query = ""): Promise<XdsServiceStatus> =>
       (await cluster.run(idle.fetch("GET", `/v1/xds/service/api${query}`))).json();
