@@ -36,9 +36,6 @@ const NEVER_CALLED: Record<string, string> = {
   "features/alerts/server/own-trouble.ts ServerWatch": "#ask",
   "features/backup/server/compare-server-settings.ts Agreement": "#ask",
   "features/ca/key-encryption-secrets.ts CaSecrets": "#handOver #sharedWith #ownExchange",
-  "raft/raft.ts Raft": "#message",
-  "server/consensus/raft-transport.ts RaftTransport": "#received",
-  "server/snapshots/snapshot-transfer.ts SnapshotReceiver": "handle",
   "server/group/quorum-recovery.ts Recovery": "#leave #proceed #leadBy #tell #send",
   "server/witness/witness-link.ts WitnessLink": "#later",
 };
