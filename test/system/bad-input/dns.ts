@@ -104,10 +104,11 @@ export function dnsTests(agent: () => AgentProcess): void {
     try {
       for (const [at, [, bytes]] of PACKETS.entries()) {
         socket.send(withId(bytes, at), agent().ports.dns, "127.0.0.1");
-        // A dropped packet gets no answer, so wait for the answer to a valid question sent after it.
+        // A dropped packet gets no answer, so wait for the answer to a valid question sent after it. Each has its own
+        // ID, because a slow agent answers the repeats of an earlier one late.
         await eventuallyAnswered(() => {
-          socket.send(QUESTION, agent().ports.dns, "127.0.0.1");
-          return answers.delete(77);
+          socket.send(withId([...QUESTION], PACKETS.length + at), agent().ports.dns, "127.0.0.1");
+          return answers.has(FIRST_ID + PACKETS.length + at);
         });
       }
       assert.equal(answers.has(-1), false);
@@ -118,7 +119,8 @@ export function dnsTests(agent: () => AgentProcess): void {
         if (answer !== undefined) assertAnswer(answer, withId(bytes, at), what);
       }
       // Some of the packets are odd but valid questions.
-      assert.ok(answers.size > 5, `${answers.size} answers`);
+      const answered = PACKETS.filter((_, at) => answers.has(FIRST_ID + at)).length;
+      assert.ok(answered > 5, `${answered} answers`);
     } finally {
       socket.close();
     }
