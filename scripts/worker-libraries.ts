@@ -1,4 +1,4 @@
-// Cuts the parts of two libraries that the Worker never calls, and that tree shaking cannot see. Each list is true of
+// Cuts the parts of two libraries that the Worker does not need, and that tree shaking cannot see. Each list is true of
 // one text of its library, so any other text stays whole. test/runtimes/cloudflare/libraries.node.test.ts compares
 // the results with the originals.
 import { createHash } from "node:crypto";
@@ -34,6 +34,9 @@ const UNUSED_OF_RE2: Record<string, string> = {
 function trimRe2(text: string): string {
   for (const [name, methods] of Object.entries(UNUSED_OF_RE2)) text = withoutMethods(text, name, methods);
   text = replaced(text, /^var MachineUTF8Input = [^]*?^};$/m, "");
+  // These two engines are only faster ways to the same results. The DFA and the NFA take their patterns.
+  text = replaced(text, /^\/\/ src\/(?:OnePass|Backtracker)\.js$[^]*?(?=^\/\/ src\/)/gm, "");
+  text = replaced(text, /^\t+(?:this\.onepass = |if .* return (?:OnePass|Backtracker)\.execute\().*$/gm, "");
   text = replaced(text, /static CATEGORIES = [^]*?^\t}\);/m, (tables) => derived(tables, ""));
   text = replaced(text, /static SCRIPTS = [^]*?^\t}\);/m, (tables) => derived(tables, "Script="));
   return `${text}import { unicodeRanges } from ${JSON.stringify(UNICODE_RANGES)};`;

@@ -1,5 +1,6 @@
 // The code in src that only an agent on a machine can reach, and how the Worker's build leaves it out. A datacenter's
 // object is a server, and the only one of its group. It takes calls at its gateway, but has no server port.
+// The witness is in the same build, and does need Raft's messages and snapshots.
 import type { ObjectPlatform } from "../runtimes/cloudflare/platform.ts";
 import type { Platform } from "../src/platform.ts";
 
