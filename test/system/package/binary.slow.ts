@@ -126,7 +126,7 @@ test("the executable keeps snapshots in Redis, in the format of 0.1.0", needs("r
 
 test("the executable writes all of a long output to a slow reader", () => {
   const output = execFileSync("sh", ["-c", '"$0" completion fish | { read -r line; sleep 1; tail -n 1; }', tool]);
-  assert.match(output.toString(), /proconsul watch.*\n$/);
+  assert.match(output.toString(), /proconsul xds status.*\n$/);
 });
 
 test("the licences cover the runtime, the agent's packages and the page's packages", () => {
