@@ -1,4 +1,6 @@
 // No gRPC call fails while a split changes, the client's agent restarts, or the leader dies. `.ci/mesh-proofs` runs it.
+// On a busy machine, the quick changes can hit a fault in the library for Node: "Cluster resource … does not exist".
+// See docs/grpc.md.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
