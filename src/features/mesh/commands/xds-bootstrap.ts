@@ -1,7 +1,7 @@
 // `xds bootstrap`: the configuration with which a gRPC program or a person's own Envoy finds the agent.
 // https://github.com/grpc/proposal/blob/master/A27-xds-global-load-balancing.md#xdsclient-and-bootstrap-file
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
-import { parseIp } from "../../../util/ip-address.ts";
+import { joinHostPort, parseIp } from "../../../util/ip-address.ts";
 import { type AgentPlace, findGrpc, grpcFlags, httpPlace } from "./grpc-address.ts";
 
 const TYPES = "type.googleapis.com/envoy.extensions";
@@ -43,17 +43,15 @@ listeners. For a sidecar, use "proconsul connect envoy" instead.
   },
 };
 
-const authorityOf = ({ host, port }: AgentPlace): string => `${host.includes(":") ? `[${host}]` : host}:${port}`;
-
 function forGrpc(id: string, place: AgentPlace): object {
-  const { tls, token } = place;
+  const { host, port, tls, token } = place;
   const config = tls && {
     ...(tls.caFile !== "" && { ca_certificate_file: tls.caFile }),
     ...(tls.certFile !== "" && { certificate_file: tls.certFile, private_key_file: tls.keyFile }),
   };
   const channel_creds = [config === null ? { type: "insecure" } : { type: "tls", config }];
   return {
-    xds_servers: [{ server_uri: authorityOf(place), channel_creds, server_features: ["xds_v3"] }],
+    xds_servers: [{ server_uri: joinHostPort(host, port), channel_creds, server_features: ["xds_v3"] }],
     // gRPC cannot be told to send a header. The library for Node insists on a locality.
     node: { id, locality: {}, ...(token !== "" && { metadata: { "x-consul-token": token } }) },
   };
@@ -62,7 +60,7 @@ function forGrpc(id: string, place: AgentPlace): object {
 async function forEnvoy(call: Invocation, id: string, place: AgentPlace, polls: boolean): Promise<object> {
   const { host, port, token } = place;
   // When Envoy polls, it sends the cluster's name as the Host header.
-  const name = polls ? authorityOf(place).replace(/:(?:80|443)$/, "") : "proconsul";
+  const name = polls ? joinHostPort(host, port).replace(/:(?:80|443)$/, "") : "proconsul";
   const header = { key: "x-consul-token", value: token };
   const grpc_services = [{ envoy_grpc: { cluster_name: name }, initial_metadata: token === "" ? [] : [header] }];
   // Only a filter can give such a request a header. In its value, "%" starts a variable.
