@@ -18,7 +18,7 @@ export function checkPatterns(patterns: readonly string[]): void {
 }
 
 /** Returns a pattern's length with repetitions expanded. It may overestimate slightly. */
-function sizeOf(pattern: string): number {
+export function sizeOf(pattern: string): number {
   /** For each open group, the size of the pattern before it. */
   const before: number[] = [];
   let size = 0;

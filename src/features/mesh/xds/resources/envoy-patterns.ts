@@ -1,5 +1,6 @@
 // The regular expressions that Envoy accepts. They are fewer than those of our own RE2 library.
 import { RE2JS } from "../../../../filter/re2.ts";
+import { sizeOf } from "../../../../util/pattern-size.ts";
 import { wholeMatcher } from "./envoy-values.ts";
 
 /** The Unicode classes that every version of RE2 knows. Our library knows more. */
@@ -10,8 +11,23 @@ const ABOVE_A_BYTE = /\\x\{0*[1-9a-f][\da-f]{2}|\\[4-7][0-7]{2}/i;
 /** Well below what RE2 compiles in its default memory, and below the limit in our bootstrap. */
 const PROGRAM_SIZE_MAX = 250_000;
 
+/** Checking a pattern compiles it, in one turn with the rest of its resource. So their sizes share a limit. */
+const ALL_SIZES_MAX = 100_000;
+/** What any pattern costs besides its size, and the most that one can cost. A larger one is never compiled. */
+const COST = { least: 100, most: 10_000 };
+
+/** True if a pattern can be sent. */
+export type PatternCheck = (pattern: string) => boolean;
+
+/** A check for the patterns of one chain, or of one service's intentions. It refuses those past their common limit. */
+export function patternCheck(): PatternCheck {
+  let left = ALL_SIZES_MAX;
+  return (pattern) =>
+    left >= 0 && (left -= Math.min(COST.least + sizeOf(pattern), COST.most)) >= 0 && isEnvoyPattern(pattern);
+}
+
 /** True if Envoy is sure to accept a pattern. If it rejected one, it would go on with the earlier rules. */
-export function isEnvoyPattern(pattern: string): boolean {
+function isEnvoyPattern(pattern: string): boolean {
   if (wholeMatcher(pattern) === null || /\p{Cs}/u.test(pattern) || ABOVE_A_BYTE.test(pattern)) return false;
   const classes = [...pattern.matchAll(/\\[pP](?:\{([^}]*)\}|(.))|\\[^]/g)].flatMap(
     ([, long, short]) => long ?? short ?? [],

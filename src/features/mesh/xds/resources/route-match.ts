@@ -3,7 +3,7 @@
 // https://github.com/grpc/proposal/blob/master/A28-xds-traffic-splitting-and-routing.md
 import type { HeaderMatch, RouteMatch } from "../../../../types/discovery-chain.ts";
 import { quote } from "../../../../util/quote.ts";
-import { isEnvoyPattern } from "./envoy-patterns.ts";
+import type { PatternCheck } from "./envoy-patterns.ts";
 import { type Flavour, grouped, isHeaderName, type Warn, wholeMatcher } from "./envoy-values.ts";
 import type { EnvoyJson } from "./source.ts";
 
@@ -18,7 +18,7 @@ const HIDDEN_FROM_GRPC = /^(:|grpc-|host$|user-agent$)|-bin$/;
 const QUERY_NAME_MAX = 256;
 
 /** Returns null if no request can meet the conditions. The route is then left out. */
-export function routeMatch(match: RouteMatch, flavour: Flavour, warn: Warn): EnvoyJson | null {
+export function routeMatch(match: RouteMatch, flavour: Flavour, isUsable: PatternCheck, warn: Warn): EnvoyJson | null {
   const { PathExact, PathPrefix = "/", PathRegex, CaseInsensitive, Header = [], QueryParam = [], Methods = [] } = match;
   const never = (field: string, why: string): null => {
     warn(field, `${why}, so the route never matches`);
@@ -28,8 +28,11 @@ export function routeMatch(match: RouteMatch, flavour: Flavour, warn: Warn): Env
   for (const [field, list] of Object.entries(patterns))
     for (const { Regex } of list)
       // gRPC for Python has the same RE2 as Envoy, in an older version.
-      if (Regex && !isEnvoyPattern(Regex))
-        return never(field, `has the pattern ${quote(Regex)}, which is too large, or not valid RE2 for this client`);
+      if (Regex && !isUsable(Regex))
+        return never(
+          field,
+          `has the pattern ${quote(Regex)}, which is too large, one too many, or not valid RE2 for this client`,
+        );
   if (QueryParam.some(({ Name }) => Name.length > QUERY_NAME_MAX))
     return never("QueryParam", `has a name of more than ${QUERY_NAME_MAX} characters`);
   if (flavour === "grpc" && QueryParam.length > 0) return never("QueryParam", "needs a query, which gRPC calls lack");

@@ -10,6 +10,7 @@ import type {
 } from "../../../../types/discovery-chain.ts";
 import { TIMER_MS_MAX } from "../../../../util/duration.ts";
 import { quote } from "../../../../util/quote.ts";
+import { patternCheck } from "./envoy-patterns.ts";
 import { envoyDuration, type Flavour, isHeaderName, literal, type Warn } from "./envoy-values.ts";
 import { headerEdits } from "./header-edits.ts";
 import { routeMatch } from "./route-match.ts";
@@ -39,11 +40,12 @@ export function routesOf(
   flavour: Flavour,
 ): { routes: EnvoyJson[]; problems: Problem[] } {
   const problems: Problem[] = [];
+  const isUsable = patternCheck();
   const start = chain.Nodes[chain.StartNode]!;
   const steps = start.Type === "router" ? start.Routes : [{ Definition: {}, NextNode: chain.StartNode }];
   const routes = steps.flatMap(({ Definition: { Match, Destination = {} }, NextNode }, at) => {
     const where = `service-router ${quote(chain.ServiceName)}: Routes[${at}].`;
-    const match = routeMatch(Match?.HTTP ?? {}, flavour, warnInto(problems, `${where}Match.HTTP.`));
+    const match = routeMatch(Match?.HTTP ?? {}, flavour, isUsable, warnInto(problems, `${where}Match.HTTP.`));
     if (match === null) return [];
     const warn = warnInto(problems, `${where}Destination.`);
     const next = chain.Nodes[NextNode]!;

@@ -28,6 +28,17 @@ function routed(flavour: "envoy" | "grpc", ...entries: Json[]): Json {
 const route = (flavour: "envoy" | "grpc", HTTP: object, Destination: object = {}): Json =>
   routed(flavour, { Kind: "service-router", Name: "api", Routes: [{ Match: { HTTP }, Destination }] });
 
+test("routes past the limit on all of a chain's patterns are left out, with a warning", () => {
+  // Each costs 100 and its own 100 characters.
+  const Routes = (length: number) =>
+    Array.from({ length }, () => ({ Match: { HTTP: { PathRegex: "a".repeat(100) } } }));
+  const [full, over] = [500, 501].map((n) =>
+    routed("grpc", { Kind: "service-router", Name: "api", Routes: Routes(n) }),
+  );
+  assert.deepEqual([full.routes.length, full.problems, over.routes.length], [501, [], 501]);
+  assert.match(messages(over), /Routes\[500\].*one too many/);
+});
+
 test("a route that no gRPC call can take is left out, with a warning that names its field", () => {
   for (const [HTTP, field] of [
     [{ Methods: ["GET"] }, "Methods"],

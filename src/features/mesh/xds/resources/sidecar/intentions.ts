@@ -4,6 +4,7 @@
 import type { Intention } from "../../../../../types/intention.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { WILDCARD } from "../../../config-entry/rule-helpers.ts";
+import { patternCheck } from "../envoy-patterns.ts";
 import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
 import { nameInIdentity } from "./identities.ts";
 import { allowedRequests, ANY, needsJwt, type Permission } from "./permissions.ts";
@@ -90,8 +91,9 @@ export const intentionsSource = (destination: Destination): Source => ({
     const report = new Report();
     const access = accessTo(mesh, destination, report);
     if (access === null) return null;
+    const isUsable = patternCheck();
     const ofRequests = (intention: Intention): EnvoyJson | null =>
-      allowedRequests(intention.Permissions as Permission[], access.byDefault, report.at(whereIs(intention)));
+      allowedRequests(intention.Permissions as Permission[], access.byDefault, isUsable, report.at(whereIs(intention)));
     const resources = [
       filterOf("tcp", { stat_prefix: "connect_authz", rules: rulesOf(access, () => null) }),
       filterOf("http", { rules: rulesOf(access, ofRequests) }),

@@ -2,7 +2,7 @@
 // https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/rbac/v3/rbac.proto
 import type { HeaderMatch } from "../../../../../types/discovery-chain.ts";
 import type { JwtRequirement } from "../../../config-entry/intention-rules.ts";
-import { isEnvoyPattern } from "../envoy-patterns.ts";
+import type { PatternCheck } from "../envoy-patterns.ts";
 import { isHeaderName } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
 import type { Report } from "./settings.ts";
@@ -40,9 +40,10 @@ const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length 
 export function allowedRequests(
   permissions: readonly Permission[],
   otherwise: boolean,
+  isUsable: PatternCheck,
   report: Report,
 ): EnvoyJson | null {
-  const steps = permissions.map((permission, at) => stepOf(permission, report.at(`Permissions[${at}].`)));
+  const steps = permissions.map((permission, at) => stepOf(permission, isUsable, report.at(`Permissions[${at}].`)));
   return firstAllows([...steps, { allows: otherwise, rule: ANY }]);
 }
 
@@ -59,7 +60,7 @@ function firstAllows(steps: readonly Step[]): EnvoyJson | null {
 }
 
 /** A condition that cannot be enforced is left out, and the permission then denies all that the others match. */
-function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, report: Report): Step {
+function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, isUsable: PatternCheck, report: Report): Step {
   let allows = Action === "allow";
   const refuse: Refuse = (field, why) => {
     allows = false;
@@ -73,7 +74,7 @@ function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, report: Repo
   const rules: EnvoyJson[] = [];
   if (PathExact) rules.push({ url_path: { path: { exact: PathExact } } });
   else if (PathPrefix) rules.push({ url_path: { path: { prefix: PathPrefix } } });
-  else if (PathRegex && !isEnvoyPattern(PathRegex)) refuse("HTTP.PathRegex", "is too large or not valid RE2");
+  else if (PathRegex && !isUsable(PathRegex)) refuse("HTTP.PathRegex", "is too large, one too many, or not valid RE2");
   else if (PathRegex) rules.push({ url_path: { path: { safe_regex: { regex: PathRegex } } } });
 
   if (Methods.some((method) => !/^[A-Z][A-Z_-]*$/.test(method)))
@@ -81,7 +82,7 @@ function stepOf({ Action, HTTP = {}, JWT, ...unknown }: Permission, report: Repo
   else if (Methods.length > 0)
     rules.push(anyOf(Methods.map((exact) => ({ header: { name: ":method", string_match: { exact } } }))));
 
-  const headers = Header.filter((header, at) => isEnforceable(header, `HTTP.Header[${at}].`, refuse));
+  const headers = Header.filter((header, at) => isEnforceable(header, `HTTP.Header[${at}].`, isUsable, refuse));
   return { allows, rule: allOf([...rules, ...headers.map((header) => headerRule(header, allows))]) };
 }
 
@@ -92,7 +93,7 @@ function refuseAll(fields: object, where: string, refuse: Refuse): boolean {
   return names.length > 0;
 }
 
-function isEnforceable(header: Header, where: string, refuse: Refuse): boolean {
+function isEnforceable(header: Header, where: string, isUsable: PatternCheck, refuse: Refuse): boolean {
   const {
     Name,
     Present,
@@ -109,7 +110,7 @@ function isEnforceable(header: Header, where: string, refuse: Refuse): boolean {
   if (!isHeaderName((Name ?? "").replace(/^:/, ""))) refuse(`${where}Name`, "is not the name of a header");
   else if ([Present, Exact, Prefix, Suffix, Contains, Regex].filter(Boolean).length !== 1)
     refuse(`${where}Name`, "needs exactly one condition");
-  else if (Regex && !isEnvoyPattern(Regex)) refuse(`${where}Regex`, "is too large or not valid RE2");
+  else if (Regex && !isUsable(Regex)) refuse(`${where}Regex`, "is too large, one too many, or not valid RE2");
   else return true;
   return false;
 }

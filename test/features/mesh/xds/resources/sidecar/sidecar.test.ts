@@ -97,6 +97,14 @@ test("a condition that cannot be enforced is dropped, and its permission denies"
   assert.match(build(HTTP, [from({ Permissions: lower })])!.said, /denied: .*Methods/);
 });
 
+test("a permission past the limit on all of a service's patterns denies", () => {
+  const Permissions = Array.from({ length: 250 }, () => ({ Action: "allow", HTTP: { PathRegex: "a".repeat(100) } }));
+  const Sources = ["a", "b", "c"].map((Name) => ({ Name, Permissions }));
+  const built = build(HTTP, [from({}, { Sources })])!;
+  assert.deepEqual(Object.keys(policiesOf(built)), ["from a", "from b"]);
+  assert.match(built.said, /^denied: .*source "c": Permissions\[0\].*one too many/);
+});
+
 test("intentions wait until their entry has the same version", () => {
   const built = build({}, [{ ...ALLOWED, ModifyIndex: 7 }], {
     intentions: () => loaded([{ DestinationName: "web", SourceName: "a", Action: "allow", ModifyIndex: 8 }]),
