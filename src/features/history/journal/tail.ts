@@ -13,6 +13,11 @@ import type { Boundary, Forgetting, SegmentContent, Skipped } from "./segment.ts
 const BLOCK_BYTES = 64 * 1024;
 /** When a write has no more room for values, its keys may still take this much. */
 const NAMES_BYTES_MAX = 8 * 1024 * 1024;
+/** What a row counts until it is encoded, besides its key and its values. */
+const ROW_BYTES = 64;
+/** With more, as in a replay, encoding them would be a long turn. */
+const WAITING_ROWS_MAX = 1000;
+const WAITING_BYTES_MAX = 1024 * 1024;
 
 /** Everything about a tail except its rows. On table storage it is saved with the store's mark. */
 export interface TailMark {
@@ -40,6 +45,8 @@ const emptyMark = (from: Boundary): TailMark => ({
   forgets: [],
 });
 
+const valueBytes = (entry: object | null): number => (entry as Partial<KVEntry> | null)?.Value?.length ?? 0;
+
 /** The rows since one boundary. */
 export class JournalTail {
   mark: TailMark = emptyMark({ index: 0, atMs: 0, hash: "" });
@@ -47,6 +54,10 @@ export class JournalTail {
   readonly #table: StoredTable | undefined;
   readonly #writer = new BlockWriter();
   #blocks: { lastIndex: number; block: Block }[] = [];
+  /** Rows that are not encoded yet. */
+  #waiting: [index: number, atMs: number, by: Author | undefined, row: KeptChange][] = [];
+  /** An estimate of their size. */
+  waitingBytes = 0;
 
   constructor(exclude: readonly string[], table?: StoredTable) {
     this.#exclude = exclude;
@@ -54,7 +65,12 @@ export class JournalTail {
   }
 
   get bytes(): number {
-    return this.mark.bytes + this.#writer.bytes;
+    return this.mark.bytes + this.#writer.bytes + this.waitingBytes;
+  }
+
+  /** Call this before the first row of each write. */
+  startWrite(): void {
+    if (this.#waiting.length > WAITING_ROWS_MAX || this.waitingBytes > WAITING_BYTES_MAX) this.encode();
   }
 
   /** Drops all rows. */
@@ -62,6 +78,8 @@ export class JournalTail {
     this.mark = emptyMark(from);
     this.#writer.take();
     this.#blocks = [];
+    this.#waiting = [];
+    this.waitingBytes = 0;
     this.#table?.clear();
   }
 
@@ -82,7 +100,7 @@ export class JournalTail {
         ? this.#skip(prefix, index)
         : withoutValues(change);
     }
-    return bytes + (before?.Value.length ?? 0) + (after?.Value.length ?? 0) > bytesMax ? withoutValues(change) : change;
+    return bytes + valueBytes(before) + valueBytes(after) > bytesMax ? withoutValues(change) : change;
   }
 
   forget(index: number, atMs: number, by: Author | undefined, range: KeyRange): void {
@@ -96,8 +114,19 @@ export class JournalTail {
     if (atMs < mark.from.atMs) mark.from = { ...mark.from, atMs };
     mark.lastIndex = index;
     mark.lastMs = atMs;
-    this.#writer.add(index, atMs, by, row);
-    if (this.#table === undefined && this.#writer.bytes >= BLOCK_BYTES) this.#finishBlock();
+    this.#waiting.push([index, atMs, by, row]);
+    this.waitingBytes += ROW_BYTES + row.key.length + valueBytes(row.before) + valueBytes(row.after);
+    if (this.#table !== undefined) this.encode();
+  }
+
+  /** Encodes the rows that wait, which lets go of their records. */
+  encode(): void {
+    for (const [index, atMs, by, row] of this.#waiting) {
+      this.#writer.add(index, atMs, by, row);
+      if (this.#table === undefined && this.#writer.bytes >= BLOCK_BYTES) this.#finishBlock(index);
+    }
+    this.#waiting = [];
+    this.waitingBytes = 0;
   }
 
   /** Call this after the last row of each write. */
@@ -107,6 +136,7 @@ export class JournalTail {
 
   /** A snapshot that has at least the rows above an index. */
   content(after: number): SegmentContent {
+    this.encode();
     this.#finishBlock();
     const blocks =
       this.#table === undefined
@@ -133,13 +163,13 @@ export class JournalTail {
     return null;
   }
 
-  #finishBlock(): void {
+  #finishBlock(lastIndex: number = this.mark.lastIndex): void {
     const { mark } = this;
     if (this.#writer.bytes === 0) return;
     mark.bytes += this.#writer.bytes;
     mark.blocks++;
     const block = this.#writer.take();
-    if (this.#table === undefined) this.#blocks.push({ lastIndex: mark.lastIndex, block });
-    else this.#table.set(keyOf(mark.lastIndex), encode(block), 0);
+    if (this.#table === undefined) this.#blocks.push({ lastIndex, block });
+    else this.#table.set(keyOf(lastIndex), encode(block), 0);
   }
 }
