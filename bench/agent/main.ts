@@ -5,6 +5,7 @@
 // `--tls` repeats each row over HTTPS (HTTP/1.1) or DNS over TLS. Consul has no DNS over TLS, so a `--side` gets only
 // the row for DNS over TCP.
 // `--acl` adds a twin of each side that has ACLs on (see acl.ts).
+// `--profile FOLDER` saves a CPU profile of each side, for ../profile.ts.
 import { execFileSync } from "node:child_process";
 import { parseArgs } from "node:util";
 import { sidesOf, TURN_FLAGS, Turns } from "../turns.ts";
@@ -15,7 +16,12 @@ import { DNS_ROWS, fill, HTTP_ROWS } from "./rows.ts";
 import { type AgentUnderTest, type ServerUnderTest, startAgent, startEmpty } from "./servers.ts";
 
 const { values: flags } = parseArgs({
-  options: { ...TURN_FLAGS, tls: { type: "boolean", default: false }, acl: { type: "boolean", default: false } },
+  options: {
+    ...TURN_FLAGS,
+    tls: { type: "boolean", default: false },
+    acl: { type: "boolean", default: false },
+    profile: { type: "string" },
+  },
 });
 const wants = (row: string): boolean => flags.only === "" || flags.only.split(",").includes(row);
 // This process is the client of the blocking queries.
@@ -29,7 +35,7 @@ const agents = new Map<string, AgentUnderTest>();
 const empties = new Map<string, ServerUnderTest>();
 try {
   for (const [side, command] of sidesOf(flags)) {
-    agents.set(side, await startAgent(side, command ?? undefined, flags.tls));
+    agents.set(side, await startAgent(side, command ?? undefined, flags.tls, {}, flags.profile));
     if (command === null && wants("empty")) empties.set(side, await startEmpty(side));
     if (!flags.acl) continue;
     const twin = await startAgent(side, command ?? undefined, flags.tls, ACL_SETTINGS);

@@ -52,10 +52,10 @@ function pinned(command: readonly string[]): ChildProcess {
   return spawn("taskset", ["-c", SERVER_CORE, ...command], { stdio: ["ignore", "ignore", "inherit"] });
 }
 
-async function stop(child: ChildProcess): Promise<void> {
+async function stop(child: ChildProcess, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
   if (child.exitCode !== null) return;
   const gone = new Promise((resolve) => child.once("exit", resolve));
-  child.kill("SIGKILL");
+  child.kill(signal);
   await gone;
 }
 
@@ -89,12 +89,17 @@ async function prepareTls(folder: string, hasDns: boolean): Promise<TlsPorts & {
   return { base: `https://127.0.0.1:${https}`, dnsPort: hasDns ? dns : null, settings };
 }
 
-/** Starts a `-dev` agent. @param command runs another agent instead of this version. */
+/**
+ * Starts a `-dev` agent.
+ * @param command runs another agent instead of this version.
+ * @param profiles the folder for a CPU profile. The agent must then run on Node or Bun.
+ */
 export async function startAgent(
   runtime: string,
   command?: string,
   withTls = false,
   settings: object = {},
+  profiles?: string,
 ): Promise<AgentUnderTest> {
   const [http, dns, server, lan, wan] = await Promise.all([freePort(), freePort(), freePort(), freePort(), freePort()]);
   const folder = mkdtempSync(join(tmpdir(), "bench-agent-"));
@@ -111,6 +116,8 @@ export async function startAgent(
     }),
   );
   const start = command?.split(" ") ?? [...(RUN[runtime] as string[]), join(root, "agent.ts")];
+  if (profiles !== undefined)
+    start.splice(1, 0, "--cpu-prof", `--cpu-prof-dir=${profiles}`, `--cpu-prof-name=${runtime}.cpuprofile`);
   const child = pinned([
     ...start,
     "agent",
@@ -135,7 +142,8 @@ export async function startAgent(
     startMs,
     tls,
     stop: async () => {
-      await stop(child);
+      // A process writes its profile only if it exits cleanly.
+      await stop(child, profiles === undefined ? "SIGKILL" : "SIGINT");
       rmSync(folder, { recursive: true, force: true });
     },
   };
