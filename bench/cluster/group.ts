@@ -1,4 +1,4 @@
-// Starts and stops a local group of three durable servers that all run the same command.
+// Starts and stops a local group of three durable servers that all run the same command, and perhaps a read replica.
 import { type ChildProcess, spawn } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -51,6 +51,7 @@ export class Group {
   readonly leader: Member;
   /** One of the followers. */
   readonly follower: Member;
+  readonly replica: Member | undefined;
   readonly startMs: number;
   readonly #folder: string;
   readonly #isProfiled: boolean;
@@ -59,17 +60,25 @@ export class Group {
     this.servers = servers;
     this.leader = leader;
     this.follower = servers.find((server) => server !== leader) as Member;
+    this.replica = servers[SIZE];
     this.startMs = startMs;
     this.#folder = folder;
     this.#isProfiled = profiled;
   }
 
   /** @param command null runs this version on the runtime `side`. @param profiles the folder for V8 profiles. */
-  static async start(side: string, command: string | null, profiles: string | undefined): Promise<Group> {
+  static async start(
+    side: string,
+    command: string | null,
+    profiles: string | undefined,
+    hasReplica = false,
+  ): Promise<Group> {
     const folder = mkdtempSync(join(tmpdir(), "bench-cluster-"));
     const start = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
     const isProfiled = profiles !== undefined && (start[0] as string).endsWith("node");
-    const ports = await Promise.all(Array.from({ length: SIZE }, () => Promise.all([1, 2, 3, 4, 5].map(freePort))));
+    const ports = await Promise.all(
+      Array.from({ length: SIZE + Number(hasReplica) }, () => Promise.all([1, 2, 3, 4, 5].map(freePort))),
+    );
     const started = performance.now();
     const servers = ports.map(([http, dns, server, lan, wan], at) => {
       const home = join(folder, String(at));
@@ -94,7 +103,7 @@ export class Group {
           ...start.slice(1),
           "agent",
           "-server",
-          `-bootstrap-expect=${SIZE}`,
+          at < SIZE ? `-bootstrap-expect=${SIZE}` : "-read-replica",
           `-node=s${at}`,
           `-data-dir=${join(home, "data")}`,
           "-bind=127.0.0.1",
