@@ -94,7 +94,7 @@ const OVERLAP_MAX = 4;
  * work on hidden keys. @throws OperationalError `payload-too-large`
  */
 export function checkOverlap(operations: readonly TxnOperation[]): void {
-  if (operations.length <= OVERLAP_MAX) return;
+  if (operations.length <= OVERLAP_MAX || !operations.some(({ verb }) => verb === "get-tree")) return;
   const prefixes = operations.flatMap((each) => (each.verb === "get-tree" ? each.key : []));
   const repeated = prefixes.find((inner) => prefixes.filter((outer) => inner.startsWith(outer)).length > OVERLAP_MAX);
   if (repeated !== undefined)

@@ -77,6 +77,8 @@ function sessionCreate(tx: Transaction, input: Unindexed<Session>): Refusal | nu
 
 /** Invalidates the queued sessions in order, including any that are queued as a result. */
 export function endSessions(tx: Transaction): void {
+  // Setting a list's length is slow, and this runs for every operation.
+  if (tx.doomed.length === 0) return;
   for (let i = 0; i < tx.doomed.length; i++) {
     const session = tx.tables.sessions.get(tx.doomed[i]!);
     if (session !== undefined) end(tx, session);

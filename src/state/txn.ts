@@ -181,10 +181,9 @@ function written(outcome: KVEntry | null | Refusal, failure: string): Outcome {
 
 function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
   const { key, value, flags, index, session, seen } = operation;
+  if (operation.verb === "set") return [shown(kvSet(tx, key, value, flags), null)];
   const entry = tx.tables.kv.entries.get(key);
   switch (operation.verb) {
-    case "set":
-      return [shown(kvSet(tx, key, value, flags), null)];
     case "cas":
       return written(kvCas(tx, key, value, flags, index), `failed to set key ${quote(key)}, index is stale`);
     case "lock":

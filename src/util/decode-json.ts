@@ -210,8 +210,12 @@ export function object<F extends Fields>(fields: F, options: ObjectOptions = {})
   }
   // Most clients send the exact spelling, which then needs no folding.
   for (const [slot, name] of names.entries()) slots.set(name, slot);
+  // A decoder is nearly always called with the same path.
+  let last = { path: "", paths: names };
 
   return madeOf({ fields, options }, (value, path) => {
+    if (path !== last.path) last = { path, paths: names.map((name) => join(path, name)) };
+    const { paths } = last;
     const found = absent.slice();
     if (!isAbsent(value)) {
       if (!isObject(value)) throw wrongType(value, path, "object");
@@ -224,9 +228,8 @@ export function object<F extends Fields>(fields: F, options: ObjectOptions = {})
     const record: Record<string, unknown> = {};
     for (let slot = 0; slot < names.length; slot += 1) {
       if (slot >= kept && found[slot] === undefined) continue;
-      const name = names[slot]!;
-      const decoded = decoders[slot]!(found[slot], path === "" ? name : `${path}.${name}`);
-      if (slot < kept) record[name] = decoded;
+      const decoded = decoders[slot]!(found[slot], paths[slot]!);
+      if (slot < kept) record[names[slot]!] = decoded;
     }
     return record as DecodedFields<F>;
   });

@@ -19,3 +19,15 @@ test("a wildcard route also matches without its trailing slash, unless it overla
   assert.equal(find("/role"), undefined);
   assert.equal(find("/role/name"), "/role/*");
 });
+
+test("the shortcut for keys gives way to a more exact route", () => {
+  const finder = (...paths) => routerOf(new Map(paths.map((path) => [path, path])));
+  assert.deepEqual(["/v1/kv", "/v1/kv/", "/v1/kv/a/b", "/v1/kvx"].map(finder("/v1/kv/*")), [
+    "/v1/kv/*",
+    "/v1/kv/*",
+    "/v1/kv/*",
+    undefined,
+  ]);
+  assert.deepEqual(["/v1/kv/a", "/v1/kv/b"].map(finder("/v1/kv/*", "/v1/kv/a")), ["/v1/kv/a", "/v1/kv/*"]);
+  assert.equal(finder("/v1/*")("/v1/kv/a"), "/v1/*");
+});

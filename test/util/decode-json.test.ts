@@ -157,3 +157,15 @@ test("request decoding: a type error names the field and the value that was sent
     );
   }
 });
+
+test("an error names the right field when one decoder serves several places", () => {
+  const port = object({ Port: int });
+  const pair = object({ From: port, To: port, Others: map(port) });
+  for (const [value, path] of [
+    [{ To: { Port: "x" } }, "To.Port"],
+    [{ From: { Port: "x" } }, "From.Port"],
+    [{ Others: { a: {}, b: { Port: "x" } } }, "Others.b.Port"],
+  ])
+    assert.throws(() => decode(pair, value), { path });
+  assert.throws(() => decode(port, { Port: "x" }), { path: "Port" });
+});

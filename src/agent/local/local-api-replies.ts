@@ -69,7 +69,8 @@ const lastLists = new WeakMap<LocalState, { services: readonly NodeService[]; sh
 
 /** `/v1/agent/services`: keyed by id, sorted like Go's JSON maps. It is the same object until a service changes. */
 export function agentServices(local: LocalState, datacenter: string): UserMap<AgentService> {
-  const services = Array.from(local.services.values(), ({ service }) => service);
+  const services: NodeService[] = [];
+  for (const { service } of local.services.values()) services.push(service);
   const last = lastLists.get(local);
   if (last?.services.length === services.length && last.services.every((service, at) => service === services[at]))
     return last.shown;
