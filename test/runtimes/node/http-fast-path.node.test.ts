@@ -179,6 +179,25 @@ test("HTTP fast path: a body that follows its head is served without node:http, 
   assert.deepEqual([seen, handedOn], [["body"], [head]]);
 });
 
+test("HTTP fast path: the replies of one turn leave together, after its last request", async () => {
+  const events: string[] = [];
+  for (const name of ["a", "b"]) {
+    const write = (_bytes, _encoding, done) => (events.push(`reply ${name}`), done());
+    const socket = Object.assign(new Duplex({ read() {}, write }), { setTimeout() {} });
+    void new PlainConnection(socket as unknown as Socket, {
+      handle: () => (events.push(`request ${name}`), jsonReply("1")),
+      others: () => assert.fail("the request is plain"),
+      firstMs: 0,
+      idleMs: 0,
+      lastLines: new LastLines(0),
+      open: new Set(),
+    });
+    socket.emit("data", Buffer.from(requestBytes("GET", "/")));
+  }
+  await setImmediate();
+  assert.deepEqual(events, ["request a", "request b", "reply a", "reply b"]);
+});
+
 test("HTTP fast path: headers are Latin-1, whatever the body's encoding", async () => {
   const client = await connected(listenHttp);
   client.write(requestBytes("GET", "/latin"));
