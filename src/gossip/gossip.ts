@@ -416,7 +416,7 @@ export class Gossip {
   }
   /** Counts of the updates queued for broadcast. */
   get queueDepths(): QueueDepths {
-    return { ...this.#core.queue.depths };
+    return this.#core.queue.depths;
   }
   /** This member's network coordinate, or null if coordinates are disabled. */
   get coordinate(): Coordinate | null {

@@ -1,7 +1,9 @@
 // An anchor's pending updates for a leaf. A leaf cannot be called, so it gets updates in the replies to its own calls.
 // A reply can be lost, so each call acknowledges the last reply received.
 import type { Update } from "./types.ts";
-import type { QueuedUpdate } from "./update-queue.ts";
+import { keyOf, kindOf, type QueuedUpdate } from "./update-queue.ts";
+
+const slotOf = ({ update }: QueuedUpdate): string => `${kindOf(update)} ${keyOf(update)}`;
 
 /** Updates for one leaf, resent until it acknowledges them. */
 export class Outbox {
@@ -18,8 +20,9 @@ export class Outbox {
   }
 
   put(item: QueuedUpdate): void {
-    this.#waiting.delete(item.key);
-    this.#waiting.set(item.key, item);
+    const slot = slotOf(item);
+    this.#waiting.delete(slot);
+    this.#waiting.set(slot, item);
     if (this.#waiting.size <= this.#depth) return;
     for (const key of this.#waiting.keys()) {
       this.#waiting.delete(key);
@@ -30,7 +33,7 @@ export class Outbox {
   /** Acknowledges reply `received` and returns the next updates, up to `bytes`. The first update always fits. */
   take(received: number, bytes: number): { sequence: number; updates: Update[] } {
     if (received === this.#sequence) {
-      for (const item of this.#sent) if (this.#waiting.get(item.key) === item) this.#waiting.delete(item.key);
+      for (const item of this.#sent) if (this.#waiting.get(slotOf(item)) === item) this.#waiting.delete(slotOf(item));
     }
     const sent: QueuedUpdate[] = [];
     let left = bytes;

@@ -19,7 +19,8 @@ export function onLeave(core: GossipCore): void {
 
 /** Moves to the next phase on acknowledgement or timeout. Called at the end of every step. */
 export function settleLeave(core: GossipCore, leaving: Leaving): void {
-  const isDone = leaving.waitsFor !== null && !leaving.waitsFor.queued;
+  // An update leaves the queue once enough members have acknowledged it.
+  const isDone = leaving.waitsFor?.next === null;
   if (leaving.phase === "left" || (!isDone && core.now < leaving.deadlineMs)) return;
   if (leaving.phase === "intent") {
     leaving.phase = "leave";

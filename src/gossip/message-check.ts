@@ -37,8 +37,14 @@ function isTime(value: unknown): boolean {
 
 function isVersions(value: Versions): boolean {
   if (!isObject(value)) return false;
-  const { protocolMin, protocolMax, protocolCurrent, delegateMin, delegateMax, delegateCurrent } = value;
-  return [protocolMin, protocolMax, protocolCurrent, delegateMin, delegateMax, delegateCurrent].every(isCount);
+  return (
+    isCount(value.protocolMin) &&
+    isCount(value.protocolMax) &&
+    isCount(value.protocolCurrent) &&
+    isCount(value.delegateMin) &&
+    isCount(value.delegateMax) &&
+    isCount(value.delegateCurrent)
+  );
 }
 
 /** True if the record is well formed and has either an address or an anchor. */
@@ -46,8 +52,15 @@ function isRecord(value: MemberRecord, limits: GossipLimits): boolean {
   if (!isObject(value) || !isName(value.name) || !isObject(value.tags) || !isVersions(value.versions)) return false;
   if (typeof value.address !== "string" || value.address.length > ADDRESS_LENGTH_MAX) return false;
   if (value.anchor === null ? value.address === "" : value.address !== "" || !isName(value.anchor)) return false;
-  for (const tag of Object.values(value.tags)) if (typeof tag !== "string") return false;
-  return tagsSize(value.tags) <= limits.tagBytes;
+  const { tags } = value;
+  let units = 0;
+  for (const name in tags) {
+    const tag = tags[name];
+    if (typeof tag !== "string") return false;
+    units += name.length + tag.length + 2;
+  }
+  // A UTF-16 unit takes at most three bytes, and two more units cover the lengths. So most tags need no measuring.
+  return 3 * units <= limits.tagBytes || tagsSize(tags) <= limits.tagBytes;
 }
 
 /** True if the update is well formed and within the limits. */

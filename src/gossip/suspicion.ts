@@ -23,7 +23,8 @@ export class Suspicion {
   readonly #minMs: number;
   readonly #maxMs: number;
   /** The accusers. The first does not count as a confirmation. */
-  readonly #from: Set<string>;
+  #from: readonly string[];
+  confirmations = 0;
   #startMs: number;
   #deadlineMs: number;
   /** Another member has declared the suspect dead, and this one has called it to check. */
@@ -31,7 +32,7 @@ export class Suspicion {
 
   /** @param wanted the confirmations needed to reach `minMs`. With 0, the timeout starts at `minMs`. */
   constructor(from: string, wanted: number, minMs: number, maxMs: number, now: number) {
-    this.#from = new Set([from]);
+    this.#from = [from];
     this.#wanted = wanted;
     this.#minMs = minMs;
     this.#maxMs = maxMs;
@@ -44,14 +45,12 @@ export class Suspicion {
     return this.#deadlineMs;
   }
 
-  get confirmations(): number {
-    return this.#from.size - 1;
-  }
-
   /** Records a confirmation and returns true if it counts. Never cuts the remaining time below `graceMs`. */
   confirm(from: string, now: number, graceMs = 0): boolean {
-    if (this.confirmations >= this.#wanted || this.#from.has(from)) return false;
-    this.#from.add(from);
+    if (this.confirmations >= this.#wanted || this.#from.includes(from)) return false;
+    // `push` would reserve room for many more, and a partition leaves thousands of suspects.
+    this.#from = this.#from.concat(from);
+    this.confirmations += 1;
     const elapsedMs = now - this.#startMs;
     const leftMs = remainingSuspicionMs(this.confirmations, this.#wanted, elapsedMs, this.#minMs, this.#maxMs);
     this.#deadlineMs = Math.min(this.#deadlineMs, now + Math.max(graceMs, leftMs));

@@ -3,47 +3,57 @@
 import type { QueueDepths, Update } from "./types.ts";
 import { updateSize } from "./update-size.ts";
 
+/** A place in a circular list. Every message moves up to a hundred updates, which costs far more in a `Set`. */
+interface Link {
+  previous: Link | null;
+  next: Link | null;
+}
+
 /** An update in the queue. */
-export interface QueuedUpdate {
-  readonly key: string;
+export interface QueuedUpdate extends Link {
   readonly update: Update;
   readonly size: number;
   /** The number of acknowledged transmissions. */
   acknowledged: number;
   /** The number of transmissions in flight. */
   underWay: number;
-  /** False once removed from the queue. */
-  queued: boolean;
+  /** Null once removed from the queue. */
+  next: Link | null;
 }
 
-/** A newer update replaces an older one with the same key. */
-function updateKey(update: Update): string {
-  switch (update.type) {
-    case "alive":
-      return `member ${update.member.name}`;
-    case "suspect":
-    case "dead":
-      return `member ${update.name}`;
-    case "join-intent":
-    case "leave-intent":
-      return `intent ${update.name}`;
-    case "user-event":
-      return `event ${update.time} ${update.name} ${update.payload.join()}`;
-  }
+/** The count of `QueueDepths` that includes this update. */
+export function kindOf({ type }: Update): keyof QueueDepths {
+  if (type === "user-event") return "events";
+  return type === "join-intent" || type === "leave-intent" ? "intents" : "members";
+}
+
+/** A newer update replaces an older one of the same kind with the same key. */
+export function keyOf(update: Update): string {
+  if (update.type === "user-event") return `${update.time} ${update.name} ${update.payload.join()}`;
+  return update.type === "alive" ? update.member.name : update.name;
 }
 
 /** An update that has not been sent yet. */
 export function unsent(update: Update): QueuedUpdate {
-  return { key: updateKey(update), update, size: updateSize(update), acknowledged: 0, underWay: 0, queued: true };
+  return { previous: null, next: null, update, size: updateSize(update), acknowledged: 0, underWay: 0 };
+}
+
+function unlink({ previous, next }: Link): void {
+  (previous as Link).next = next;
+  (next as Link).previous = previous;
 }
 
 /** Updates by key, in send order. */
 export class UpdateQueue {
-  readonly #byKey = new Map<string, QueuedUpdate>();
-  /** Updates grouped by transmission count (acknowledged plus in flight). Each tier is in send order. */
-  readonly #tiers: Set<QueuedUpdate>[] = [];
+  readonly #byKey: Record<keyof QueueDepths, Map<string, QueuedUpdate>> = {
+    members: new Map(),
+    intents: new Map(),
+    events: new Map(),
+  };
+  /** Updates grouped by transmission count (acknowledged plus in flight). Each tier heads a list in send order. */
+  readonly #tiers: Link[] = [];
   readonly #depth: number;
-  readonly depths: QueueDepths = { members: 0, intents: 0, events: 0 };
+  size = 0;
   /** The number of updates dropped on overflow since the start. */
   overflowed = 0;
 
@@ -51,29 +61,24 @@ export class UpdateQueue {
     this.#depth = depth;
   }
 
-  get size(): number {
-    return this.#byKey.size;
-  }
-
-  /** The queued update with this key. */
-  get(key: string): QueuedUpdate | undefined {
-    return this.#byKey.get(key);
+  get depths(): QueueDepths {
+    const { members, intents, events } = this.#byKey;
+    return { members: members.size, intents: intents.size, events: events.size };
   }
 
   put(update: Update): QueuedUpdate {
     const item = unsent(update);
-    const former = this.#byKey.get(item.key);
-    if (former !== undefined) this.#remove(former);
-    else if (this.#byKey.size >= this.#depth) this.#makeRoom();
-    this.#byKey.set(item.key, item);
-    this.#tier(item).add(item);
-    this.#count(item, 1);
+    this.supersede(update);
+    if (this.size >= this.#depth) this.#makeRoom();
+    this.#byKey[kindOf(update)].set(keyOf(update), item);
+    this.size += 1;
+    this.#append(item);
     return item;
   }
 
   /** Removes the queued update that this one would replace. */
   supersede(update: Update): void {
-    const former = this.#byKey.size === 0 ? undefined : this.#byKey.get(updateKey(update));
+    const former = this.#byKey[kindOf(update)].get(keyOf(update));
     if (former !== undefined) this.#remove(former);
   }
 
@@ -96,14 +101,14 @@ export class UpdateQueue {
     for (const item of items) {
       item.underWay -= 1;
       item.acknowledged += 1;
-      if (item.queued && item.acknowledged >= limit) this.#remove(item);
+      if (item.next !== null && item.acknowledged >= limit) this.#remove(item);
     }
   }
 
   /** Undoes the transmission of these items after a failed call. */
   fail(items: readonly QueuedUpdate[]): void {
     for (const item of items) {
-      if (item.queued) this.#move(item, -1);
+      if (item.next !== null) this.#move(item, -1);
       else item.underWay -= 1;
     }
   }
@@ -114,7 +119,8 @@ export class UpdateQueue {
     let left = bytes;
     let misfits = 0;
     for (let at = 0; at < this.#tiers.length && at < limit; at += 1) {
-      for (const item of this.#tiers[at] as Set<QueuedUpdate>) {
+      const head = this.#tiers[at] as Link;
+      for (let item = head.next as QueuedUpdate; item !== head; item = item.next as QueuedUpdate) {
         if (item.size > left && taken.length > 0) {
           misfits += 1;
           if (misfits === MISFITS_MAX) return taken;
@@ -131,46 +137,46 @@ export class UpdateQueue {
   /** Removes updates that already meet the limit, which falls when the pool shrinks. */
   #trim(limit: number): void {
     for (let at = limit; at < this.#tiers.length; at += 1) {
-      for (const item of this.#tiers[at] as Set<QueuedUpdate>) if (item.acknowledged >= limit) this.#remove(item);
-    }
-  }
-
-  #tier(item: QueuedUpdate): Set<QueuedUpdate> {
-    const at = item.acknowledged + item.underWay;
-    while (this.#tiers.length <= at) this.#tiers.push(new Set());
-    return this.#tiers[at] as Set<QueuedUpdate>;
-  }
-
-  /** Adjusts the in-flight count and moves the item to the end of the resulting tier. */
-  #move(item: QueuedUpdate, by: number): void {
-    this.#tier(item).delete(item);
-    item.underWay += by;
-    this.#tier(item).add(item);
-  }
-
-  #remove(item: QueuedUpdate): void {
-    this.#tier(item).delete(item);
-    this.#byKey.delete(item.key);
-    item.queued = false;
-    this.#count(item, -1);
-  }
-
-  /** Drops the most-sent update, or the oldest of them on a tie. */
-  #makeRoom(): void {
-    for (let at = this.#tiers.length - 1; at >= 0; at -= 1) {
-      for (const item of this.#tiers[at] as Set<QueuedUpdate>) {
-        this.#remove(item);
-        this.overflowed += 1;
-        return;
+      const head = this.#tiers[at] as Link;
+      for (let next = head.next; next !== head;) {
+        const item = next as QueuedUpdate;
+        next = item.next;
+        if (item.acknowledged >= limit) this.#remove(item);
       }
     }
   }
 
-  #count(item: QueuedUpdate, by: number): void {
-    const { type } = item.update;
-    if (type === "user-event") this.depths.events += by;
-    else if (type === "join-intent" || type === "leave-intent") this.depths.intents += by;
-    else this.depths.members += by;
+  /** Puts the item at the end of its tier. */
+  #append(item: QueuedUpdate): void {
+    const at = item.acknowledged + item.underWay;
+    while (this.#tiers.length <= at) {
+      const empty: Link = { previous: null, next: null };
+      this.#tiers.push((empty.previous = empty.next = empty));
+    }
+    const head = this.#tiers[at] as Link;
+    item.previous = head.previous;
+    item.next = head;
+    head.previous = (head.previous as Link).next = item;
+  }
+
+  /** Adjusts the in-flight count and moves the item to the end of the resulting tier. */
+  #move(item: QueuedUpdate, by: number): void {
+    unlink(item);
+    item.underWay += by;
+    this.#append(item);
+  }
+
+  #remove(item: QueuedUpdate): void {
+    unlink(item);
+    item.previous = item.next = null;
+    this.#byKey[kindOf(item.update)].delete(keyOf(item.update));
+    this.size -= 1;
+  }
+
+  /** Drops the most-sent update, or the oldest of them on a tie. */
+  #makeRoom(): void {
+    this.#remove(this.#tiers.findLast((head) => head.next !== head)?.next as QueuedUpdate);
+    this.overflowed += 1;
   }
 }
 

@@ -140,3 +140,11 @@ test("gossip: filling the last bytes of a message does not scan the whole update
   queue.put(event("small", 1));
   assert.equal(printed(queue.take(500, 4)), "event:large@1");
 });
+
+test("gossip: a member's state and its intent do not replace each other in a leaf member's queue", () => {
+  const outbox = new Outbox(10);
+  const queue = new UpdateQueue(10);
+  outbox.put(queue.put(alive("a")));
+  outbox.put(queue.put({ type: "join-intent", name: "a", time: 3 }));
+  assert.equal(outbox.take(0, 1000).updates.length, 2);
+});
