@@ -21,6 +21,7 @@ const { values: flags, positionals } = parseArgs({
     members: { type: "string", default: "1000" },
     seed: { type: "string", default: "1" },
     seconds: { type: "string", default: "60" },
+    progress: { type: "boolean", default: false },
   },
 });
 const [size, seed, seconds] = [flags.members, flags.seed, flags.seconds].map(Number) as [number, number, number];
@@ -48,6 +49,19 @@ class Pool {
 
   constructor() {
     this.network.onEffect = (host, effect) => this.#note(host, effect);
+    if (flags.progress) this.#showProgress();
+  }
+
+  /** Shows the cost so far and one member's view, every five virtual seconds. */
+  #showProgress(): void {
+    const { now, hosts } = this.network;
+    const { user, system } = process.cpuUsage();
+    const gossip = hosts[SEEDS - 1]?.gossip;
+    console.error(
+      `${now / 1000} s: ${((user + system) / 1e6).toFixed(0)} s of CPU, ${(process.memoryUsage.rss() / 1e9).toFixed(1)} GB, ` +
+        `false deaths ${this.#wronged.size}, ${JSON.stringify({ ...gossip?.states, ...gossip?.queueDepths })}`,
+    );
+    this.network.at(now + 5000, () => this.#showProgress());
   }
 
   #note(host: Host, effect: GossipEffect): void {
@@ -190,7 +204,8 @@ function start(): void {
   const pool = new Pool();
   for (const [at, record] of records.entries()) pool.network.at((at * 1000) / size, () => pool.join(record));
   pool.network.run(1000);
-  pool.report("all start in a second", `all agree after ${pool.agree(size)}, quiet ${pool.quiet()} later`);
+  pool.report("all start in a second", `all agree ${pool.agree(size)} after the last`);
+  pool.report("their join intents spread", `quiet after ${pool.quiet()}`);
 }
 
 function shared(names: readonly string[]): void {

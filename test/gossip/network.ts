@@ -14,8 +14,8 @@ import type {
   Request,
   Versions,
 } from "../../src/gossip/types.ts";
-import { Heap } from "../../src/util/heap.ts";
 import { Random } from "../../src/util/random.ts";
+import { Calendar } from "./calendar.ts";
 import { messageSize } from "./message-size.ts";
 
 export const VERSIONS: Versions = {
@@ -98,7 +98,8 @@ export class Network {
   readonly byAddress: Map<string, Host> = new Map<string, Host>();
   readonly options: NetworkOptions;
   readonly random: Random;
-  readonly #heap = new Heap<Happening>();
+  /** Nearly every call ends before its timeout, which then need not be sorted. */
+  readonly #calendar = new Calendar<Happening>((one) => one.type !== "failed" || one.to.calls.has(one.id));
   /** Requests that have not been answered. */
   readonly #requests = new Map<number, { from: Host; call: number }>();
   #requestCount = 0;
@@ -138,11 +139,11 @@ export class Network {
     const { deadline } = host.gossip;
     if (deadline === null || deadline === host.wakeAt) return;
     host.wakeAt = deadline;
-    this.#heap.push(Math.max(deadline, this.now), { type: "wake", host, deadline });
+    this.#calendar.push(Math.max(deadline, this.now), { type: "wake", host, deadline });
   }
 
   at(time: number, what: () => void): void {
-    this.#heap.push(time, { type: "do", what });
+    this.#calendar.push(time, { type: "do", what });
   }
 
   kill(host: Host): void {
@@ -177,10 +178,9 @@ export class Network {
   }
 
   runUntil(time: number, isDone: () => boolean = () => false): boolean {
-    while ((this.#heap.peek()?.at ?? Infinity) <= time) {
-      const { at, value } = this.#heap.pop()!;
-      this.now = Math.max(this.now, at);
-      this.#happen(value);
+    for (let next; (next = this.#calendar.take(time)) !== undefined;) {
+      this.now = Math.max(this.now, next.at);
+      this.#happen(next.value);
       if (isDone()) return true;
     }
     this.now = time;
@@ -221,7 +221,7 @@ export class Network {
     const host = this.byAddress.get(to);
     if (host === undefined || !host.isUp) {
       if (host === undefined || (this.options.refuses ?? false)) {
-        this.#heap.push(this.now + this.#latency(), { type: "failed", to: from, id, reason: "refused" });
+        this.#calendar.push(this.now + this.#latency(), { type: "failed", to: from, id, reason: "refused" });
       }
       return;
     }
@@ -253,9 +253,9 @@ export class Network {
       case "call": {
         const { id, to, message, timeoutMs } = effect;
         host.calls.add(id);
-        this.#heap.push(this.now + timeoutMs, { type: "failed", to: host, id, reason: "timeout" });
+        this.#calendar.push(this.now + timeoutMs, { type: "failed", to: host, id, reason: "timeout" });
         if (this.#send(message))
-          this.#heap.push(this.now + this.#latency(), { type: "request", from: host, id, to, message });
+          this.#calendar.push(this.now + this.#latency(), { type: "request", from: host, id, to, message });
         return;
       }
       case "respond": {
@@ -265,7 +265,7 @@ export class Network {
         const { from, call } = request;
         this.#requests.delete(effect.id);
         if (!this.#send(effect.message) || this.#isCut(host, from)) return;
-        this.#heap.push(this.now + this.#latency(), {
+        this.#calendar.push(this.now + this.#latency(), {
           type: "answer",
           from: host,
           to: from,
