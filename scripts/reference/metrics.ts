@@ -1,5 +1,6 @@
 // The metrics reference, from what running servers register.
 import { openStream } from "../../src/features/mesh/xds/server.ts";
+import { CATALOG_NAMES } from "../../src/http/route-metrics.ts";
 import type { Platform } from "../../src/platform.ts";
 import type { Labels } from "../../src/util/metric-instruments.ts";
 import { MemoryObjects } from "../../test/features/backup/support.ts";
@@ -48,6 +49,8 @@ export async function metricsPage(): Promise<string> {
 async function populateWithCa(server: TestAgent): Promise<void> {
   await populate(server);
   await server.fetch("GET", "/v1/connect/ca/roots");
+  // A route's metrics exist from its first request on.
+  for (const path of CATALOG_NAMES.keys()) await server.fetch("OPTIONS", path.replace("*", "any"));
   // The metrics of xDS exist from the first stream on.
   openStream(server.agent, { token: null, address: "", send: () => true, end() {} });
   await server.settle();

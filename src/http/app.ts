@@ -38,7 +38,7 @@ const UNLIMITED = /^\/(?:debug|v1\/(?:agent|status|operator\/(?:raft|autopilot))
 
 export class HttpApp {
   readonly #agent: Agent;
-  #find: (path: string) => Serve | undefined = () => undefined;
+  #find: (path: string) => PathRoutes | undefined = () => undefined;
   readonly #cache: HttpReplyCache;
   readonly #guard: Guard;
   /** The headers that the configuration adds to every reply. */
@@ -67,12 +67,9 @@ export class HttpApp {
     ];
   }
 
-  /** Replaces the routes. */
+  /** Replaces the routes. The first request builds the router, which would be a large part of an agent's start. */
   serve(rows: readonly RouteRow[]): void {
-    const wrapped = rows.map((row) =>
-      this.#parts.reduce((inner, part) => ({ ...inner, handle: part.wrap?.(inner) ?? inner.handle }), row),
-    );
-    this.#find = routerOf(new Map([...byPath(wrapped)].map(([path, methods]) => [path, this.#server(path, methods)])));
+    this.#find = (path) => (this.#find = routerOf(byPath(rows)))(path);
   }
 
   /** Closes the audit log. */
@@ -153,13 +150,13 @@ export class HttpApp {
   }
 
   #dispatch(path: string, request: HttpRequest): Reply | Promise<Reply> {
+    const found = this.#find(path);
+    if (found !== undefined) return (found.serve ??= this.#server(found))(request);
     return (
-      this.#find(path)?.(request) ??
       this.#agent.loadRest?.().then(
         () => this.#dispatch(path, request),
         (error) => this.#dress(errorReply(error, () => {})),
-      ) ??
-      this.#dress(notFound(request))
+      ) ?? this.#dress(notFound(request))
     );
   }
 
@@ -167,16 +164,18 @@ export class HttpApp {
     return toResponse(await this.handle(new WebRequest(request, () => remoteAddress)));
   }
 
-  #server(path: string, methods: ReadonlyMap<string, RouteRow>): Serve {
+  #server({ path, methods }: PathRoutes): Serve {
     const wildcard = path.endsWith("/*");
     const tailAt = path.length - 1;
     const allow = ["OPTIONS", ...methods.keys()].join(",");
     const metricsOf = (row: RouteRow): RouteMetrics =>
       new RouteMetrics(this.#agent.metrics, row, this.#agent.config.nodeName);
+    const wrapped = (row: RouteRow): RouteRow =>
+      this.#parts.reduce((inner, part) => ({ ...inner, handle: part.wrap?.(inner) ?? inner.handle }), row);
     const served = new Map(
       [...methods].map(([method, row]) => [
         method as string,
-        { row, metrics: metricsOf(row), name: `${method} ${path}` },
+        { row: wrapped(row), metrics: metricsOf(row), name: `${method} ${path}` },
       ]),
     );
     const { platform, resolver } = this.#agent;
@@ -253,17 +252,24 @@ export class HttpApp {
 
 type Serve = (request: HttpRequest) => Reply | Promise<Reply>;
 
+/** The routes of one path. Most agents use few, so `serve` and its metrics are built for the first request. */
+interface PathRoutes {
+  readonly path: string;
+  readonly methods: Map<Method, RouteRow>;
+  serve: Serve | null;
+}
+
 const pathOf = (target: string): string => {
   const question = target.indexOf("?");
   return question < 0 ? target : target.slice(0, question);
 };
 
-function byPath(rows: readonly RouteRow[]): Map<string, Map<Method, RouteRow>> {
-  const paths = new Map<string, Map<Method, RouteRow>>();
+function byPath(rows: readonly RouteRow[]): Map<string, PathRoutes> {
+  const paths = new Map<string, PathRoutes>();
   for (const row of rows) {
-    const methods = paths.get(row.path) ?? new Map<Method, RouteRow>();
-    methods.set(row.method, row);
-    paths.set(row.path, methods);
+    const routes = paths.get(row.path) ?? { path: row.path, methods: new Map(), serve: null };
+    routes.methods.set(row.method, row);
+    paths.set(row.path, routes);
   }
   return paths;
 }

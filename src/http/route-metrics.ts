@@ -2,7 +2,8 @@
 import type { Counter, Labels, Meter, Sample } from "../util/metric-instruments.ts";
 import type { RouteRow } from "./route-table.ts";
 
-const CATALOG_NAMES: ReadonlyMap<string, string> = new Map([
+/** The routes that have counters, with the last part of their names. */
+export const CATALOG_NAMES: ReadonlyMap<string, string> = new Map([
   ["/v1/catalog/register", "catalog_register"],
   ["/v1/catalog/deregister", "catalog_deregister"],
   ["/v1/catalog/datacenters", "catalog_datacenters"],
