@@ -157,6 +157,7 @@ export class GossipPool {
       random: new Random(seed + 1),
       agentLog: logs.logger("agent"),
       log: this.#log,
+      pool: this,
       join: (addresses) => this.join(addresses, !this.#isBack),
       isInCompany: (others = 1) => this.#gossip.states.alive + this.#gossip.states.suspect > others,
     });
@@ -208,7 +209,6 @@ export class GossipPool {
     if (memory === null) this.#dispatch({ type: "start" });
     else this.#dispatch({ type: "start", times: { member: memory.memberTime, event: memory.eventTime } });
     if (tags !== undefined) void this.setTags(tags);
-    this.#snapshot.touch();
     void this.#joiner.rejoin(this.#remembered, gossip.timings.reconnectIntervalMs);
     void this.#joiner.retryJoin(retryJoin, () => listener.joinExhausted());
     this.#keeper?.start();
@@ -404,8 +404,8 @@ export class GossipPool {
     this.#host.dispatch(input);
     const { memberTime, eventTime } = this.#gossip;
     if (memberTime === this.#times.member && eventTime === this.#times.event) return;
+    this.#snapshot.touch(eventTime !== this.#times.event);
     this.#times = { member: memberTime, event: eventTime };
-    this.#snapshot.touch();
   }
 
   #perform(effect: GossipEffect): void {
@@ -479,8 +479,7 @@ export class GossipPool {
     const known = members
       .filter((member) => member.name !== name && member.status !== "left" && member.address !== "")
       .map((member) => ({ name: member.name, address: member.address, isAlive: member.status !== "failed" }));
-    const names = new Set(members.map((member) => member.name));
-    const remembered = this.#remembered.filter((member) => !names.has(member.name));
+    const remembered = this.#remembered.filter((member) => this.#gossip.member(member.name) === null);
     return { members: [...known, ...remembered], memberTime, eventTime, hasLeft: this.#isLeaving };
   }
 

@@ -4,6 +4,7 @@
 import { hideJoinSecrets } from "../../config/cloud-join.ts";
 import type { RetryJoin } from "../../config/config-types.ts";
 import { faultList } from "../../config/definitions/definition-decoder.ts";
+import type { Gossip } from "../../gossip/gossip.ts";
 import { LARGE_POOL } from "../../gossip/scaling.ts";
 import type { FailureReason, JoinFailure, RefusalReason } from "../../gossip/types.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -13,6 +14,8 @@ import type { Random } from "../../util/random.ts";
 import { shuffled } from "../../util/shuffle.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import type { PoolKind } from "./datacenter-label.ts";
+import type { JoinAddresses } from "./join-addresses.ts";
+import { SERVER_TAG } from "./join-refusals.ts";
 import type { PoolMemory } from "./saved-members.ts";
 
 /** The result of a join. */
@@ -28,6 +31,8 @@ export interface JoinResult {
 const REJOIN_BATCH = 3;
 /** How long the saved members of a large pool wait for the first attempt of `retry_join`. */
 const HEAD_START_MS = 3000;
+/** How long the other addresses of `retry_join` wait for the first, when the agent returns to a large pool. */
+const FIRST_ADDRESS_MS = 2000;
 
 const WHY: Record<FailureReason | RefusalReason, string> = {
   refused: "connection refused",
@@ -50,6 +55,12 @@ export function joinError(failures: readonly JoinFailure[]): OperationalError {
   return new OperationalError("refused", faultList(faults));
 }
 
+/** What a `Joiner` reads of a gossip pool. */
+export interface JoinedPool {
+  readonly addresses: Pick<JoinAddresses, "resolve">;
+  readonly status: Pick<Gossip, "tagged">;
+}
+
 /** Dependencies of `Joiner`. */
 export interface JoinerOptions {
   readonly kind: PoolKind;
@@ -58,6 +69,8 @@ export interface JoinerOptions {
   /** The agent's own log, and the pool's. */
   readonly agentLog: Logger;
   readonly log: Logger;
+  /** A leaf has none. */
+  readonly pool?: JoinedPool;
   /** @throws OperationalError if the pool has stopped. */
   join(addresses: readonly string[]): Promise<JoinResult>;
   /** Reports whether the pool has this many other live members. The default is one. */
@@ -69,6 +82,8 @@ export class Joiner {
   readonly #options: JoinerOptions;
   readonly #stop = new AbortController();
   #attempting: Promise<unknown> | null = null;
+  /** The pool was large before the restart. */
+  #wasLarge = false;
 
   constructor(options: JoinerOptions) {
     this.#options = options;
@@ -94,13 +109,17 @@ export class Joiner {
     }
   }
 
-  /** Joins through the saved members, starting with those that were alive. Retries until another member is found. */
+  /**
+   * Joins through the saved members, starting with those that were alive. Retries until another member is found.
+   * Call it before `retryJoin`.
+   */
   async rejoin(members: PoolMemory["members"], intervalMs: number): Promise<void> {
     const { random, log, isInCompany } = this.#options;
+    this.#wasLarge = members.length > LARGE_POOL;
     // Each join brings the whole state, so a large pool is not fetched again if `retry_join` has found it.
-    if (members.length > LARGE_POOL) await this.#headStart();
+    if (this.#wasLarge) await this.#headStart();
     // That may have found only other restarted servers, who know nobody yet.
-    let others = members.length > LARGE_POOL ? LARGE_POOL : 1;
+    let others = this.#wasLarge ? LARGE_POOL : 1;
     const isWanted = (): boolean => !this.#stop.signal.aborted && !isInCompany(others);
     while (members.length > 0 && isWanted()) {
       const alive = members.filter(({ isAlive }) => isAlive);
@@ -133,8 +152,9 @@ export class Joiner {
 
   /** Tries to join once. Returns null on success. */
   async #attempt(addresses: readonly string[], cluster: string): Promise<OperationalError | null> {
-    const { agentLog } = this.#options;
-    const { contacted, failures } = await this.#join(addresses);
+    const { agentLog, pool } = this.#options;
+    const joining = this.#wasLarge && pool !== undefined ? this.#joinOneFirst(addresses, pool) : this.#join(addresses);
+    const { contacted, failures } = await joining;
     if (this.#stop.signal.aborted) return null;
     if (contacted === 0 && failures.length > 0) {
       const error = joinError(failures);
@@ -146,6 +166,24 @@ export class Joiner {
     agentLog.info(`(${cluster}) joined`, { number_of_nodes: num_agents });
     agentLog.info("Join cluster completed. Synced with initial agents", { cluster, num_agents });
     return null;
+  }
+
+  /** Fetches the pool from one address, and then skips the live servers in it, which would send the same. */
+  async #joinOneFirst(
+    written: readonly string[],
+    { addresses, status }: JoinedPool,
+  ): Promise<Omit<JoinResult, "names">> {
+    const { random, timers } = this.#options;
+    const { found, failures } = await addresses.resolve(written);
+    const order = shuffled(found, random);
+    const first = this.#join(order.splice(0, 1));
+    await Promise.race([first, timers.sleep(FIRST_ADDRESS_MS, this.#stop.signal)]);
+    const live = status.tagged(SERVER_TAG.tag, SERVER_TAG.value).filter((server) => server.status === "alive");
+    const others = order.filter((one) => !live.some(({ address }) => address === one));
+    const [one, rest] = await Promise.all([first, this.#join(others)]);
+    // A live server counts, since a saved member or gossip may have led to it while the first address failed.
+    const contacted = one.contacted + rest.contacted + order.length - others.length;
+    return { contacted, failures: [...failures, ...one.failures, ...rest.failures] };
   }
 
   async #join(addresses: readonly string[]): Promise<JoinResult> {

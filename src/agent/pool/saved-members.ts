@@ -19,6 +19,8 @@ export interface PoolMemory {
 const WRITE_INTERVAL_MS = 1000;
 /** A larger file is written less often, so that a pool that keeps changing costs at most 32 KB/s. */
 const BYTES_PER_MS = 32;
+/** The pace for all but events. Any live address of a large pool leads back to it, so its list may be old. */
+const MEMBER_BYTES_PER_MS = 1;
 
 /** Formats the saved state as text. */
 export function formatMemory({ members, memberTime, eventTime, hasLeft }: PoolMemory): string {
@@ -34,7 +36,7 @@ export function parseMemory(written: string): PoolMemory {
   for (const line of written.split("\n")) {
     // Names may contain spaces, but addresses may not.
     const member = /^(alive|failed): (.+) (\S+)$/.exec(line);
-    const clock = /^(clock|event-clock): (\d+)$/.exec(line);
+    const clock = member === null ? /^(clock|event-clock): (\d+)$/.exec(line) : null;
     if (member !== null) {
       const [, how, name, address] = member as unknown as [string, string, string, string];
       memory.members.push({ name, address, isAlive: how === "alive" });
@@ -61,6 +63,8 @@ export interface PoolSnapshotOptions {
 export class SavedMembers {
   readonly #options: PoolSnapshotOptions;
   #timer: Timer | null = null;
+  /** The timer was set for an event. */
+  #hasEvent = false;
   #isStopped = false;
   #written = "";
   #writing: Promise<void> = Promise.resolve();
@@ -75,11 +79,19 @@ export class SavedMembers {
     return bytes === null ? null : parseMemory(text(bytes));
   }
 
-  /** Schedules a write, because the state may have changed. */
-  touch(): void {
-    if (this.#isStopped || this.#timer?.pending === true) return;
-    const waitMs = Math.max(WRITE_INTERVAL_MS, this.#written.length / BYTES_PER_MS);
-    this.#timer = this.#options.timers.after(waitMs, () => void this.flush());
+  /**
+   * Schedules a write, because the state may have changed.
+   * @param isEvent the event clock has moved. Until it is saved, a restart would deliver those events again.
+   */
+  touch(isEvent = false): void {
+    const isPending = this.#timer?.pending === true;
+    if (this.#isStopped || (isPending && (this.#hasEvent || !isEvent))) return;
+    const { timers } = this.#options;
+    const waitMs = Math.max(WRITE_INTERVAL_MS, this.#written.length / (isEvent ? BYTES_PER_MS : MEMBER_BYTES_PER_MS));
+    const atMs = Math.min(timers.now + waitMs, isPending ? (this.#timer as Timer).at : Infinity);
+    timers.cancel(this.#timer);
+    this.#hasEvent = isEvent;
+    this.#timer = timers.at(atMs, () => void this.flush());
   }
 
   /** Writes any changes now. A failure is only logged, since the agent can run without the file. */

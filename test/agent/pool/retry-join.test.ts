@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { Joiner } from "../../../src/agent/pool/retry-join.ts";
 import type { Logger } from "../../../src/agent/telemetry/logger.ts";
+import type { MemberView } from "../../../src/gossip/types.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import { Random } from "../../../src/util/random.ts";
 
@@ -25,10 +26,14 @@ for (const [title, saved, serverKnows, savedAtMs] of [
       random: new Random(1),
       agentLog: log,
       log,
+      pool: {
+        addresses: { resolve: async (found) => ({ found: [...found], failures: [] }) },
+        status: { tagged: () => [] },
+      },
       isInCompany: (others = 1) => known >= others,
       async join([address]) {
-        if (address !== "server") joinedAtMs.push(nowMs);
-        else known = await (serverKnows ?? new Promise<never>(() => {}));
+        if (address === "server") known = await (serverKnows ?? new Promise<never>(() => {}));
+        else if (address !== undefined) joinedAtMs.push(nowMs);
         return { contacted: 1, failures: [], names: new Map() };
       },
     });
@@ -40,4 +45,58 @@ for (const [title, saved, serverKnows, savedAtMs] of [
       await setImmediate();
     }
     assert.deepEqual(joinedAtMs, savedAtMs === null ? [] : [savedAtMs]);
+  });
+
+// The servers are a, b and c, and their name has all three addresses. `first` is what the one that is asked first does.
+for (const [title, saved, first, expected] of [
+  ["an agent joins every address of retry_join at once if its pool was small", 200, "lists all", ["3 at 0"]],
+  ["an agent that returns to a large pool fetches it from one server", 1000, "lists all", ["1 at 0"]],
+  ["it also joins the servers that the first does not know", 1000, "lists itself", ["1 at 0", "2 at 0"]],
+  ["it also joins the servers that the first has seen fail", 1000, "lists failed", ["1 at 0", "2 at 0"]],
+  ["it joins the others at once if the first refuses", 1000, "refuses", ["1 at 0", "2 at 0"]],
+  ["it joins the others after 2 s if the first is silent", 1000, "is silent", ["1 at 0", "2 at 2000"]],
+] as const)
+  test(title, async () => {
+    const servers = ["a", "b", "c"];
+    let nowMs = 0;
+    let listed: Pick<MemberView, "address" | "status">[] = [];
+    const [joins, asked] = [[] as string[], [] as string[]];
+    const timers = new Timers({ now: () => nowMs, wakeAt() {} });
+    const joiner = new Joiner({
+      kind: "lan",
+      timers,
+      random: new Random(1),
+      agentLog: log,
+      log,
+      pool: {
+        addresses: { resolve: async () => ({ found: servers, failures: [] }) },
+        status: { tagged: () => listed as MemberView[] },
+      },
+      isInCompany: () => true,
+      async join(written) {
+        const addresses = written[0] === "servers" ? servers : written;
+        if (addresses.length > 0) joins.push(`${addresses.length} at ${nowMs}`);
+        const [one] = addresses;
+        const isFirst = asked.length === 0;
+        asked.push(...addresses);
+        if (isFirst && first === "is silent") await new Promise(() => {});
+        if (isFirst && first === "refuses")
+          return { contacted: 0, failures: [{ address: one!, reason: "refused", text: "" }], names: new Map() };
+        listed = (first === "lists itself" ? addresses : servers).map((address) => ({
+          address,
+          status: first === "lists failed" && address !== one ? "failed" : "alive",
+        }));
+        return { contacted: addresses.length, failures: [], names: new Map() };
+      },
+    });
+    const members = Array.from({ length: saved }, (_, at) => ({ name: `m${at}`, address: `m${at}`, isAlive: true }));
+    void joiner.rejoin(members, 30_000);
+    // A failed attempt would be repeated after a second.
+    void joiner.retryJoin({ addresses: ["servers"], intervalMs: 1000, attemptsMax: 0 }, () => {});
+    for (; nowMs < 10_000; nowMs += 1000) {
+      timers.wake();
+      await setImmediate();
+    }
+    assert.deepEqual(joins, expected);
+    assert.equal(new Set(asked).size, asked.length);
   });

@@ -5,8 +5,8 @@ import { Logs } from "../../../src/agent/telemetry/logger.ts";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 
-/** The time from a change to the write, once `count` members are saved. */
-async function waitMs(count: number): Promise<number> {
+/** The time from some changes to the write, once `count` members are saved. */
+async function waitMs(count: number, ...changes: ("event" | "member")[]): Promise<number> {
   let dueMs = 0;
   const wakeAt = (at: number | null): void => void (dueMs = at ?? 0);
   const platform = { now: () => 0, wall: () => 0, report: () => {}, wakeAt };
@@ -23,11 +23,17 @@ async function waitMs(count: number): Promise<number> {
     memory: () => ({ members, memberTime: 1, eventTime: 1, hasLeft: false }),
   });
   await saved.flush();
-  saved.touch();
+  for (const change of changes) saved.touch(change === "event");
   return dueMs;
 }
 
 test("the member list is saved less often in a large pool than in a small pool", async () => {
-  assert.equal(await waitMs(500), 1000);
-  assert.equal(Math.round((await waitMs(5000)) / 1000), 4);
+  assert.equal(await waitMs(30, "member"), 1000);
+  assert.equal(Math.round((await waitMs(1000, "member")) / 1000), 26);
+});
+
+test("the clock of events is saved soon, whatever else changes", async () => {
+  assert.equal(await waitMs(500, "event"), 1000);
+  assert.equal(await waitMs(500, "member", "event", "member"), 1000);
+  assert.equal(Math.round((await waitMs(5000, "event")) / 1000), 4);
 });
