@@ -149,6 +149,9 @@ const orders = {
   /** How many agents here list this many live members. */
   knowing: (members: number): number => agents.filter(({ agent }) => agent.lan.gossip?.counts.alive === members).length,
 
+  /** The CPU time since the previous sample. */
+  cpuMs: (): number => totalMs(process.cpuUsage()) - spentMs,
+
   sample(): Sample {
     const nowMs = totalMs(process.cpuUsage());
     const taken = { ...sample, cpuMs: nowMs - spentMs };

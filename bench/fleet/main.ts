@@ -53,6 +53,8 @@ const OUTAGE_MS = 10_000;
 const STEP = 10;
 /** Real servers have their own cores, so here the client agents give way to them. */
 const CLIENTS_YIELD = count("clients-nice");
+/** V8 would mark the heap of all agents in a process again each time that more of them have started. */
+const HEAP_MIB_EACH = 3;
 const TOKENS_AT_ONCE = 50;
 const MIB = 1024 * 1024;
 
@@ -96,7 +98,8 @@ function load(kind: "server" | "clients"): Promise<Host> {
   const name = `${++processes}-${kind}.cpuprofile`;
   const profile = flags.profile === undefined ? null : { folder: flags.profile, name };
   const yields = kind === "server" ? 0 : CLIENTS_YIELD;
-  return Host.load({ code: resolve(flags.code), pushPullMs, yields, profile, log });
+  const heapMib = kind === "server" ? 0 : HEAP_MIB_EACH * Math.min(agents, perProcess);
+  return Host.load({ code: resolve(flags.code), pushPullMs, yields, heapMib, profile, log });
 }
 
 const loadServers = (): Promise<Host[]> => Promise.all(numbers(fleet.SERVERS).map(() => load("server")));
@@ -161,6 +164,12 @@ async function registerLate(tag: string): Promise<number> {
   return sum(groups.map(({ length }) => Math.ceil(length / STEP)));
 }
 
+async function cpuSeconds(): Promise<string> {
+  const of = async (hosts: Host[]): Promise<string> =>
+    (sum(await Promise.all(hosts.map((host) => host.ask("cpuMs")))) / 1000).toFixed(1);
+  return (await Promise.all([of([...servers.values()]), of(clients)])).join("; ");
+}
+
 /** Prints how long after `sinceMs` the catalog had all instances with this tag, and how long until they passed. */
 async function untilWhole(tag: string, wanted: number, sinceMs: number): Promise<void> {
   for (const [field, name] of [
@@ -173,6 +182,7 @@ async function untilWhole(tag: string, wanted: number, sinceMs: number): Promise
     const seconds = ((performance.now() - sinceMs) / 1000).toFixed(1);
     hasMissed ||= found < wanted;
     show(`until ${wanted} instances ${name}, s`, found < wanted ? `MISSED: ${found} after ${seconds}` : seconds);
+    if (field === "instances") show("  CPU time until then: servers; agents, s", await cpuSeconds());
   }
 }
 

@@ -13,6 +13,8 @@ export interface HostOptions {
   pushPullMs: number;
   /** Added to its nice value. */
   yields: number;
+  /** The heap that it may fill before its first full garbage collection, in MiB. 0 leaves that to V8. */
+  heapMib: number;
   /** The descriptor of the file for its log. */
   log: number;
   /** The folder and the name of a V8 profile. */
@@ -32,11 +34,11 @@ export class Host {
   readonly #waiting = new Map<number, (result: never) => void>();
   #lastId = 0;
 
-  private constructor({ code, pushPullMs, yields, log, profile }: HostOptions) {
+  private constructor({ code, pushPullMs, yields, heapMib, log, profile }: HostOptions) {
     const profiling =
       profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile.folder}`, `--cpu-prof-name=${profile.name}`];
     const child = fork(fileURLToPath(new URL("host.ts", import.meta.url)), [code, String(pushPullMs)], {
-      execArgv: ["--expose-gc", ...profiling],
+      execArgv: ["--expose-gc", ...(heapMib > 0 ? [`--initial-old-space-size=${heapMib}`] : []), ...profiling],
       stdio: ["ignore", log, "inherit", "ipc"],
     });
     this.#child = child;
