@@ -1,6 +1,6 @@
 // Anti-entropy syncs the agent's services, checks and node information to the catalog, and removes this node's catalog
 // entries that the agent does not have. sync-schedule.ts decides when to sync and catalog-diff.ts what to send. This
-// file sends the requests, one at a time.
+// file sends the requests: several services at a time, and all else one by one.
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
@@ -56,6 +56,9 @@ type Sent = "ok" | "refused" | "failed";
 
 /** These errors mean that a server died or stalled. Another one usually answers at once. */
 const UNANSWERED: ReadonlySet<ErrorCode> = new Set(["outcome-unknown", "unreachable", "timeout"]);
+
+/** Services that are sent together share their packets, and one round of Raft. */
+const SERVICES_AT_ONCE = 8;
 
 /** How long a leaving agent waits for the sync in progress. */
 const LEAVE_WAIT_MS = 1000;
@@ -189,16 +192,23 @@ export class AntiEntropy {
   async #send(): Promise<Sent> {
     const { local, identity, tokens } = this.#options;
     let worst: Sent = "ok";
+    const sending: Promise<void>[] = [];
     for (const key of pendingKeys(local, this.#nodeInSync)) {
-      if (this.#host.stopped) return worst;
+      // Only registrations of services are independent of each other.
+      const isAlone = key.kind !== "service" || local.removedServices.has(key.id);
+      if (sending.length >= (isAlone ? 1 : SERVICES_AT_ONCE)) await Promise.all(sending.splice(0));
+      if (this.#host.stopped) break;
       const request = requestFor(key, local, identity(), this.#nodeInSync && key.kind !== "node", tokens);
       if (request === null) continue;
-      const sent = await this.#sendOne(key, request);
-      if (sent === "ok") continue;
-      if (worst !== "failed") worst = sent;
+      const sent = this.#sendOne(key, request).then((outcome) => {
+        if (outcome !== "ok" && worst !== "failed") worst = outcome;
+      });
+      if (isAlone) await sent;
+      else sending.push(sent);
       // Services and checks cannot be registered without their node.
-      if (key.kind === "node") return worst;
+      if (key.kind === "node" && worst !== "ok") break;
     }
+    await Promise.all(sending);
     return worst;
   }
 

@@ -393,16 +393,17 @@ test("in a large cluster, agents spread their syncs to a new server over more th
 
 test("a stopped catalog sync sends nothing more", async () => {
   const world = new World();
-  for (const name of ["a", "b", "c"]) world.local.addService(service({ Name: name }));
+  for (const name of "abcdefghij") world.local.addService(service({ Name: name }));
   const held = gate();
   world.catalog.fault = (call) => (call === "+ b" ? held.opened : undefined);
   await world.started();
   world.sync.stop();
   held.open();
   await world.time.advance(600_000);
-  world.local.addService(service({ Name: "d" }));
+  world.local.addService(service({ Name: "k" }));
   await settle();
-  assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ node", "+ a", "+ b"]);
+  const underWay = Array.from("abcdefgh", (name) => `+ ${name}`);
+  assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ node", ...underWay]);
   assert.equal(world.time.timers.pending, 0);
 });
 
@@ -486,3 +487,38 @@ for (const code of ["outcome-unknown", "unreachable", "timeout"] as const)
       world.agrees();
     }
   });
+
+test("up to eight services are sent together, after the removals and before the checks", async () => {
+  const world = new World();
+  world.local.addService(service({ Name: "old" }));
+  await world.started();
+  world.catalog.taken();
+  let held = gate();
+  world.catalog.fault = () => held.opened;
+  world.local.removeService("old");
+  for (let at = 0; at < 10; at += 1) world.local.addService(service({ Name: `s${at}` }));
+  world.local.addCheck(check({ Name: "mem", TTL: "1s" }), "", "remote");
+  const rounds: string[] = [];
+  for (let round = 0; round < 5; round += 1) {
+    await settle();
+    rounds.push(world.catalog.taken().join(" "));
+    const { open } = held;
+    held = gate();
+    open();
+  }
+  assert.deepEqual(rounds, ["- old", "+ s0 + s1 + s2 + s3 + s4 + s5 + s6 + s7", "+ s8 + s9", "+ node /mem", ""]);
+  world.agrees();
+});
+
+test("a service that fails among others is retried alone", async () => {
+  const world = await new World().started();
+  world.catalog.fault = (call) => (call === "+ b" ? noLeader() : undefined);
+  for (const Name of ["a", "b", "c"]) world.local.addService(service({ Name }));
+  await settle();
+  assert.deepEqual([...world.catalog.services.keys()], ["a", "c"]);
+  world.catalog.fault = () => {};
+  world.catalog.taken();
+  await world.time.advance(30_000);
+  assert.deepEqual(world.catalog.taken(), ["services?", "checks?", "+ b"]);
+  world.agrees();
+});
