@@ -83,7 +83,7 @@ const RUNTIME_FILES = ["dns.ts", "http.ts", "index.ts", "main.ts", "peers.ts"];
 const RUNTIMES = ["node", "bun", "deno"];
 const LINES_MAX = 500;
 /** Exceptions to the line limit. These figures may only go down. */
-const LONG_FILES: Record<string, number> = { "src/codec/value.ts": 588 };
+const LONG_FILES: Record<string, number> = { "src/codec/value.ts": 544 };
 /** Exports without a doc comment, by folder: these figures only go down. */
 const UNDOCUMENTED_MAX: Record<string, number> = {
   "runtimes/node": 11,

@@ -18,24 +18,18 @@ const NIL = 0xc0;
 const FALSE = 0xc2;
 const TRUE = 0xc3;
 const BIN8 = 0xc4;
-const BIN16 = 0xc5;
 const BIN32 = 0xc6;
 const FLOAT64 = 0xcb;
 const UINT8 = 0xcc;
-const UINT16 = 0xcd;
-const UINT32 = 0xce;
 const UINT64 = 0xcf;
 const INT8 = 0xd0;
 const INT16 = 0xd1;
 const INT32 = 0xd2;
 const INT64 = 0xd3;
 const STR8 = 0xd9;
-const STR16 = 0xda;
 const STR32 = 0xdb;
 const ARRAY16 = 0xdc;
-const ARRAY32 = 0xdd;
 const MAP16 = 0xde;
-const MAP32 = 0xdf;
 
 const textEncoder = new TextEncoder();
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -45,7 +39,7 @@ const CAPACITY_MIN = 16_384;
 const CAPACITY_KEPT = 1_048_576;
 /** Up to these lengths, a loop is faster than the engine's encoder and decoder. */
 const LOOP_CHARS_MAX = 48;
-const LOOP_BYTES_MAX = 24;
+const LOOP_BYTES_MAX = 40;
 
 /** Appends values to a growing, reusable buffer. */
 export class Encoder {
@@ -116,7 +110,7 @@ export class Encoder {
     this.#depth += 1;
     assert(this.#depth <= DEPTH_MAX, "a value nested deeper than 80 levels cannot be encoded");
     if (Array.isArray(value)) {
-      this.#header(value.length, 0x90, 15, ARRAY16, ARRAY32);
+      this.#header(value.length, 0x90, ARRAY16);
       for (let i = 0; i < value.length; i += 1) this.write(value[i]);
     } else {
       const prototype = Object.getPrototypeOf(value) as object | null;
@@ -142,7 +136,7 @@ export class Encoder {
 
   /** Writes the defined fields as a map of size `count`. Returns false if `count` included an undefined field. */
   #fields(value: Record<string, unknown>, keys: readonly string[], count: number): boolean {
-    this.#header(count, 0x80, 15, MAP16, MAP32);
+    this.#header(count, 0x80, MAP16);
     const whole = count === keys.length;
     for (let i = 0; i < keys.length; i += 1) {
       const key = keys[i]!;
@@ -158,16 +152,23 @@ export class Encoder {
   }
 
   /** The header of an array or a map: `fixed | length` while it is small. */
-  #header(length: number, fixed: number, fixedMax: number, tag16: number, tag32: number): void {
+  #header(length: number, fixed: number, tag16: number): void {
     this.#room(5);
-    if (length <= fixedMax) this.#bytes[this.#at++] = fixed | length;
-    else if (length <= 0xffff) {
-      this.#bytes[this.#at++] = tag16;
-      this.#put16(length);
-    } else {
-      this.#bytes[this.#at++] = tag32;
-      this.#put32(length);
-    }
+    if (length <= 15) this.#bytes[this.#at++] = fixed | length;
+    else this.#wide(length, tag16);
+  }
+
+  /** A tag and a number of 8, 16 or 32 bits. The three tags follow each other. */
+  #sized(value: number, tag8: number): void {
+    if (value > 0xff) return this.#wide(value, tag8 + 1);
+    this.#bytes[this.#at++] = tag8;
+    this.#bytes[this.#at++] = value;
+  }
+
+  #wide(value: number, tag16: number): void {
+    this.#bytes[this.#at++] = value <= 0xffff ? tag16 : tag16 + 1;
+    if (value <= 0xffff) this.#put16(value);
+    else this.#put32(value);
   }
 
   #string(value: string): void {
@@ -207,35 +208,15 @@ export class Encoder {
   }
 
   #putStringHeader(length: number): void {
-    const bytes = this.#bytes;
-    if (length < 32) bytes[this.#at++] = 0xa0 | length;
-    else if (length <= 0xff) {
-      bytes[this.#at++] = STR8;
-      bytes[this.#at++] = length;
-    } else if (length <= 0xffff) {
-      bytes[this.#at++] = STR16;
-      this.#put16(length);
-    } else {
-      bytes[this.#at++] = STR32;
-      this.#put32(length);
-    }
+    if (length < 32) this.#bytes[this.#at++] = 0xa0 | length;
+    else this.#sized(length, STR8);
   }
 
   #binary(value: Uint8Array): void {
     const length = value.length;
     this.#room(5 + length);
-    const bytes = this.#bytes;
-    if (length <= 0xff) {
-      bytes[this.#at++] = BIN8;
-      bytes[this.#at++] = length;
-    } else if (length <= 0xffff) {
-      bytes[this.#at++] = BIN16;
-      this.#put16(length);
-    } else {
-      bytes[this.#at++] = BIN32;
-      this.#put32(length);
-    }
-    bytes.set(value, this.#at);
+    this.#sized(length, BIN8);
+    this.#bytes.set(value, this.#at);
     this.#at += length;
   }
 
@@ -247,43 +228,28 @@ export class Encoder {
       // NaN has many bit patterns; always write the same one.
       this.#view.setFloat64(this.#at + 1, Number.isNaN(value) ? Number.NaN : value);
       this.#at += 9;
-    } else if (value >= 0) {
-      if (value <= 0x7f) bytes[this.#at++] = value;
-      else if (value <= 0xff) {
-        bytes[this.#at++] = UINT8;
-        bytes[this.#at++] = value;
-      } else if (value <= 0xffff) {
-        bytes[this.#at++] = UINT16;
-        this.#put16(value);
-      } else if (value < TWO_32) {
-        bytes[this.#at++] = UINT32;
-        this.#put32(value);
-      } else {
-        bytes[this.#at++] = UINT64;
-        this.#put32(Math.floor(value / TWO_32));
-        this.#put32(value % TWO_32);
-      }
-    } else this.#negative(value);
+    } else if (value >= -32 && value <= 0x7f) bytes[this.#at++] = value;
+    else if (value >= TWO_32 || value < -0x8000_0000) {
+      bytes[this.#at++] = value > 0 ? UINT64 : INT64;
+      // Two's complement: the high word rounds down, and the low word is what is left above it.
+      const high = Math.floor(value / TWO_32);
+      this.#put32(high);
+      this.#put32(value - high * TWO_32);
+    } else if (value > 0) this.#sized(value, UINT8);
+    else this.#negative(value);
   }
 
   #negative(value: number): void {
     const bytes = this.#bytes;
-    if (value >= -32) bytes[this.#at++] = value;
-    else if (value >= -0x80) {
+    if (value >= -0x80) {
       bytes[this.#at++] = INT8;
       bytes[this.#at++] = value;
     } else if (value >= -0x8000) {
       bytes[this.#at++] = INT16;
       this.#put16(value);
-    } else if (value >= -0x8000_0000) {
+    } else {
       bytes[this.#at++] = INT32;
       this.#put32(value);
-    } else {
-      bytes[this.#at++] = INT64;
-      // Two's complement: the high word rounds down, and the low word is what is left above it.
-      const high = Math.floor(value / TWO_32);
-      this.#put32(high);
-      this.#put32(value - high * TWO_32);
     }
   }
 
@@ -353,7 +319,12 @@ export interface DecodeOptions {
   ordinary?: boolean;
   /** Returns byte strings as views into the input, not copies. They keep the input alive and change with it. */
   views?: boolean;
+  /** A field that repeats its last value gets the same string or object. For values that nobody will change. */
+  shared?: boolean;
 }
+
+/** For the rows and commands of a store, which never change. It saves time and memory. */
+export const SHARED: DecodeOptions = { shared: true };
 
 /** Decodes one value. @throws OperationalError invalid-request unless the input is exactly one value. */
 export function decode(bytes: Uint8Array, options?: DecodeOptions): unknown {
@@ -368,6 +339,8 @@ export class Decoder {
   readonly #bytes: Uint8Array;
   readonly #ordinary: boolean;
   readonly #views: boolean;
+  /** Tells this decoder's notes in `knownFields` from those of others. 0 if it shares nothing. */
+  readonly #id: number;
   #at = 0;
   #depth = 0;
 
@@ -375,6 +348,7 @@ export class Decoder {
     this.#bytes = bytes;
     this.#ordinary = options.ordinary === true;
     this.#views = options.views === true;
+    this.#id = options.shared === true ? ++sharingDecoders : 0;
   }
 
   /** True when every byte has been read. */
@@ -391,54 +365,21 @@ export class Decoder {
     if (tag < 0xa0) return this.#array(tag & 15);
     if (tag < 0xc0) return this.#string(tag & 31);
     if (tag >= 0xe0) return tag - 0x100;
-    switch (tag) {
-      case NIL:
-        return null;
-      case FALSE:
-        return false;
-      case TRUE:
-        return true;
-      case BIN8:
-        return this.#binary(this.#uint(1));
-      case BIN16:
-        return this.#binary(this.#uint(2));
-      case BIN32:
-        return this.#binary(this.#uint(4));
-      case FLOAT64:
-        return this.#float();
-      case UINT8:
-        return this.#uint(1);
-      case UINT16:
-        return this.#uint(2);
-      case UINT32:
-        return this.#uint(4);
-      case UINT64:
-        return this.#uint64();
-      case INT8:
-        return (this.#uint(1) << 24) >> 24;
-      case INT16:
-        return (this.#uint(2) << 16) >> 16;
-      case INT32:
-        return this.#uint(4) | 0;
-      case INT64:
-        return this.#int64();
-      case STR8:
-        return this.#string(this.#uint(1));
-      case STR16:
-        return this.#string(this.#uint(2));
-      case STR32:
-        return this.#string(this.#uint(4));
-      case ARRAY16:
-        return this.#array(this.#uint(2));
-      case ARRAY32:
-        return this.#array(this.#uint(4));
-      case MAP16:
-        return this.#map(this.#uint(2));
-      case MAP32:
-        return this.#map(this.#uint(4));
-      default:
-        throw malformed(`no value starts with byte ${tag}`);
-    }
+    if (tag === NIL) return null;
+    if (tag === FALSE) return false;
+    if (tag === TRUE) return true;
+    // The tags of one kind follow each other, and each doubles the size of the number after it.
+    if (tag >= MAP16) return this.#map(this.#uint(2 << (tag - MAP16)));
+    if (tag >= ARRAY16) return this.#array(this.#uint(2 << (tag - ARRAY16)));
+    if (tag >= STR8) return this.#string(this.#uint(1 << (tag - STR8)));
+    if (tag >= UINT8 && tag < UINT64) return this.#uint(1 << (tag - UINT8));
+    if (tag >= BIN8 && tag <= BIN32) return this.#binary(this.#uint(1 << (tag - BIN8)));
+    if (tag === UINT64) return this.#int64(this.#uint(4));
+    if (tag === INT64) return this.#int64(this.#uint(4) | 0);
+    if (tag === FLOAT64) return this.#float();
+    if (tag < INT8 || tag > INT32) throw malformed(`no value starts with byte ${tag}`);
+    const unusedBits = 32 - (8 << (tag - INT8));
+    return (this.#uint(1 << (tag - INT8)) << unusedBits) >> unusedBits;
   }
 
   #array(count: number): unknown[] {
@@ -453,8 +394,9 @@ export class Decoder {
     this.#enter(count * 2);
     const object: Record<string, unknown> = this.#ordinary ? {} : userMap();
     for (let i = 0; i < count; i += 1) {
-      const key = this.#key();
-      const value = this.read();
+      const field = this.#field();
+      const key = field.name;
+      const value = this.#id === 0 ? this.read() : this.#sharedValue(field);
       if (key === "__proto__" && this.#ordinary) {
         Object.defineProperty(object, key, { value, writable: true, enumerable: true, configurable: true });
       } else object[key] = value;
@@ -470,31 +412,44 @@ export class Decoder {
     if (this.#depth > DEPTH_MAX) throw malformed("it is nested deeper than 80 levels");
   }
 
-  #key(): string {
-    const tag = this.#at < this.#bytes.length ? this.#bytes[this.#at++]! : 0;
-    if (tag >= 0xa0 && tag < 0xc0) return this.#keyText(tag & 31);
-    if (tag === STR8) return this.#string(this.#uint(1));
-    if (tag === STR16) return this.#string(this.#uint(2));
-    if (tag === STR32) return this.#string(this.#uint(4));
-    throw malformed("a key is not a string");
-  }
-
-  /** Field names repeat, so each hash slot caches its last name together with the bytes. */
-  #keyText(length: number): string {
-    if (length === 0) return "";
-    const from = this.#take(length);
+  /** Reads a key. Field names repeat, so each hash slot keeps its last one. */
+  #field(): Field {
     const bytes = this.#bytes;
+    const tag = this.#at < bytes.length ? bytes[this.#at++]! : 0;
+    if (tag >> 5 !== 5 && (tag < STR8 || tag > STR32)) throw malformed("a key is not a string");
+    const length = tag < STR8 ? tag & 31 : this.#uint(1 << (tag - STR8));
+    const from = this.#take(length);
     const sample = bytes[from]! | (bytes[from + (length >> 1)]! << 8) | (bytes[from + length - 1]! << 16);
     const slot = Math.imul(sample | (length << 24), 0x9e3779b1) >>> (32 - KEY_SLOT_BITS);
-    const known = knownKeys[slot];
-    if (known !== undefined && known.bytes.length === length) {
-      let i = 0;
-      while (i < length && known.bytes[i] === bytes[from + i]) i += 1;
-      if (i === length) return known.text;
+    const known = knownFields[slot];
+    if (known !== undefined && known.bytes.length === length && isAt(known.bytes, 0, length, bytes, from)) return known;
+    const name = this.#text(from, length);
+    const field: Field = { name, bytes, decoder: 0, depth: 0, from: 0, to: 0, value: null };
+    if (length < 32) {
+      // Not `slice`, which does not copy a Buffer.
+      field.bytes = new Uint8Array(bytes.subarray(from, from + length));
+      knownFields[slot] = field;
     }
-    const text = this.#text(from, length);
-    knownKeys[slot] = { bytes: bytes.slice(from, from + length), text };
-    return text;
+    return field;
+  }
+
+  /** No value starts with another, so the same bytes are the same value. At the same depth, they are also as valid. */
+  #sharedValue(field: Field): unknown {
+    const bytes = this.#bytes;
+    const from = this.#at;
+    if (field.decoder === this.#id && field.depth === this.#depth && isAt(bytes, field.from, field.to, bytes, from)) {
+      this.#at += field.to - field.from;
+      return field.value;
+    }
+    const value = this.read();
+    if (this.#at - from <= SHARED_BYTES_MAX && !(value instanceof Uint8Array)) {
+      field.decoder = this.#id;
+      field.depth = this.#depth;
+      field.from = from;
+      field.to = this.#at;
+      field.value = value;
+    }
+    return value;
   }
 
   #string(length: number): string {
@@ -503,26 +458,18 @@ export class Decoder {
 
   #text(from: number, length: number): string {
     const bytes = this.#bytes;
-    const to = from + length;
-    if (length <= LOOP_BYTES_MAX) {
-      let text = "";
-      let at = from;
-      for (; at + 3 < to; at += 4) {
-        const a = bytes[at]!;
-        const b = bytes[at + 1]!;
-        const c = bytes[at + 2]!;
-        const d = bytes[at + 3]!;
-        if ((a | b | c | d) > 0x7f) return decodeText(bytes, from, to);
-        text += String.fromCharCode(a, b, c, d);
-      }
-      for (; at < to; at += 1) {
-        const byte = bytes[at]!;
-        if (byte > 0x7f) return decodeText(bytes, from, to);
-        text += String.fromCharCode(byte);
-      }
-      return text;
+    const codes = codesOfLength[length];
+    if (codes !== undefined) {
+      let all = 0;
+      for (let i = 0; i < length; i += 1) all |= codes[i] = bytes[from + i]!;
+      // One call makes a flat string. Appending would make a rope, which is copied again when it is first compared.
+      if (all < 0x80) return String.fromCharCode.apply(null, codes);
     }
-    return decodeText(bytes, from, to);
+    try {
+      return textDecoder.decode(bytes.subarray(from, from + length));
+    } catch {
+      throw malformed("a string is not UTF-8");
+    }
   }
 
   #binary(length: number): Uint8Array {
@@ -542,22 +489,14 @@ export class Decoder {
     return from;
   }
 
-  #uint(size: 1 | 2 | 4): number {
+  #uint(size: number): number {
     const from = this.#take(size);
     let value = 0;
     for (let at = from; at < from + size; at += 1) value = value * 256 + this.#bytes[at]!;
     return value;
   }
 
-  #uint64(): number | bigint {
-    const high = this.#uint(4);
-    const low = this.#uint(4);
-    if (high < 0x20_0000) return high * TWO_32 + low;
-    return (BigInt(high) << 32n) | BigInt(low);
-  }
-
-  #int64(): number | bigint {
-    const high = this.#uint(4) | 0;
+  #int64(high: number): number | bigint {
     const low = this.#uint(4);
     const value = high * TWO_32 + low;
     if (Number.isSafeInteger(value)) return value;
@@ -573,15 +512,32 @@ export class Decoder {
 /** Enough that the field names of one record rarely share a slot, where they would evict each other every time. */
 const KEY_SLOT_BITS = 12;
 
-const knownKeys: ({ bytes: Uint8Array; text: string } | undefined)[] = Array.from({ length: 1 << KEY_SLOT_BITS });
+/** Longer values and byte strings rarely repeat, and `knownFields` would keep them alive. */
+const SHARED_BYTES_MAX = 256;
 
-function decodeText(bytes: Uint8Array, from: number, to: number): string {
-  try {
-    return textDecoder.decode(bytes.subarray(from, to));
-  } catch {
-    throw malformed("a string is not UTF-8");
-  }
+/** A key, and the last value that a sharing decoder read for it. */
+interface Field {
+  readonly name: string;
+  bytes: Uint8Array;
+  decoder: number;
+  depth: number;
+  /** Where the value is in that decoder's input. */
+  from: number;
+  to: number;
+  value: unknown;
 }
+
+const knownFields: (Field | undefined)[] = Array.from({ length: 1 << KEY_SLOT_BITS });
+let sharingDecoders = 0;
+
+/** True if a range of `part` is also in `bytes`, starting at `at`. */
+function isAt(part: Uint8Array, from: number, to: number, bytes: Uint8Array, at: number): boolean {
+  while (from < to && part[from] === bytes[at++]) from += 1;
+  return from === to;
+}
+
+/** A reusable list of character codes for each length of a short string. */
+const codesOfLength = Array.from({ length: LOOP_BYTES_MAX + 1 }, (_, length) => Array.from({ length }, () => 0));
 
 function malformed(why: string): OperationalError {
   return new OperationalError("invalid-request", `malformed encoded value: ${why}`);

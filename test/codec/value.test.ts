@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { decode, Decoder, encode, Encoder } from "../../src/codec/value.ts";
+import { decode, Decoder, encode, Encoder, SHARED } from "../../src/codec/value.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { AssertionError } from "../../src/util/assert.ts";
 import { hex } from "../../src/util/bytes.ts";
@@ -286,3 +286,50 @@ test("decoding mutated bytes never throws an unexpected error", () => {
   assert.ok(refused > 1000);
 });
 let seed: Uint8Array = encode(null);
+
+/** The value, or the message of the refusal. */
+function outcomeOf(bytes: Uint8Array, options?: typeof SHARED): unknown {
+  try {
+    return decode(bytes, options);
+  } catch (error) {
+    assert.ok(error instanceof OperationalError);
+    return error.message;
+  }
+}
+
+test("a decoder that shares values reads and refuses the same as one that does not", () => {
+  const random = new Random(23);
+  for (let round = 0; round < 150; round += 1) {
+    // Few names and values, so that they repeat. Some values begin like others.
+    const values = [[], [1], [1, 2], "a", "ab", {}, { a: "a" }, randomValue(random, 4), randomValue(random, 5)];
+    const row = (depth: number): unknown =>
+      depth > random.below(4)
+        ? values[random.below(values.length)]
+        : Object.fromEntries(["a", "b", "", "k".repeat(40)].slice(random.below(3)).map((key) => [key, row(depth + 1)]));
+    const bytes = encode([row(0), row(0), row(0)]);
+    const damaged = bytes.slice();
+    damaged[random.below(bytes.length)] = random.below(256);
+    for (const input of [bytes, damaged, bytes.subarray(0, random.below(bytes.length))])
+      assert.deepEqual(outcomeOf(input, SHARED), outcomeOf(input), `round ${round}`);
+  }
+});
+
+test("a repeated value is shared only on request, and only within one input", () => {
+  const bytes = encode([{ Tags: ["v1"] }, { Tags: ["v1"] }]);
+  const tags = (options?: typeof SHARED) => (decode(bytes, options) as { Tags: object }[]).map(({ Tags }) => Tags);
+  assert.equal(new Set(tags()).size, 2);
+  assert.equal(new Set(tags(SHARED)).size, 1);
+  assert.equal(new Set([...tags(SHARED), ...tags(SHARED)]).size, 2);
+});
+
+test("a shared value does not get past the limit on nesting", () => {
+  const deep = `81a161${repeat("91", 70)}c0`;
+  assert.match(String(outcomeOf(bytesOf(`92${deep}${repeat("91", 20)}${deep}`), SHARED)), /nested deeper/);
+});
+
+test("a Buffer that is reused does not change the field names that the decoder remembers", () => {
+  const buffer = Buffer.from(encode({ reused: 1 }));
+  decode(buffer);
+  buffer.set(encode({ rEused: 1 }));
+  assert.deepEqual(decode(buffer, ordinary), { rEused: 1 });
+});

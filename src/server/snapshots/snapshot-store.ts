@@ -3,7 +3,7 @@
 // is the log position, and the rest come from state/snapshot.ts.
 import { FrameReader, FrameWriter, type Sha256 } from "../../codec/snapshot-frame.ts";
 import { arrayHead } from "../../codec/list-in-parts.ts";
-import { decode, Encoder } from "../../codec/value.ts";
+import { decode, Encoder, SHARED } from "../../codec/value.ts";
 import { pacer, pushInTurns, STEP_BYTES } from "../../host/async-turns.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Blobs, Platform } from "../../platform.ts";
@@ -123,7 +123,7 @@ export class SnapshotDecoder {
 
   push(chunk: Uint8Array): void {
     for (const frame of this.#reader.push(chunk)) {
-      const batch = decode(frame) as unknown[];
+      const batch = decode(frame, SHARED) as unknown[];
       const from = this.#point === null ? 1 : 0;
       if (this.#point === null) this.#point = batch[0] as SnapshotPoint;
       for (let at = from; at < batch.length; at++) {
