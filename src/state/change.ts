@@ -14,7 +14,10 @@ export type Change =
 /** The distinct topics that a change touches. KV prefixes are not included, because they follow from the key. */
 export function topicsOf(change: Change): string[] {
   // KV writes are the hot path, so they skip the lookup.
-  if (change.table === "kv") return kv.topics(change);
+  return change.table === "kv" ? kv.topics(change) : [...new Set(listedTopics(change))];
+}
+
+function listedTopics(change: Change): string[] {
   if (change.table === "service-names") return [SERVICES_TOPIC];
   return TABLE_BY_NAME.get(change.table)!.topics(change);
 }
@@ -33,7 +36,7 @@ export function topicsOfAll(changes: readonly Change[]): string[] {
       if (change.concerns === known) change = { ...change, concerns: [] };
       else if (change.concerns.length > 2) known = change.concerns;
     }
-    for (const topic of topicsOf(change)) topics.add(topic);
+    for (const topic of listedTopics(change)) topics.add(topic);
   }
   return [...topics];
 }

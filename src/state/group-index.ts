@@ -32,8 +32,11 @@ export class GroupIndex<V> implements Groups<V> {
       this.#groups.set(group, { keys: [key], values: [value] });
       return;
     }
-    const at = lowerBound(found.keys, key);
-    if (found.keys[at] === key) {
+    // A snapshot's rows come in key order, so they are appended without a search.
+    const { length } = found.keys;
+    const at = found.keys[length - 1]! < key ? length : lowerBound(found.keys, key);
+    if (at === length || found.keys[at] === key) {
+      found.keys[at] = key;
       found.values[at] = value;
       return;
     }

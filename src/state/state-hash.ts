@@ -85,15 +85,21 @@ export class StateHash {
   }
 
   string(text: string): void {
-    this.#word(text.length);
-    let i = 0;
-    for (; i + 1 < text.length; i += 2) this.#word(text.charCodeAt(i) | (text.charCodeAt(i + 1) << 16));
-    if (i < text.length) this.#word(text.charCodeAt(i));
+    const { length } = text;
+    // Local lanes stay in registers.
+    let a = mixA(this.#a, length);
+    let b = mixB(this.#b, length);
+    for (let i = 0; i < length; i += 2) {
+      const word = text.charCodeAt(i) | (i + 1 < length ? text.charCodeAt(i + 1) << 16 : 0);
+      a = mixA(a, word);
+      b = mixB(b, word);
+    }
+    this.#a = a;
+    this.#b = b;
   }
 
   bytes(bytes: Uint8Array): void {
     const { length } = bytes;
-    // Local lanes stay in registers.
     let a = mixA(this.#a, length);
     let b = mixB(this.#b, length);
     let i = 0;

@@ -21,7 +21,7 @@ export interface TableDescriptor<Row, T extends Table<Row>, Extra = unknown> {
   key(row: Row): string;
   /** Creates the table with its secondary indexes. Only a table with `ownStorage` needs `storage`. */
   create(floor: Floor, storage: StateStorage | null): T;
-  /** The distinct topics that a change touches. */
+  /** The topics that a change touches. They may repeat. */
   topics(change: RowChange<Row> & Extra): string[];
   /**
    * For each kind of topic `kind:name`, tests whether the table still has rows for that name. The index of a topic is

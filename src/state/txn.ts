@@ -153,11 +153,11 @@ function run(tx: Transaction, operation: TxnOperation): Outcome {
     case "kv":
       return runKV(tx, operation);
     case "node":
-      return runCatalog(operation, nodeTarget(tx, operation.node));
+      return runCatalog(tx, operation, NODE);
     case "service":
-      return runCatalog(operation, serviceTarget(tx, operation.service));
+      return runCatalog(tx, operation, SERVICE);
     case "check":
-      return runCatalog(operation, checkTarget(tx, operation.check));
+      return runCatalog(tx, operation, CHECK);
     default:
       return "no operation specified";
   }
@@ -226,74 +226,63 @@ function runKV(tx: Transaction, operation: Operation<"kv">): Outcome {
   }
 }
 
-/** The node, service or check that an operation names. */
-interface CatalogTarget {
+type CatalogOperation = Operation<"node" | "service" | "check">;
+
+/** How an operation finds and changes a node, a service or a check. */
+interface CatalogTarget<O> {
   /** The field of its result. */
   readonly field: "Node" | "Service" | "Check";
   /** As error messages name it. */
-  readonly name: string;
+  name(operation: O): string;
   /** The row whose ModifyIndex a condition compares. */
-  readonly current: Indexed | undefined;
-  /** Reads the row as it is now. */
-  get(): Indexed | undefined;
-  set(): Refusal | null;
-  delete(): void;
+  current(tx: Transaction, operation: O): Indexed | undefined;
+  /** The row of the result, if that is found in another way. */
+  get?(tx: Transaction, operation: O): Indexed | undefined;
+  set(tx: Transaction, operation: O): Refusal | null;
+  delete(tx: Transaction, operation: O): void;
 }
 
-function runCatalog({ kind, verb, index }: Operation<"node" | "service" | "check">, target: CatalogTarget): Outcome {
-  const { name, current } = target;
-  const results = (): TxnResult[] => [{ [target.field]: target.get() } as TxnResult];
-  if (verb === "cas" && !casMatches(current, index)) return `failed to set ${name}, index is stale`;
-  if (verb === "delete-cas" && current?.ModifyIndex !== index) return `failed to delete ${name}, index is stale`;
-  switch (verb) {
-    case "get":
-      return target.get() === undefined ? `${name} doesn't exist` : results();
-    case "set":
-    case "cas":
-      return target.set()?.message ?? results();
-    case "delete":
-    case "delete-cas":
-      target.delete();
-      return [];
-    default:
-      return `unknown ${kind} operation: ${String(verb)}`;
+function runCatalog<O extends CatalogOperation>(tx: Transaction, operation: O, target: CatalogTarget<O>): Outcome {
+  const { kind, verb, index } = operation;
+  if (verb === "cas" && !casMatches(target.current(tx, operation), index))
+    return `failed to set ${target.name(operation)}, index is stale`;
+  if (verb === "delete-cas" && target.current(tx, operation)?.ModifyIndex !== index)
+    return `failed to delete ${target.name(operation)}, index is stale`;
+  if (verb === "delete" || verb === "delete-cas") {
+    target.delete(tx, operation);
+    return [];
   }
+  if (verb === "set" || verb === "cas") {
+    const refusal = target.set(tx, operation);
+    if (refusal !== null) return refusal.message;
+  } else if (verb !== "get") return `unknown ${kind} operation: ${String(verb)}`;
+  const row = (target.get ?? target.current)(tx, operation);
+  return row === undefined && verb === "get"
+    ? `${target.name(operation)} doesn't exist`
+    : [{ [target.field]: row } as TxnResult];
 }
 
-function nodeTarget(tx: Transaction, node: Unindexed<Node>): CatalogTarget {
-  const { nodes } = tx.tables;
-  return {
-    field: "Node",
-    name: `node ${quote(node.Node)}`,
-    current: nodes.get(node.Node),
-    get: () => (node.ID === "" ? nodes.get(node.Node) : nodes.byId(node.ID)),
-    set: () => ensureNode(tx, node),
-    delete: () => nodeDelete(tx, node.Node),
-  };
-}
+const NODE: CatalogTarget<Operation<"node">> = {
+  field: "Node",
+  name: ({ node }) => `node ${quote(node.Node)}`,
+  current: (tx, { node }) => tx.tables.nodes.get(node.Node),
+  get: ({ tables: { nodes } }, { node }) => (node.ID === "" ? nodes.get(node.Node) : nodes.byId(node.ID)),
+  set: (tx, { node }) => ensureNode(tx, node),
+  delete: (tx, { node }) => nodeDelete(tx, node.Node),
+};
 
-function serviceTarget(tx: Transaction, service: Unindexed<NodeService>): CatalogTarget {
-  const id = service.ID || service.Service;
-  const get = () => tx.tables.services.get(service.Node, id);
-  return {
-    field: "Service",
-    name: `service ${quote(id)} on node ${quote(service.Node)}`,
-    current: get(),
-    get,
-    set: () => ensureService(tx, service.ID === id ? service : { ...service, ID: id }),
-    delete: () => serviceDelete(tx, service.Node, id),
-  };
-}
+const SERVICE: CatalogTarget<Operation<"service">> = {
+  field: "Service",
+  name: ({ service }) => `service ${quote(service.ID || service.Service)} on node ${quote(service.Node)}`,
+  current: (tx, { service }) => tx.tables.services.get(service.Node, service.ID || service.Service),
+  set: (tx, { service }) => ensureService(tx, service),
+  delete: (tx, { service }) => serviceDelete(tx, service.Node, service.ID || service.Service),
+};
 
-function checkTarget(tx: Transaction, check: Unindexed<HealthCheck>): CatalogTarget {
-  const id = check.CheckID || check.Name;
-  const get = () => tx.tables.checks.get(check.Node, id);
-  return {
-    field: "Check",
-    name: `check ${quote(id)} on node ${quote(check.Node)}`,
-    current: get(),
-    get,
-    set: () => ensureCheck(tx, check),
-    delete: () => checkDelete(tx, check.Node, id),
-  };
-}
+const CHECK: CatalogTarget<Operation<"check">> = {
+  field: "Check",
+  name: ({ check }) => `check ${quote(check.CheckID || check.Name)} on node ${quote(check.Node)}`,
+  current: (tx, { check }) => tx.tables.checks.get(check.Node, check.CheckID || check.Name),
+  set: (tx, { check }) => ensureCheck(tx, check),
+  delete: (tx, { check }) => checkDelete(tx, check.Node, check.CheckID || check.Name),
+};

@@ -128,14 +128,13 @@ export const checks: TableDescriptor<HealthCheck, CheckTable, AffectsServices> =
   key: (check) => keyOf(check.Node, check.CheckID),
   create: () => new CheckTable(),
   topics(change) {
-    const topics = new Set([CHECKS_TOPIC, ...change.concerns]);
+    const topics = [CHECKS_TOPIC, ...change.concerns];
     for (const check of [change.before, change.after]) {
       if (check === null) continue;
-      topics.add(checkStateTopic(check.Status));
-      topics.add(nodeChecksTopic(check.Node));
-      if (check.ServiceName !== "") topics.add(serviceTopic(check.ServiceName));
+      topics.push(checkStateTopic(check.Status), nodeChecksTopic(check.Node));
+      if (check.ServiceName !== "") topics.push(serviceTopic(check.ServiceName));
     }
-    return [...topics];
+    return topics;
   },
   topicExists: {
     "node-checks": (table, node) => table.onNode(node).length > 0,

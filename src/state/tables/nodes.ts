@@ -81,10 +81,10 @@ export const nodes: TableDescriptor<Node, NodeTable, AffectsServices> = {
   key: (node) => fold(node.Node),
   create: () => new NodeTable(),
   topics(change) {
-    const topics = new Set([NODES_TOPIC, ...change.concerns]);
-    if (change.before !== null) topics.add(nodeTopic(change.before.Node));
-    if (change.after !== null) topics.add(nodeTopic(change.after.Node));
-    return [...topics];
+    const topics = [NODES_TOPIC, ...change.concerns];
+    if (change.before !== null) topics.push(nodeTopic(change.before.Node));
+    if (change.after !== null) topics.push(nodeTopic(change.after.Node));
+    return topics;
   },
   topicExists: { node: (table, name) => table.records.has(name) },
 };

@@ -177,13 +177,10 @@ export const services: TableDescriptor<NodeService, ServiceTable> = {
   key: (service) => keyOf(service.Node, service.ID),
   create: () => new ServiceTable(),
   topics(change) {
-    const topics = new Set([INSTANCES_TOPIC]);
-    for (const service of [change.before, change.after]) {
-      if (service === null) continue;
-      topics.add(nodeTopic(service.Node));
-      for (const topic of instanceTopics(service)) topics.add(topic);
-    }
-    return [...topics];
+    const topics = [INSTANCES_TOPIC];
+    for (const service of [change.before, change.after])
+      if (service !== null) topics.push(nodeTopic(service.Node), ...instanceTopics(service));
+    return topics;
   },
   topicExists: {
     service: (table, name) => table.named(name).length > 0,
