@@ -1,5 +1,6 @@
 // One durable server with a large catalog and many keys, on a core of its own. It needs Linux.
-import { join } from "node:path";
+import { existsSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
 import { RUN, root } from "../agent/servers.ts";
@@ -9,6 +10,7 @@ const INSTANCES_A_NODE = 5;
 const INSTANCES_A_SERVICE = 100;
 const PROBE_MS = 5;
 const PROBE = "/v1/kv/probe";
+const PINNED = ["taskset", "-c", "0"];
 const CONFIG = {
   log_level: "warn",
   disable_update_check: true,
@@ -36,17 +38,33 @@ export class Datacenter {
   /** @param command null runs this version on the runtime `side`. */
   static async start(side: string, command: string | null, nodes: number): Promise<Datacenter> {
     const words = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
-    const program = ["taskset", "-c", "0", ...words];
+    const program = [...PINNED, ...words];
     return new Datacenter(program, await startAgentProcess(program, OPTIONS), nodes);
   }
 
-  /** Kills the server and starts it again. Returns the time from the start until it has taken a write. */
-  async restart(): Promise<number> {
+  /**
+   * Kills the server and starts it again. Returns the time from the start until it has taken a write.
+   * @param flags for its runtime.
+   */
+  async restart(flags: readonly string[] = []): Promise<number> {
     await this.server.kill?.();
     const startedMs = performance.now();
-    this.server = await startAgentProcess(this.#program, { ...OPTIONS, after: this.server });
+    this.server = await startAgentProcess(this.#program.toSpliced(PINNED.length + 1, 0, ...flags), {
+      ...OPTIONS,
+      after: this.server,
+    });
     await ask(this.server, "PUT", PROBE, "2");
     return performance.now() - startedMs;
+  }
+
+  /** Saves the CPU profile of a restart, and restarts once more without it. The server must run on Node or Bun. */
+  async profileRestart(folder: string, name: string): Promise<void> {
+    await this.restart(["--cpu-prof", `--cpu-prof-dir=${resolve(folder)}`, `--cpu-prof-name=${name}.cpuprofile`]);
+    // A process writes its profile only if it exits cleanly.
+    const pid = this.server.pid as number;
+    process.kill(pid, "SIGINT");
+    while (existsSync(`/proc/${pid}`)) await sleep(50);
+    await this.restart();
   }
 
   put(path: string, body: unknown): Promise<unknown> {

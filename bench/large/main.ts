@@ -1,6 +1,8 @@
 // Measures how long wide reads, wide writes and changing checks hold up the other clients of a large server. The sides
 // run one after another. A stall is a wait on the wall clock, so the machine must be otherwise idle.
 //   node bench/large/main.ts [--side consul=consul] [--runtimes node] [--nodes 10000] [--keys 100000] [--seconds 20]
+// `--profile FOLDER` saves a CPU profile of a second restart of each side, for ../profile.ts. With `--only restart`, a
+// restart follows the filling at once. It then replays the whole log, unless the filling took over 30 s.
 import { execFileSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
@@ -18,6 +20,7 @@ const { values: flags } = parseArgs({
     keys: { type: "string", default: "100000" },
     /** For how long checks change. */
     seconds: { type: "string", default: "20" },
+    profile: { type: "string" },
   },
 });
 const [rounds, nodes, keys] = [Number(flags.rounds), Number(flags.nodes), Number(flags.keys)];
@@ -73,7 +76,7 @@ async function changeChecks(datacenter: Datacenter): Promise<Record<string, numb
 }
 
 /** Returns the figures of one side, by row. */
-async function measure(datacenter: Datacenter): Promise<Map<string, number>> {
+async function measure(side: string, datacenter: Datacenter): Promise<Map<string, number>> {
   const { server } = datacenter;
   const rows = new Map<string, number>();
   const repeat = async (name: string, prepare: () => Promise<unknown>, work: () => Promise<unknown>): Promise<void> => {
@@ -106,7 +109,11 @@ async function measure(datacenter: Datacenter): Promise<Map<string, number>> {
   for (const [name, path] of Object.entries(READS)) await repeat(name, touch, () => download(server, `/v1/${path}`));
   rows.set("peak memory so far, MiB", residentMiB(server.pid as number, "VmHWM"));
 
-  if (new RegExp(flags.only).test("restart")) rows.set("restart after kill -9, ms", await datacenter.restart());
+  if (new RegExp(flags.only).test("restart")) {
+    rows.set("restart after kill -9, ms", await datacenter.restart());
+    rows.set("restart after kill -9: CPU time, ms", processorMs(datacenter.server.pid as number));
+    if (flags.profile !== undefined) await datacenter.profileRestart(flags.profile, side);
+  }
 
   const refill = (): Promise<void> => datacenter.fillKeys(keys);
   await repeat("delete all keys", refill, () => ask(server, "DELETE", "/v1/kv/app/?recurse"));
@@ -126,7 +133,7 @@ execFileSync("taskset", ["-a", "-p", "-c", LOAD_CORE, String(process.pid)]);
 const sides = new Map<string, Map<string, number>>();
 for (const [side, command] of sidesOf(flags)) {
   const datacenter = await Datacenter.start(side, command, nodes);
-  sides.set(side, await measure(datacenter).finally(() => datacenter.server.stop()));
+  sides.set(side, await measure(side, datacenter).finally(() => datacenter.server.stop()));
 }
 const table = new Turns(sides, rounds);
 for (const row of [...sides.values()][0]?.keys() ?? []) await table.once(row, (rows) => rows.get(row) as number);
