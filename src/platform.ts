@@ -95,7 +95,7 @@ export interface Platform {
   readonly anchor?: Anchor;
   /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
   readonly compression?: Compression;
-  /** Starts a native SHA-256, with which a server verifies its snapshot at the start. If absent, that is slower. */
+  /** Starts a native SHA-256, for the snapshots on a server's disk. If absent, they are slower to save and load. */
   sha256?(): Sha256;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */
   readonly cipher?: Cipher;

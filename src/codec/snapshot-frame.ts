@@ -32,10 +32,14 @@ export function startsAsFrames(bytes: Uint8Array): boolean {
 
 /** Writes a frame stream. Concatenate the results of its methods in order. */
 export class FrameWriter {
-  readonly #hash = sha256.create();
+  readonly #hash: Sha256;
   #count = 0;
   #started = false;
   #finished = false;
+
+  constructor(hash: Sha256 = sha256.create()) {
+    this.#hash = hash;
+  }
 
   /** Encodes the parts as one frame, after the stream header if it is the first. Asserts the limit on their size. */
   push(...payload: Uint8Array[]): Uint8Array<ArrayBuffer> {

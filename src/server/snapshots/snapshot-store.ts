@@ -28,12 +28,13 @@ export async function saveSnapshot(
   timers: Timers,
   point: SnapshotPoint,
   view: StateSnapshot,
+  hash?: Sha256,
 ): Promise<number> {
   const name = nameOf(point);
   const file = await blobs.create(name);
   let bytes = 0;
   try {
-    for await (const chunk of encodeSnapshot(timers, point, view)) {
+    for await (const chunk of encodeSnapshot(timers, point, view, hash)) {
       await file.write(chunk);
       bytes += chunk.length;
     }
@@ -74,8 +75,9 @@ export async function* encodeSnapshot(
   timers: Timers,
   point: SnapshotPoint,
   view: Pick<StateSnapshot, "records">,
+  hash?: Sha256,
 ): AsyncGenerator<Uint8Array> {
-  const writer = new FrameWriter();
+  const writer = new FrameWriter(hash);
   const pace = pacer(timers);
   // A frame ends by its real size, because a row of any table can be large.
   const batch = new Encoder();

@@ -10,17 +10,17 @@ import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
 
-/** At this multiple of the threshold, take a snapshot without waiting for the interval. */
+/** At this multiple of a threshold, take a snapshot without waiting for the interval. */
 const THRESHOLD_FACTOR_MAX = 8;
 /**
- * The log is in memory, where 16,384 large values take 8 GB. So a snapshot is also due when the bytes logged exceed
- * both this and the last snapshot's size. The second condition keeps snapshots from writing more than the log.
+ * The threshold in bytes. Large entries fill the memory, and transactions take long to replay, however few they are.
+ * The log must also exceed the last snapshot's size, so that snapshots do not write more than the log.
  */
-const LOG_BYTES_MIN = 64 * 1024 * 1024;
+const LOG_BYTES_MIN = 8 * 1024 * 1024;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
-  readonly platform: Pick<Platform, "now" | "blobs">;
+  readonly platform: Pick<Platform, "now" | "blobs" | "sha256">;
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
@@ -46,12 +46,12 @@ export class SnapshotTaker implements ServerPart {
   }
 
   started(): void {
-    const { timers, store, snapshotIntervalMs, snapshotThreshold } = this.#host;
+    const { timers, store, snapshotIntervalMs } = this.#host;
     // Table storage is compacted without a snapshot file.
     if (store.isStored) return;
     this.#timer = timers.after(snapshotIntervalMs, () => {
       this.started();
-      if (this.#isLarge || this.#grown >= snapshotThreshold) void this.take();
+      if (this.#isDue(1)) void this.take();
     });
   }
 
@@ -73,16 +73,16 @@ export class SnapshotTaker implements ServerPart {
     return this.#host.consensus().pointAt(this.#host.store.appliedIndex);
   }
 
-  get #isLarge(): boolean {
-    return this.#logBytes > Math.max(LOG_BYTES_MIN, this.#snapshotBytes);
+  /** True at this multiple of a threshold. Table storage has no interval, and compacts its log for free. */
+  #isDue(factor: number): boolean {
+    const { store, snapshotThreshold } = this.#host;
+    if (this.#logBytes > Math.max(LOG_BYTES_MIN * factor, this.#snapshotBytes)) return true;
+    return this.#grown >= snapshotThreshold * (store.isStored ? 1 : factor);
   }
 
   commandDone(bytes: number): void {
-    const { store, snapshotThreshold } = this.#host;
-    const factor = store.isStored ? 1 : THRESHOLD_FACTOR_MAX;
     this.#logBytes += bytes;
-    if (this.#hasFailed) return;
-    if (this.#isLarge || this.#grown >= snapshotThreshold * factor) void this.take();
+    if (!this.#hasFailed && this.#isDue(THRESHOLD_FACTOR_MAX)) void this.take();
   }
 
   /** Takes a snapshot now, unless one is in progress. Failures are logged. */
@@ -104,7 +104,7 @@ export class SnapshotTaker implements ServerPart {
       const view = store.state.snapshot();
       const createdMs = platform.now();
       await store.recorder?.flush();
-      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view);
+      this.#snapshotBytes = await saveSnapshot(platform.blobs, timers, point, view, platform.sha256?.());
       const endedMs = platform.now();
       this.#logBytes -= logBytes;
       this.#hasFailed = false;

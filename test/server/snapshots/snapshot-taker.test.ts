@@ -1,14 +1,17 @@
 // When a server takes snapshots of its store.
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import type { ServerInstruments } from "../../../src/server/server-metrics.ts";
+import { loadSnapshot } from "../../../src/server/snapshots/snapshot-store.ts";
 import { SnapshotTaker } from "../../../src/server/snapshots/snapshot-taker.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { VirtualClock } from "../../host/virtual-clock.ts";
+import { kv, Log } from "../../state/fixtures.ts";
 
 for (const [what, grown, bytes] of [
   ["many entries", 100, 0],
@@ -76,4 +79,48 @@ test("a server takes no snapshot while a restore is in progress", async () => {
   store.isRestoring = false;
   await taker.take();
   assert.equal(tries, 1);
+});
+
+test("a large log of few entries gets a snapshot at the interval, unless the last snapshot is larger", async () => {
+  const MIB = 1024 * 1024;
+  const clock = new VirtualClock();
+  const timers = new Timers(clock);
+  clock.wake = () => timers.wake();
+  const log = new Log();
+  log.value({ ...kv.set("large", ""), value: new Uint8Array(9 * MIB) });
+  const platform = { now: () => clock.now(), blobs: new MemoryBlobs(), sha256: () => createHash("sha256") };
+  let [started, taken] = [0, 0];
+  const isBusy = (): boolean => taken < started;
+  const taker = new SnapshotTaker({
+    platform,
+    timers,
+    snapshotThreshold: 16_384,
+    snapshotIntervalMs: 30_000,
+    log: () => {},
+    instruments: { snapshotTaken: () => {} } as unknown as ServerInstruments,
+    store: { state: log.store, appliedIndex: 2, isStored: false, isRestoring: false, recorder: null },
+    consensus: () => ({
+      raft: { snapshotIndex: 0 },
+      pointAt: () => ({ index: ++started, term: 1, configuration: { servers: [] }, configurationIndex: 1 }),
+    }),
+    taken: () => void taken++,
+  });
+  /** Logs some bytes, and returns the count of snapshots before and after the next interval. */
+  const grow = async (bytes: number): Promise<number[]> => {
+    taker.commandDone(bytes);
+    const atOnce = started;
+    clock.advance(30_000);
+    for (; isBusy(); clock.advance(1)) await setImmediate();
+    return [atOnce, started];
+  };
+  taker.started();
+  assert.deepEqual(await grow(8 * MIB), [0, 0]);
+  assert.deepEqual(await grow(1), [0, 1]);
+  assert.deepEqual(await grow(9 * MIB), [1, 1]);
+  assert.deepEqual(await grow(MIB), [1, 2]);
+  assert.deepEqual(await grow(64 * MIB + 1), [3, 3]);
+  taker.stop();
+  // The portable SHA-256 agrees with the one that wrote the file.
+  const loaded = await loadSnapshot({ blobs: platform.blobs }, (name) => assert.fail(name));
+  assert.equal(loaded?.store.hash(), log.store.hash());
 });
