@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BlockWriter } from "../../../src/features/history/journal/block.ts";
 import { Cluster } from "../../server/cluster.ts";
+import { startTestAgent } from "../../support/agent.ts";
+import { disk } from "./journal-fixture.ts";
 
 /** One server on a virtual clock, which stands still unless the test waits for something. */
 async function start(t) {
@@ -54,4 +56,28 @@ test("if a waiting row cannot be encoded, the journal begins after it and writes
   assert.equal((await get(`kv/a?raw&at=${lost}`)).status, 410);
   await cluster.run(set("a", "newer"));
   assert.equal((await get(`kv/a?raw&at=${lost + 1}`)).text, "new");
+});
+
+test("a replay ends its segments where the first run did, whenever that encoded its rows", async () => {
+  const { log, blobs } = disk();
+  const options = { log, blobs, settings: { journal: { max_size: "1MB" } } };
+  const ends = ({ agent }) => {
+    const { files, mark } = agent.server.store.recorder;
+    return files.chain(mark.from).map(({ to }) => to.index);
+  };
+  const first = await startTestAgent(options);
+  for (let at = 0; at < 900; at++) {
+    await first.fetch("PUT", "/v1/catalog/register", {
+      Node: "n",
+      Address: "10.0.0.1",
+      Service: { Service: "web", Port: at + 1 },
+    });
+    if (at % 7 === 0) await first.advance(5);
+  }
+  const expected = ends(first);
+  assert.ok(expected.length >= 3, String(expected));
+  await first.stop();
+  const second = await startTestAgent(options);
+  assert.deepEqual(ends(second), expected);
+  await second.stop();
 });

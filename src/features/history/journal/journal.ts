@@ -181,7 +181,7 @@ export class Journal {
 
   #isDue(nowMs: number): boolean {
     const { bytes, mark } = this.#tail;
-    if (bytes >= this.#segmentBytes || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
+    if (this.#tail.hasAtLeast(this.#segmentBytes) || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
     return bytes > 0 && nowMs - mark.from.atMs > this.#host.journal.keepMs * SEGMENT_SHARE;
   }
 
@@ -312,6 +312,7 @@ export class Journal {
     const { timers, journal, platform } = this.#host;
     this.#timer = timers.after(Math.min(UPKEEP_MS, journal.keepMs * SEGMENT_SHARE), () => {
       this.#scheduleUpkeep();
+      this.#encode();
       if (this.#isDue(platform.wall())) this.cut();
       void this.files.save();
       void this.upkeep();

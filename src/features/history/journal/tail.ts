@@ -15,6 +15,9 @@ const BLOCK_BYTES = 64 * 1024;
 const NAMES_BYTES_MAX = 8 * 1024 * 1024;
 /** What a row counts until it is encoded, besides its key and its values. */
 const ROW_BYTES = 64;
+/** How much more than that the row of a key, or of another record, may well take. */
+const KEY_SLACK_BYTES = 256;
+const RECORD_SLACK_BYTES = 4096;
 /** With more, as in a replay, encoding them would be a long turn. */
 const WAITING_ROWS_MAX = 1000;
 const WAITING_BYTES_MAX = 1024 * 1024;
@@ -58,6 +61,7 @@ export class JournalTail {
   #waiting: [index: number, atMs: number, by: Author | undefined, row: KeptChange][] = [];
   /** An estimate of their size. */
   waitingBytes = 0;
+  #slackBytes = 0;
 
   constructor(exclude: readonly string[], table?: StoredTable) {
     this.#exclude = exclude;
@@ -66,6 +70,12 @@ export class JournalTail {
 
   get bytes(): number {
     return this.mark.bytes + this.#writer.bytes + this.waitingBytes;
+  }
+
+  /** Near the limit this encodes the rows, so that a replay ends its segments where the first run did. */
+  hasAtLeast(bytes: number): boolean {
+    if (this.bytes + this.#slackBytes >= bytes) this.encode();
+    return this.bytes >= bytes;
   }
 
   /** Call this before the first row of each write. */
@@ -78,8 +88,7 @@ export class JournalTail {
     this.mark = emptyMark(from);
     this.#writer.take();
     this.#blocks = [];
-    this.#waiting = [];
-    this.waitingBytes = 0;
+    this.#dropWaiting();
     this.#table?.clear();
   }
 
@@ -116,6 +125,7 @@ export class JournalTail {
     mark.lastMs = atMs;
     this.#waiting.push([index, atMs, by, row]);
     this.waitingBytes += ROW_BYTES + row.key.length + valueBytes(row.before) + valueBytes(row.after);
+    this.#slackBytes += row.table === "kv" ? KEY_SLACK_BYTES : RECORD_SLACK_BYTES;
     if (this.#table !== undefined) this.encode();
   }
 
@@ -125,8 +135,12 @@ export class JournalTail {
       this.#writer.add(index, atMs, by, row);
       if (this.#table === undefined && this.#writer.bytes >= BLOCK_BYTES) this.#finishBlock(index);
     }
+    this.#dropWaiting();
+  }
+
+  #dropWaiting(): void {
     this.#waiting = [];
-    this.waitingBytes = 0;
+    this.waitingBytes = this.#slackBytes = 0;
   }
 
   /** Call this after the last row of each write. */
