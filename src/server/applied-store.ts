@@ -92,8 +92,9 @@ export class AppliedStore {
   ): Promise<{ loaded: LoadedLog; snapshot: SnapshotPoint | null }> {
     const { platform } = this.#host;
     const { log } = platform;
-    const { point, store, otherMarks } = await startingState(this.#stored, platform, damaged);
+    // Reading a large log makes V8 collect all garbage. That is cheap while the store is not built yet.
     const stored = await log.load();
+    const { point, store, otherMarks } = await startingState(this.#stored, platform, damaged);
     const { base, entries, reset } = reconcileLog(stored, point);
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
