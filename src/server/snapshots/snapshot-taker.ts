@@ -17,6 +17,8 @@ const THRESHOLD_FACTOR_MAX = 8;
  * The log must also exceed the last snapshot's size, so that snapshots do not write more than the log.
  */
 const LOG_BYTES_MIN = 8 * 1024 * 1024;
+/** A threshold above the default raises that in proportion, up to the size at which a snapshot does not wait. */
+const ENTRY_BYTES = 512;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
@@ -76,7 +78,8 @@ export class SnapshotTaker implements ServerPart {
   /** True at this multiple of a threshold. Table storage has no interval, and compacts its log for free. */
   #isDue(factor: number): boolean {
     const { store, snapshotThreshold } = this.#host;
-    if (this.#logBytes > Math.max(LOG_BYTES_MIN * factor, this.#snapshotBytes)) return true;
+    const configured = Math.min(snapshotThreshold * ENTRY_BYTES, LOG_BYTES_MIN * THRESHOLD_FACTOR_MAX);
+    if (this.#logBytes > Math.max(LOG_BYTES_MIN * factor, configured, this.#snapshotBytes)) return true;
     return this.#grown >= snapshotThreshold * (store.isStored ? 1 : factor);
   }
 

@@ -7,7 +7,7 @@ import { MemoryBlobs } from "../../../src/host/memory-store.ts";
 import { Timers } from "../../../src/host/timers.ts";
 import type { ServerInstruments } from "../../../src/server/server-metrics.ts";
 import { loadSnapshot } from "../../../src/server/snapshots/snapshot-store.ts";
-import { SnapshotTaker } from "../../../src/server/snapshots/snapshot-taker.ts";
+import { SnapshotTaker, type SnapshotTakerHost } from "../../../src/server/snapshots/snapshot-taker.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { VirtualClock } from "../../host/virtual-clock.ts";
@@ -91,7 +91,7 @@ test("a large log of few entries gets a snapshot at the interval, unless the las
   const platform = { now: () => clock.now(), blobs: new MemoryBlobs(), sha256: () => createHash("sha256") };
   let [started, taken] = [0, 0];
   const isBusy = (): boolean => taken < started;
-  const taker = new SnapshotTaker({
+  const host: SnapshotTakerHost & { snapshotThreshold: number } = {
     platform,
     timers,
     snapshotThreshold: 16_384,
@@ -104,7 +104,8 @@ test("a large log of few entries gets a snapshot at the interval, unless the las
       pointAt: () => ({ index: ++started, term: 1, configuration: { servers: [] }, configurationIndex: 1 }),
     }),
     taken: () => void taken++,
-  });
+  };
+  const taker = new SnapshotTaker(host);
   /** Logs some bytes, and returns the count of snapshots before and after the next interval. */
   const grow = async (bytes: number): Promise<number[]> => {
     taker.commandDone(bytes);
@@ -118,7 +119,10 @@ test("a large log of few entries gets a snapshot at the interval, unless the las
   assert.deepEqual(await grow(1), [0, 1]);
   assert.deepEqual(await grow(9 * MIB), [1, 1]);
   assert.deepEqual(await grow(MIB), [1, 2]);
-  assert.deepEqual(await grow(64 * MIB + 1), [3, 3]);
+  // A higher threshold also allows more bytes, up to 64 MiB.
+  host.snapshotThreshold = 1_000_000;
+  assert.deepEqual(await grow(64 * MIB), [2, 2]);
+  assert.deepEqual(await grow(1), [3, 3]);
   taker.stop();
   // The portable SHA-256 agrees with the one that wrote the file.
   const loaded = await loadSnapshot({ blobs: platform.blobs }, (name) => assert.fail(name));
