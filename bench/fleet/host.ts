@@ -24,9 +24,14 @@ export interface View {
   isLeader: boolean;
   term: number;
   lastIndex: number;
-  /** Instances with the wanted tag, and how many of them are passing, as is their node. */
+  /** The instances that were asked for. */
   instances: number;
-  passing: number;
+}
+
+/** Which instances to count: those with a tag, and perhaps only those that are passing, as is their node. */
+export interface Wanted {
+  tag: string;
+  mustPass: boolean;
 }
 
 const TICK_MS = 20;
@@ -130,15 +135,15 @@ const orders = {
   },
 
   /** Reads the store directly, because polling a wide query would be a good part of the server's load. */
-  view(tag: string): View {
+  view({ tag, mustPass }: Wanted): View {
     const beforeMs = totalMs(process.threadCpuUsage());
     const { leading, raft, state } = (agents[0] as RunningAgent).agent.server;
-    const view = { isLeader: leading, term: raft.term, lastIndex: raft.lastIndex, instances: 0, passing: 0 };
+    const view = { isLeader: leading, term: raft.term, lastIndex: raft.lastIndex, instances: 0 };
     for (const { Node } of leading && tag !== "" ? state.nodes().value : []) {
       const isPassing = (id: string): boolean => state.check(Node, id).value?.Status === "passing";
       const tagged = state.nodeServices(Node).value?.Services.filter(({ Tags }) => Tags.includes(tag)) ?? [];
-      view.instances += tagged.length;
-      if (isPassing("serfHealth")) view.passing += tagged.filter(({ ID }) => isPassing(`service:${ID}`)).length;
+      if (!mustPass) view.instances += tagged.length;
+      else if (isPassing("serfHealth")) view.instances += tagged.filter(({ ID }) => isPassing(`service:${ID}`)).length;
     }
     const tookMs = totalMs(process.threadCpuUsage()) - beforeMs;
     spentMs += tookMs;

@@ -124,8 +124,10 @@ async function startClients(tag: string): Promise<void> {
 }
 
 /** The leader's view, or null if no server leads. */
-async function leaderView(tag = ""): Promise<(View & { at: number }) | null> {
-  const views = await Promise.all([...servers].map(async ([at, host]) => ({ at, ...(await host.ask("view", tag)) })));
+async function leaderView(tag = "", mustPass = false): Promise<(View & { at: number }) | null> {
+  const views = await Promise.all(
+    [...servers].map(async ([at, host]) => ({ at, ...(await host.ask("view", { tag, mustPass })) })),
+  );
   return views.filter(({ isLeader }) => isLeader).sort((a, b) => b.term - a.term)[0] ?? null;
 }
 
@@ -172,17 +174,20 @@ async function cpuSeconds(): Promise<string> {
 
 /** Prints how long after `sinceMs` the catalog had all instances with this tag, and how long until they passed. */
 async function untilWhole(tag: string, wanted: number, sinceMs: number): Promise<void> {
-  for (const [field, name] of [
-    ["instances", "are in the catalog"],
-    ["passing", "pass"],
+  for (const [mustPass, name] of [
+    [false, "are in the catalog"],
+    [true, "pass"],
   ] as const) {
     let found = 0;
-    while ((found = (await leaderView(tag))?.[field] ?? 0) < wanted && performance.now() - sinceMs < patienceMs)
+    while (
+      (found = (await leaderView(tag, mustPass))?.instances ?? 0) < wanted &&
+      performance.now() - sinceMs < patienceMs
+    )
       await sleep(POLL_MS);
     const seconds = ((performance.now() - sinceMs) / 1000).toFixed(1);
     hasMissed ||= found < wanted;
     show(`until ${wanted} instances ${name}, s`, found < wanted ? `MISSED: ${found} after ${seconds}` : seconds);
-    if (field === "instances") show("  CPU time until then: servers; agents, s", await cpuSeconds());
+    if (!mustPass) show("  CPU time until then: servers; agents, s", await cpuSeconds());
   }
 }
 

@@ -13,7 +13,7 @@ export interface HostOptions {
   pushPullMs: number;
   /** Added to its nice value. */
   yields: number;
-  /** The heap that it may fill before its first full garbage collection, in MiB. 0 leaves that to V8. */
+  /** The heap that it may fill before its first full garbage collection, in MiB. 0 keeps all of V8's defaults. */
   heapMib: number;
   /** The descriptor of the file for its log. */
   log: number;
@@ -37,8 +37,10 @@ export class Host {
   private constructor({ code, pushPullMs, yields, heapMib, log, profile }: HostOptions) {
     const profiling =
       profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile.folder}`, `--cpu-prof-name=${profile.name}`];
+    // The cores are full, so the collector's helper threads would only add work.
+    const collecting = heapMib > 0 ? [`--initial-old-space-size=${heapMib}`, "--single-threaded-gc"] : [];
     const child = fork(fileURLToPath(new URL("host.ts", import.meta.url)), [code, String(pushPullMs)], {
-      execArgv: ["--expose-gc", ...(heapMib > 0 ? [`--initial-old-space-size=${heapMib}`] : []), ...profiling],
+      execArgv: ["--expose-gc", ...collecting, ...profiling],
       stdio: ["ignore", log, "inherit", "ipc"],
     });
     this.#child = child;
