@@ -5,6 +5,7 @@
 // nor authenticated: magic, version, kind, reason.
 import { OperationalError } from "../types/error.ts";
 import { isUtf8, text, utf8 } from "../util/bytes.ts";
+import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 
 const VERSION = 1;
 /** The first byte cannot start UTF-8 text or an unencrypted call. */
@@ -73,7 +74,7 @@ export function isSealed(bytes: Uint8Array): boolean {
 export function encodeHead(head: SealedHead, path: string, request: Uint8Array | null): EncodedHead {
   const name = nameBytes(head.name);
   const headBytes = NAME_AT + 1 + name.length;
-  const pathBytes = utf8(path);
+  const pathBytes = cachedUtf8(path);
   const aad = new Uint8Array(headBytes + pathBytes.length + (request?.length ?? 0));
   aad.set(MAGIC);
   aad[4] = VERSION;
@@ -98,7 +99,7 @@ export interface EncodedHead {
 
 /** Rebuilds the associated data of a received message. */
 export function receivedAad({ head }: SealedMessage, path: string, request: Uint8Array | null): Uint8Array {
-  const pathBytes = utf8(path);
+  const pathBytes = cachedUtf8(path);
   const aad = new Uint8Array(head.length + pathBytes.length + (request?.length ?? 0));
   aad.set(head);
   aad.set(pathBytes, head.length);
@@ -137,8 +138,17 @@ export function decodeNotice(bytes: Uint8Array): number | null {
   return isNotice ? (bytes[6] as number) : null;
 }
 
+/** Every message has one of a few paths and this agent's name, and encoding them would allocate a buffer each. */
+const encodings = new TwoGenerationCache<string, Uint8Array>(64);
+
+function cachedUtf8(value: string): Uint8Array {
+  let bytes = encodings.get(value);
+  if (bytes === undefined) encodings.set(value, (bytes = utf8(value)));
+  return bytes;
+}
+
 function nameBytes(name: string): Uint8Array {
-  const bytes = utf8(name);
+  const bytes = cachedUtf8(name);
   if (bytes.length > NAME_BYTES_MAX)
     throw new OperationalError("invalid-request", `longer than ${NAME_BYTES_MAX} bytes: ${name}`);
   return bytes;
