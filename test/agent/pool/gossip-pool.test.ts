@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openAnswer, requestHead } from "../../../src/agent/pool/datacenter-label.ts";
 import { joinError } from "../../../src/agent/pool/retry-join.ts";
-import { encodeRequest } from "../../../src/codec/gossip-message.ts";
+import { decodeRequest, encodeRequest } from "../../../src/codec/gossip-message.ts";
 import { decodeAnswer } from "../../../src/codec/gossip-message.ts";
 import { suspicionTimeoutMs } from "../../../src/gossip/scaling.ts";
 import { OperationalError } from "../../../src/types/error.ts";
@@ -306,4 +306,42 @@ test("gossip: a stopped member neither accepts nor sends requests", async () => 
   assert.ok(answer?.type === "refused" && answer.reason === "left");
   await assert.rejects(pool.fire("e", new Uint8Array(0), false), /is not in this pool/);
   await pool.leave();
+});
+
+test("gossip: a member that returns to a large pool joins one of its servers, and all see it alive", async () => {
+  const network = new PoolNetwork();
+  const servers = ["s1", "s2", "s3"].map((name) => network.member(name, { server: true }));
+  for (const server of servers) {
+    await server.start();
+    await network.run(server.pool.join([servers[0]!.address], true));
+  }
+  network.names.set(
+    "servers",
+    servers.map(({ host }) => host),
+  );
+  const client = network.member("c", {
+    server: false,
+    retryJoin: { ...servers[0]!.config.retryJoin, addresses: ["servers"] },
+  });
+  const isSeen = (status: string) => () => servers.every((server) => server.statusOf(client) === status);
+  const joined = new Set<string>();
+  const carry = network.carry.bind(network);
+  network.carry = (from, to, path, bytes, timeoutMs) => {
+    const message = decodeRequest(bytes.subarray(requestHead({ kind: "lan", datacenter: "dc1" }).length));
+    const isServer = servers.some(({ address }) => address === to);
+    if (from === client && isServer && message?.type === "push-pull" && message.join) joined.add(to);
+    return carry(from, to, path, bytes, timeoutMs);
+  };
+  await client.start();
+  await network.until(isSeen("alive"), "it has joined");
+  assert.equal(joined.size, 3);
+  client.kill();
+  await network.until(isSeen("failed"), "it has failed");
+  const saved = Array.from({ length: 300 }, (_, at) => `alive: m${at} 10.1.${at >> 8}.${at & 255}:8301\n`);
+  await client.blobs.write("serf/local.snapshot", utf8(saved.join("")));
+  joined.clear();
+  await client.restart();
+  await network.until(isSeen("alive"), "it is back", 2000);
+  await network.advance(5000);
+  assert.equal(joined.size, 1);
 });
