@@ -1,6 +1,8 @@
 // Runs a large pool of gossip machines on the virtual network, with an agent's timings, tags and admission rules.
-//   node --max-old-space-size=7500 bench/gossip/virtual.ts [--members 1000] [--seed 1] [--seconds 60] [scenario …]
+//   node --max-old-space-size=7500 bench/gossip/virtual.ts [--members 1000] [--seed 1] [--seconds 60] [--progress]
+//     [scenario …]
 // The scenarios are idle, dead, loss, restart, rack, partition and start. They share one pool, except for the start.
+// docs/performance.md has the heap settings for 5,000 members.
 //
 // Times are virtual, and the network has no limit on bandwidth. Bytes are what a member sends: every message of one
 // member in 50 is encoded, and ENVELOPE_BYTES are added. CPU time is this process's, so it includes the network and the
@@ -205,7 +207,7 @@ function start(): void {
   for (const [at, record] of records.entries()) pool.network.at((at * 1000) / size, () => pool.join(record));
   pool.network.run(1000);
   pool.report("all start in a second", `all agree ${pool.agree(size)} after the last`);
-  pool.report("their join intents spread", `quiet after ${pool.quiet()}`);
+  pool.report("the queues drain", `quiet after ${pool.quiet()}`);
 }
 
 function shared(names: readonly string[]): void {
