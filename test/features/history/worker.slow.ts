@@ -29,11 +29,17 @@ test("a Worker's journal keeps its history and streams new writes after hibernat
   for (const digit of "1234") await kv.put("large", digit.repeat(400_000));
   await snapshot.restore(backup);
   await worker.evict();
-  const { value, index: cas } = await history.kv("large");
-  const [restore, , at] = value.Rows.map(({ Index }) => Index);
+  const { value } = await history.kv("large");
+  const [, , at] = value.Rows.map(({ Index }) => Index);
   assert.deepEqual([value.Rows.length, value.Begins.Index], [5, 0]);
   assert.equal(await worker.text(`/v1/kv/large?raw&at=${at}`), "3".repeat(400_000));
-  assert.ok(await history.undoRestore(restore!, { cas }));
+
+  await kv.put("large", "4".repeat(400_000));
+  await snapshot.restore(backup);
+  // The replaced store is saved after the reply. This read waits for that.
+  const { value: saved, index: cas } = await history.kv("large");
+  await worker.evict();
+  assert.ok(await history.undoRestore(saved.Rows[0]!.Index, { cas }));
   assert.equal(await worker.text("/v1/kv/large?raw"), "4".repeat(400_000));
   await history.forget("large");
   await worker.evict();
