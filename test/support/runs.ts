@@ -123,8 +123,9 @@ function capture(program: string, words: readonly string[]): Promise<{ code: num
     child.kill("SIGKILL");
   }, PROCESS_LIMIT_MS);
   return new Promise((resolve) => {
-    const ended = (code: number | null): void => {
+    const ended = (code: number | null, signal?: NodeJS.Signals | null): void => {
       clearTimeout(timer);
+      if (signal) output += `\nended by ${signal}`;
       resolve({ code, output });
     };
     child.once("error", (error) => {
