@@ -54,6 +54,7 @@ for (const file of files) {
     own.set(stack[0]!, (own.get(stack[0]!) ?? 0) + 1);
     for (const name of new Set(stack)) withCallees.set(name, (withCallees.get(name) ?? 0) + 1);
   }
+  if (total === 0) throw new Error(`No sample of ${file} counts. --last takes seconds, and --under a function's name.`);
   console.log(`${file}: ${total} samples`);
   print("in the function itself", own, total);
   print("with what it calls", withCallees, total);

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { setTimeout as sleep } from "node:timers/promises";
+import { profileFlags } from "../profile-flags.ts";
 
 export interface ServerUnderTest {
   base: string;
@@ -116,8 +117,7 @@ export async function startAgent(
     }),
   );
   const start = command?.split(" ") ?? [...(RUN[runtime] as string[]), join(root, "agent.ts")];
-  if (profiles !== undefined)
-    start.splice(1, 0, "--cpu-prof", `--cpu-prof-dir=${profiles}`, `--cpu-prof-name=${runtime}.cpuprofile`);
+  if (profiles !== undefined) start.splice(1, 0, ...profileFlags(profiles, `${runtime}.cpuprofile`));
   const child = pinned([
     ...start,
     "agent",

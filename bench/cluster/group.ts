@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { processorMs } from "../agent/load.ts";
 import { freePort, RUN, root } from "../agent/servers.ts";
+import { profileFlags } from "../profile-flags.ts";
 
 const SIZE = 3;
 const SETTLE_MS_MAX = 60_000;
@@ -95,7 +96,7 @@ export class Group {
           ports: { grpc_tls: -1 },
         }),
       );
-      const profile = isProfiled ? ["--cpu-prof", `--cpu-prof-dir=${profiles}`, `--cpu-prof-name=${side}-${at}`] : [];
+      const profile = isProfiled ? profileFlags(profiles, `${side}-${at}`) : [];
       const child = spawn(
         start[0] as string,
         [

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { getPriority, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
 import type { Orders } from "./host.ts";
+import { profileFlags } from "../profile-flags.ts";
 
 /** How a process starts. */
 export interface HostOptions {
@@ -35,8 +36,7 @@ export class Host {
   #lastId = 0;
 
   private constructor({ code, pushPullMs, yields, heapMib, log, profile }: HostOptions) {
-    const profiling =
-      profile === null ? [] : ["--cpu-prof", `--cpu-prof-dir=${profile.folder}`, `--cpu-prof-name=${profile.name}`];
+    const profiling = profile === null ? [] : profileFlags(profile.folder, profile.name);
     // The cores are full, so the collector's helper threads would only add work.
     const collecting = heapMib > 0 ? [`--initial-old-space-size=${heapMib}`, "--single-threaded-gc"] : [];
     const child = fork(fileURLToPath(new URL("host.ts", import.meta.url)), [code, String(pushPullMs)], {

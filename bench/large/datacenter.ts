@@ -1,10 +1,11 @@
 // One durable server with a large catalog and many keys, on a core of its own. It needs Linux.
 import { existsSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
 import { RUN, root } from "../agent/servers.ts";
 import { ask, download, fill, transact } from "../cluster/fill.ts";
+import { profileFlags } from "../profile-flags.ts";
 
 const INSTANCES_A_NODE = 5;
 const INSTANCES_A_SERVICE = 100;
@@ -59,7 +60,7 @@ export class Datacenter {
 
   /** Saves the CPU profile of a restart, and restarts once more without it. The server must run on Node or Bun. */
   async profileRestart(folder: string, name: string): Promise<void> {
-    await this.restart(["--cpu-prof", `--cpu-prof-dir=${resolve(folder)}`, `--cpu-prof-name=${name}.cpuprofile`]);
+    await this.restart(profileFlags(folder, `${name}.cpuprofile`));
     // A process writes its profile only if it exits cleanly.
     const pid = this.server.pid as number;
     process.kill(pid, "SIGINT");
