@@ -50,7 +50,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
   test("the package's types are compatible with those of each release", async () => {
     const folder = join(built().dir, "released-types");
     write(join(folder, "current"), declarationsIn(join(built().dir, "node_modules/proconsul/dist")));
-    const files = ["0.1.0", "0.2.0"].flatMap((version) => {
+    const files = ["0.1.0", "0.2.0", "fbef0ca0"].flatMap((version) => {
       const declarations = recordedTypes(version);
       write(join(folder, version), declarations);
       return Object.keys(declarations)
@@ -61,7 +61,7 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
           return file;
         });
     });
-    assert.equal(files.length, 18);
+    assert.equal(files.length, 31);
     const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, module: "Preserve", types: ["node"] };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
     const { code, out } = await runProgram([join(root, "node_modules/.bin/tsc"), "-p", folder], folder);

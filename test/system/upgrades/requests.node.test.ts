@@ -5,7 +5,7 @@ import { hostFacts, runtimeFacts } from "../../../runtimes/node/host-facts.ts";
 import { startTestAgent } from "../../support/agent.ts";
 import { HEADERS, recordedRequests, settingsOf } from "./recorded-requests.ts";
 
-/** The refusals that correct a wrong result of 0.1.0, as "path: message". Nothing that 0.2.0 accepted is refused. */
+/** The refusals that correct a wrong result of 0.1.0, as "path: message". What later ones accepted is never refused. */
 const CORRECTED = [
   // It applied the request to the local catalog, the default namespace or its own datacenter.
   /cluster peering is not supported|Consul Enterprise feature|must provide PeerName/,
@@ -20,7 +20,7 @@ const CORRECTED = [
 ];
 const platform = { host: { hostname: "n1", facts: hostFacts, runtime: runtimeFacts, memory: () => ({}) } };
 
-for (const version of ["0.1.0", "0.2.0"])
+for (const version of ["0.1.0", "0.2.0", "fbef0ca0"])
   test(`the requests that ${version} accepted are still accepted`, async (t) => {
     const agent = await startTestAgent({ settings: settingsOf(version), platform });
     t.after(() => agent.stop());
