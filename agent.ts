@@ -4,6 +4,7 @@
 import "./runtimes/exit-with-npm.ts";
 import module from "node:module";
 import { fileURLToPath } from "node:url";
+import { cloneCommit } from "./runtimes/clone-commit.ts";
 import { askDenoOnce, explainingFailure } from "./runtimes/unsupported-runtime.ts";
 import { setUp } from "./scripts/setup.mjs";
 
@@ -13,6 +14,7 @@ const args = given.length === 0 ? ["agent", "-dev"] : given[0]?.startsWith("-") 
 await explainingFailure(async () => {
   askDenoOnce(new URL(".", import.meta.url));
   setUp();
+  Object.assign(globalThis, { PROCONSUL_COMMIT: cloneCommit(new URL(".", import.meta.url)) });
   // The compile cache (Node only) halves the start-up time. It lives next to the sources, because in the temporary
   // directory other users could plant code for this process to run.
   module.enableCompileCache?.(fileURLToPath(new URL("node_modules/.cache/proconsul", import.meta.url)));

@@ -5,6 +5,7 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { buildCommit } from "./build-commit.ts";
 import { buildPage } from "./page.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -32,6 +33,7 @@ export async function buildBinary(folder: string = join(root, "build")): Promise
     "--splitting",
     "--format=esm",
     "--sourcemap",
+    `--define=PROCONSUL_COMMIT=${JSON.stringify(buildCommit())}`,
     `--metafile=${metafile}`,
     `--outfile=${binary.executable}`,
   ];

@@ -1,8 +1,15 @@
 // The version of this build, and the levels that it supports.
 import { OperationalError } from "./types/error.ts";
 
+/** Defined by the bundlers (scripts/build-commit.ts), and in a clone by agent.ts. */
+declare const PROCONSUL_COMMIT: string | undefined;
+
 /** Proconsul's own version. */
-export const VERSION = "0.2.0";
+export const VERSION = "0.3.0-dev";
+/** The short hash of the commit, with ".modified" if the build had other changes. Empty if it is unknown. */
+export const COMMIT: string = typeof PROCONSUL_COMMIT === "string" ? PROCONSUL_COMMIT : "";
+/** The version, with the commit as SemVer's build metadata: "0.3.0+1a2b3c4d". */
+export const BUILD: string = COMMIT === "" ? VERSION : `${VERSION}+${COMMIT}`;
 /** The Consul version whose interfaces this build implements. Reported to clients as Consul's version. */
 export const CONSUL_VERSION = "1.22.0";
 
@@ -34,7 +41,7 @@ export const levelsText = (): string =>
 export function fromNewerVersion(what: string): OperationalError {
   return new OperationalError(
     "unsupported",
-    `${what} was written by a newer version of Proconsul: upgrade this server, which runs ${VERSION}`,
+    `${what} was written by a newer version of Proconsul: upgrade this server, which runs ${BUILD}`,
   );
 }
 

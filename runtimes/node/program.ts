@@ -1,13 +1,13 @@
 // Connects the CLI to the process on Node, Bun and Deno: arguments in, exit code out.
 import { runCli } from "../../src/cli/run.ts";
 import { cliFeatures } from "../../src/features/commands.ts";
-import { VERSION } from "../../src/version.ts";
+import { COMMIT, VERSION } from "../../src/version.ts";
 import type { Runtime } from "./agent-instance.ts";
 import { drain, nodeCliIo } from "./cli-io.ts";
 
 /** Runs one command line and ends the process with its exit code. Only a command that runs an agent loads one. */
 export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {
-  const version = { version: VERSION, revision: "", buildDate: "" };
+  const version = { version: VERSION, revision: COMMIT, buildDate: "" };
   const io = nodeCliIo(args, version, async (words, backupStore) => {
     const [{ runAgent }, { runtime }] = await Promise.all([import("./run-agent.ts"), load()]);
     return runAgent(words, runtime, backupStore);

@@ -18,7 +18,7 @@ import { aclsDisabled } from "../endpoint/acl/server-view.ts";
 import { memberFields } from "../filter/record-fields.ts";
 import { OperationalError } from "../types/error.ts";
 import { object, string } from "../util/decode-json.ts";
-import { CONSUL_VERSION, VERSION } from "../version.ts";
+import { BUILD, CONSUL_VERSION } from "../version.ts";
 import { setMaintenance } from "./agent-services.ts";
 import type { Context } from "./handler-context.ts";
 import { filteredRows } from "./agent-filter.ts";
@@ -53,7 +53,7 @@ export const agentRoutes: readonly RouteRow[] = [
         HumanVersion: CONSUL_VERSION,
         FIPS: "",
         ConsulVersion: CONSUL_VERSION,
-        ProconsulVersion: VERSION,
+        ProconsulVersion: BUILD,
       }),
   },
   {

@@ -8,7 +8,7 @@ import type { UserMap } from "../../types/records.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { joinHostPort } from "../../util/ip-address.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { CONSUL_VERSION, levelsText, VERSION } from "../../version.ts";
+import { BUILD, CONSUL_VERSION, levelsText } from "../../version.ts";
 import { splitHostPort } from "./member-address.ts";
 
 /** A server's parsed tags. */
@@ -55,7 +55,7 @@ export function memberTags(config: AgentConfig): UserMap {
     ["vsn", "2"],
     ["vsn_min", "2"],
     ["vsn_max", "3"],
-    ["build", `${CONSUL_VERSION}:proconsul-${VERSION}`],
+    ["build", `${CONSUL_VERSION}:proconsul-${BUILD}`],
     ["levels", levelsText()],
     [DIGEST_TAG, "1"],
   ];

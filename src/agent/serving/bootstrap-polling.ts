@@ -15,7 +15,7 @@ import type { Member } from "../../server/leader/member-to-catalog.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import { isUuid } from "../../util/bytes.ts";
-import { LEVELS, VERSION } from "../../version.ts";
+import { BUILD, LEVELS } from "../../version.ts";
 import type { ClusterId } from "../pool/cluster-id.ts";
 import type { Founders } from "./founding-servers.ts";
 import { type GroupLevel, spokenLevels, type SpokenLevels } from "./group-level.ts";
@@ -271,7 +271,7 @@ export class BootstrapDirectory {
     this.#saidOutdated = true;
     this.#options.log(
       "error",
-      `the servers of this datacenter work at level ${group}, and version ${VERSION} speaks up to level ${LEVELS.max}: upgrade this server`,
+      `the servers of this datacenter work at level ${group}, and version ${BUILD} speaks up to level ${LEVELS.max}: upgrade this server`,
       { said_by: address },
     );
   }

@@ -7,7 +7,7 @@ import type { Server } from "../../server/server.ts";
 import { ENVOY_VERSIONS } from "../../types/envoy-versions.ts";
 import type { UserMap } from "../../types/records.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { CONSUL_VERSION, levelsText, VERSION } from "../../version.ts";
+import { BUILD, CONSUL_VERSION, levelsText } from "../../version.ts";
 
 /** The body of /v1/agent/self. */
 export function describeAgent(
@@ -20,7 +20,7 @@ export function describeAgent(
   const build = {
     version: CONSUL_VERSION,
     versionPrerelease: "",
-    versionMetadata: `proconsul-${VERSION}`,
+    versionMetadata: `proconsul-${BUILD}`,
     revision: "",
     buildDate: "0001-01-01 00:00:00 +0000 UTC",
   };
@@ -96,7 +96,7 @@ export function statistics(agent: CountedAgent): UserMap<UserMap> {
         ["revision", ""],
         ["version", CONSUL_VERSION],
         ["version_metadata", ""],
-        ["proconsul", VERSION],
+        ["proconsul", BUILD],
         ["levels", levelsText()],
       ]),
     ],

@@ -156,7 +156,8 @@ export function versions({ members }: Facts): Verdict {
   if (members instanceof Unknown) return [members];
   const { alive, isPartial } = members;
   const builds = [...new Set(alive.map(({ build }) => build))].sort();
-  if (builds.length < 2)
+  // A build that does not know its commit may be the same as one that does.
+  if (builds.filter((each) => !builds.some((other) => other.startsWith(`${each}+`))).length < 2)
     return isPartial || alive.length === 0 ? [new Unknown("The token needs node:read on every node")] : [];
   const groups = builds.map((each) => {
     const names = alive.filter(({ build }) => build === each).map(({ name }) => name);

@@ -60,7 +60,7 @@ export async function gather(
     const { value, filteredByAcls } = await transport.read<AgentMember[]>("agent/members", options);
     const alive = value.filter(({ Status }) => Status === ALIVE);
     return {
-      alive: alive.map(({ Name, Tags }) => ({ name: Name, build: Tags.build ?? "" })),
+      alive: alive.map(({ Name, Tags }) => ({ name: Name, build: buildOf(Tags) })),
       isPartial: filteredByAcls,
     };
   };
@@ -78,4 +78,9 @@ export async function gather(
   if (silences.length === answers.length) return new Unknown(silences[0]!);
   const [agent, group, members, backup] = answers;
   return { agent, group, members, backup };
+}
+
+/** Some builds after 0.2.0 still had its number. Only their levels tell them apart. */
+function buildOf({ build = "", levels }: Readonly<Record<string, string | undefined>>): string {
+  return build.endsWith("-0.2.0") && levels === "1-3" ? `${build} with level 3` : build;
 }

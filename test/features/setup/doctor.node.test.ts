@@ -288,6 +288,22 @@ test("`doctor` reports mixed versions among live members, even if the agent lack
   assert.match(report.Unchecked[0]!.Reason, /Consul, or an older version/);
 });
 
+test("`doctor` tells builds apart by version, commit and level, but not by an unknown commit", async () => {
+  const problems = async (...builds: string[]) => {
+    const listed = builds.map((text, at) => {
+      const [version, levels = "1-3"] = text.split(" ");
+      return { Name: `n${at}`, Status: 1, Tags: { build: `1.22.0:proconsul-${version}`, levels } };
+    });
+    const { out } = await run("doctor -format=json", { "GET /v1/agent/members": listed });
+    return (JSON.parse(out) as Report).Findings.map(({ Problem }) => Problem).join();
+  };
+  assert.match(await problems("0.2.0", "0.3.0-dev+1a2b3c4d"), /level 3 \(n0\), 0\.3\.0-dev\+1a2b3c4d \(n1\)/);
+  assert.match(await problems("0.2.0 1-2", "0.2.0"), /: 0\.2\.0 \(n0\), 0\.2\.0 with level 3 \(n1\)/);
+  assert.match(await problems("0.3.0-dev+1a2b3c4d", "0.3.0-dev+5e6f7a8b"), /different versions/);
+  assert.match(await problems("0.3.0", "0.3.0-dev"), /different versions/);
+  assert.equal(await problems("0.3.0-dev", "0.3.0-dev+1a2b3c4d"), "");
+});
+
 test("`doctor` exits with 1 if it cannot reach a working agent or the flags are invalid", async () => {
   const refused = await run("doctor", () => Promise.reject(new TypeError("ECONNREFUSED")));
   assert.match(`${refused.code} ${refused.out}${refused.err}`, /^1 Error asking the agent: .*connection refused/);

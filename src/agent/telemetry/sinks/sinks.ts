@@ -6,7 +6,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { text } from "../../../util/bytes.ts";
 import type { Labels } from "../../../util/metric-instruments.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
-import { VERSION } from "../../../version.ts";
+import { BUILD } from "../../../version.ts";
 import { exchange } from "../../http-exchange.ts";
 import type { Interval } from "../metrics.ts";
 import type { TelemetryAgent } from "../telemetry-agent.ts";
@@ -94,7 +94,7 @@ function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["ot
     ["service.name", "proconsul"],
     ["service.namespace", config.datacenter],
     ["service.instance.id", config.nodeName],
-    ["service.version", VERSION],
+    ["service.version", BUILD],
     ["host.name", metrics.hostname || config.nodeName],
   ];
   const headers: [string, string][] = [["Content-Type", "application/json"], ...Object.entries(otlp.headers)];
