@@ -1,10 +1,8 @@
-// Builds dist/: the library entry points with their types, and the `proconsul` command.
-import { basename } from "node:path";
-import type { Plugin } from "esbuild";
+// Builds dist/: the library entry points with their types, and the `proconsul` command. scripts/worker.ts adds the Worker.
 import type { Options } from "tsup";
+import { buildCommit } from "./scripts/build-commit.ts";
 import { writeDeclarations } from "./scripts/declarations.ts";
 import { loadedAfter } from "./scripts/loaded-after.ts";
-import { sharedJson } from "./scripts/shared-json.ts";
 
 const shared: Options = {
   format: "esm",
@@ -12,10 +10,9 @@ const shared: Options = {
   target: "node22",
   outDir: "dist",
   sourcemap: false,
-  // The package holds the code three times: as library, as command and as Worker.
+  // Less text starts sooner. Names stay, so that stack traces can be read.
   minifySyntax: true,
   minifyWhitespace: true,
-  external: ["cloudflare:sockets"],
   // The two builds run in parallel, so the npm script does the cleaning.
   clean: false,
 };
@@ -37,7 +34,6 @@ export const libraryEntries: Record<string, string> = {
   hono: "runtimes/hono/index.ts",
 };
 
-/** scripts/finish-dist.ts builds the Worker. */
 const { cloudflare: _worker, ...sharingEntries } = libraryEntries;
 
 /** The `proconsul` command, bundled with its dependencies. */
@@ -46,47 +42,25 @@ export const commandEntry: Record<string, string> = { cli: "runtimes/cli.ts" };
 /** yaml's build for Node calls `require`, which fails inside an ES module bundle. */
 export const commandAliases: Record<string, string> = { yaml: "./node_modules/yaml/browser/index.js" };
 
-/** Large modules that import nothing. The command and the Worker use the library's files, so each is stored once. */
-const dataEntries: Record<string, string> = {
-  "page-built": "src/features/page/page-built.js",
-  "openapi-data": "src/http/openapi.json",
-  "envoy-descriptors": "src/features/mesh/xds/wire/descriptors.ts",
-};
+/** Node prints the line of an uncaught error, so lines stay short. */
+const lineLimit = 200;
 
-/** Leaves `dataEntries` out of a build. @param dist the path from that build's folder to dist/. */
-export const libraryData = (dist: string): Plugin => ({
-  name: "library-data",
-  setup(bundle) {
-    for (const [name, source] of Object.entries(dataEntries)) {
-      const path = `${dist}/${name}.js`;
-      const contents = `export ${source.endsWith(".json") ? "{ default }" : "*"} from "${path}";`;
-      bundle.onLoad({ filter: new RegExp(`${source.replaceAll("/", ".")}$`) }, () => ({ contents }));
-      bundle.onResolve({ filter: new RegExp(`^${path}$`) }, ({ importer }) =>
-        importer.endsWith(basename(source)) ? { path, external: true } : undefined,
-      );
-    }
-  },
-});
-
-const builds = async (): Promise<Options[]> => [
-  {
-    ...shared,
-    entry: { ...sharingEntries, ...dataEntries },
-    esbuildPlugins: [sharedJson],
-    // The chunks import each other thousands of times, so their names are short.
-    esbuildOptions: (options) => void Object.assign(options, { chunkNames: "[hash]" }),
+async function builds(): Promise<Options[]> {
+  const define = { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) };
+  const library: Options = {
+    entry: sharingEntries,
+    esbuildOptions: (options) => void Object.assign(options, { lineLimit }),
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
     dts: { entry: await writeDeclarations(libraryEntries), banner: '/// <reference lib="esnext.disposable" />' },
-  },
-  {
-    ...shared,
+  };
+  const command: Options = {
     entry: commandEntry,
     noExternal: [/./],
     // Every command needs program.ts, and starts sooner if that is one file instead of thirty.
-    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/), libraryData(".")],
-    dts: false,
-    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases }),
-  },
-];
+    esbuildPlugins: [loadedAfter(["runtimes/node/program.ts"], /\.ts$/)],
+    esbuildOptions: (options) => void Object.assign(options, { alias: commandAliases, lineLimit }),
+  };
+  return [library, command].map((own) => ({ ...shared, define, ...own }));
+}
 
 export default builds;

@@ -5,14 +5,11 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { basename } from "node:path";
 import { fileURLToPath } from "node:url";
-import { withArrowFunctions } from "./arrow-functions.ts";
 import { loadedAfter } from "./loaded-after.ts";
-import { inSimilarOrder } from "./similar-order.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const TARGET = `${root}src/features/page/page-built.js`;
 const [MAIN, STYLE] = ["page/main.tsx", "page/style/page.css"];
-const MINIFY = { module: true, compress: { target: "es2023" } };
 const LICENCES =
   "/*! Includes Preact (c) Jason Miller, Preact Signals (c) Preact Team, and node-diff3 (c) Tony Garnock-Jones and LShift Ltd. All are under the MIT licence. */";
 
@@ -20,7 +17,7 @@ const written = (): string => (existsSync(TARGET) ? readFileSync(TARGET, "utf8")
 
 /** Builds the page. Several processes may do so at once. @returns the paths of its source files */
 export async function buildPage(): Promise<string[]> {
-  const [{ build, transform }, { minifySync }] = await Promise.all([import("esbuild"), import("oxc-minify")]);
+  const { build } = await import("esbuild");
   const { outputFiles, metafile } = await build({
     absWorkingDir: root,
     entryPoints: [MAIN, STYLE],
@@ -32,7 +29,7 @@ export async function buildPage(): Promise<string[]> {
     write: false,
     metafile: true,
     bundle: true,
-    minifyIdentifiers: true,
+    minify: true,
     format: "esm",
     target: "es2023",
     // Calls of `createElement` are shorter than those of the automatic runtime, which the tsconfig names for the types.
@@ -48,18 +45,11 @@ export async function buildPage(): Promise<string[]> {
   const [script, style] = [MAIN, STYLE].map((source) =>
     basename(outputs.find(([path, { inputs }]) => path !== entry && source in inputs)![0]),
   );
-  const texts = new Map<string, string>();
+  const files: Record<string, string> = {};
   for (const { path, text } of outputFiles.toSorted((a, b) => (a.path < b.path ? -1 : 1))) {
     const name = basename(path);
-    if (name === style) texts.set(name, (await transform(text, { loader: "css", minify: true })).code);
-    if (name === style || name === basename(entry)) continue;
-    const lines = withArrowFunctions(text).map(([line]) => line);
-    // oxc's minifier finds 3 % more than esbuild's. It can inline a top-level `let`, but not a `var`.
-    const { code, errors } = minifySync(name, lines.join("\n").replaceAll(/^var /gm, "let "), MINIFY);
-    if (errors.length > 0) throw new Error(`the page: ${errors[0]?.message}`);
-    texts.set(name, name === script ? `${LICENCES}\n${code}` : code);
+    if (name !== basename(entry)) files[name] = name === script ? `${LICENCES}\n${text}` : text;
   }
-  const files = Object.fromEntries(inSimilarOrder([...texts.values()]).map((at) => [...texts][at]!));
   const text = `// Written by scripts/page.ts.\n/* oxlint-disable */\nexport const built = ${JSON.stringify({ script, style, files })};\n`;
   // `wrangler dev` watches src, and would rebuild forever if every build touched the file.
   if (written() !== text) {

@@ -1,50 +1,55 @@
 // Builds the Worker for wrangler to deploy or run. The output is split into modules that are compiled on first import.
 // Wrangler's own build makes a single module, which is compiled in full on every cold start.
 //
-//   node scripts/worker.ts       # writes to .wrangler/worker, where wrangler.toml expects it
-import { mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { basename, join } from "node:path";
+//   node scripts/worker.ts               # writes to .wrangler/worker, where wrangler.toml expects it
+//   node scripts/worker.ts --package     # writes `proconsul/cloudflare` to dist
+import { mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { build, type Plugin } from "esbuild";
+import { build, type BuildOptions } from "esbuild";
+import { buildCommit } from "./build-commit.ts";
+import { loadedAfter } from "./loaded-after.ts";
 import { buildPage } from "./page.ts";
-import { sharedJson } from "./shared-json.ts";
-import { trimmedLibraries } from "./worker-libraries.ts";
-import { shrink } from "./worker-modules.ts";
-import { afterStart, trimmedSources } from "./worker-plugins.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
+/** A datacenter's object loads all of these at its start. */
+const AT_START = [
+  "runtimes/cloudflare/datacenter/datacenter-object.ts",
+  "src/agent/serving/server-role.ts",
+  "src/features/ca/server.ts",
+  "src/features/history/server.ts",
+];
+/** The modules that only this object imports dynamically. */
+const OF_OBJECT = /^src\/.*\.ts$|\/datacenter\/(?:datacenter-object|backup-archive)\.ts$/;
+
+const OPTIONS: BuildOptions = {
+  absWorkingDir: root,
+  bundle: true,
+  splitting: true,
+  minify: true,
+  format: "esm",
+  target: "es2024",
+  conditions: ["workerd", "worker", "browser"],
+  external: ["cloudflare:*"],
+  define: { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) },
+  plugins: [loadedAfter(AT_START, OF_OBJECT)],
+  logLevel: "warning",
+};
+
 /** Writes index.js and what it imports into an empty folder. */
-export async function buildWorker(main: string, outdir: string, plugins: readonly Plugin[] = []): Promise<void> {
+export async function buildWorker(main: string, outdir: string): Promise<void> {
   await buildPage();
-  const { outputFiles } = await build({
-    absWorkingDir: root,
-    entryPoints: { index: main },
-    outdir,
-    bundle: true,
-    splitting: true,
-    minifyIdentifiers: true,
-    write: false,
-    sourcemap: "external",
-    format: "esm",
-    target: "es2024",
-    conditions: ["workerd", "worker", "browser"],
-    external: ["cloudflare:*"],
-    plugins: [...plugins, afterStart, sharedJson, trimmedLibraries, trimmedSources],
-    logLevel: "warning",
-  });
-  const texts = new Map(outputFiles.map(({ path, text }) => [basename(path), text]));
-  const modules = [...texts].flatMap(([name, code]) =>
-    name.endsWith(".js") ? [{ name, code, map: texts.get(`${name}.map`)! }] : [],
-  );
-  mkdirSync(outdir, { recursive: true });
-  for (const { name, code, map } of shrink(modules)) {
-    writeFileSync(join(outdir, name), code);
-    writeFileSync(join(outdir, `${name}.map`), map);
-  }
+  await build({ ...OPTIONS, entryPoints: { index: main }, outdir, sourcemap: "linked" });
 }
 
-if (import.meta.main) {
+/** Projects from `new worker` name the folder of the chunks in their Wrangler settings, so it must not move. */
+async function buildForPackage(): Promise<void> {
+  const entryPoints = { cloudflare: "runtimes/cloudflare/library.ts" };
+  await build({ ...OPTIONS, entryPoints, outdir: "dist", chunkNames: "cloudflare/[name]-[hash]" });
+}
+
+async function buildForClone(): Promise<void> {
   const outdir = `${root}.wrangler/worker`;
   // Another wrangler may be reading the folder, so each file is replaced in one step.
   const next = `${outdir}-${process.pid}`;
@@ -55,3 +60,5 @@ if (import.meta.main) {
   for (const name of readdirSync(outdir)) if (!names.includes(name)) rmSync(join(outdir, name), { force: true });
   rmSync(next, { recursive: true });
 }
+
+if (import.meta.main) await (process.argv.includes("--package") ? buildForPackage() : buildForClone());

@@ -6,7 +6,7 @@ import { checkPatterns } from "../util/pattern-size.ts";
 
 export { checkPatterns };
 
-/** The part of a compiled pattern that we use. The Worker's build cuts the rest (scripts/worker-libraries.ts). */
+/** The part of a compiled pattern that we use. */
 export interface Pattern {
   test(text: string): boolean;
   matcher(text: string): Pick<Matcher, "find" | "group" | "groupCount">;

@@ -12,7 +12,7 @@ const PAGE_ROWS = 32;
 /** A page of large rows ends early, once it has this size. */
 const PAGE_BYTES = 1024 * 1024;
 /** Ends a read that has used up its allowance. */
-const TOO_WIDE = new Error("the read is too wide");
+class TooWide extends Error {}
 
 /** An ordered map whose rows are in a stored table. */
 export class StoredMap<V> implements OrderedMap<V> {
@@ -45,7 +45,7 @@ export class StoredMap<V> implements OrderedMap<V> {
     try {
       return read();
     } catch (error) {
-      if (error === TOO_WIDE) return null;
+      if (error instanceof TooWide) return null;
       throw error;
     } finally {
       this.#allowance = Infinity;
@@ -53,7 +53,7 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   #spend(bytes: number): void {
-    if ((this.#allowance -= 1 + bytes / 1024) < 0) throw TOO_WIDE;
+    if ((this.#allowance -= 1 + bytes / 1024) < 0) throw new TooWide("the read is too wide");
   }
 
   get(key: string): V | undefined {

@@ -5,7 +5,7 @@ import { pageProxy } from "../../../src/features/page/commands/page-proxy.ts";
 import { FilledDatacenter, ROOT } from "../../acl/filled-datacenter.ts";
 import { startTestAgent, type TestAgent, type TestAgentOptions } from "../../support/agent.ts";
 
-/** An operator on a bad link of 400 kbit/s gets the files in about a second. It only goes down. */
+/** An operator on a bad link of 400 kbit/s gets the files in about a second. */
 const BYTES_MAX = 50 * 1024;
 
 before(buildPage);

@@ -16,7 +16,6 @@ export interface BuiltPackage {
   readonly dir: string;
   /** Paths of the files in the package. */
   readonly files: readonly string[];
-  readonly unpackedBytes: number;
   /** What `npm install` wrote to standard error. */
   readonly warnings: string;
   remove(): void;
@@ -79,7 +78,6 @@ export async function makeRepository(path: string, change: () => void = () => {}
 interface Packed {
   name: string;
   filename: string;
-  unpackedSize: number;
   files: { path: string }[];
 }
 
@@ -122,7 +120,6 @@ export async function installBuiltPackage(): Promise<BuiltPackage> {
       dir,
       warnings: err,
       files: own.files.map(({ path }) => path),
-      unpackedBytes: own.unpackedSize,
       remove: () => rmSync(temporary, { recursive: true, force: true }),
     };
   } catch (error) {

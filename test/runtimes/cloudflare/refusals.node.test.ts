@@ -1,16 +1,9 @@
-// The Worker's build leaves out code for machines. The routes and settings next to that code must still answer properly.
+// Routes and settings that need a machine or other servers, on a Worker.
 import assert from "node:assert/strict";
-import { existsSync } from "node:fs";
 import { test } from "node:test";
-import { FILES, withoutMachineCode } from "../../../scripts/worker-machine-code.ts";
 import { bundle, LocalWorker } from "./local-worker.ts";
 
 const KEY = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=";
-
-test("the lists name files and methods that exist", () => {
-  for (const path of FILES) assert.ok(existsSync(new URL(`../../../${path}`, import.meta.url)), path);
-  assert.throws(() => withoutMachineCode(FILES[0]!, "export class Renamed {\n}\n"), /is gone/);
-});
 
 test("routes that need a machine or other servers say why they refuse", async (t) => {
   const worker = await LocalWorker.start({ code: await bundle() });
