@@ -46,6 +46,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),
     browse,
     ownPackage: async () => (await import("./own-package.ts")).ownPackage(),
+    isInWorkspace: async (dir) => (await import("./workspace.ts")).isInWorkspace(dir),
     installer: async () => (await import("./init-installer.ts")).nodeInstaller(),
     machine: async () => (await import("./config-files.ts")).machineInfo(),
     random: (length) => crypto.getRandomValues(new Uint8Array(length)),

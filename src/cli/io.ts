@@ -97,6 +97,8 @@ export interface CliIo {
 
   /** Where this program's package can be installed from; null if there is no such package. Absent if unsupported. */
   ownPackage?(): Promise<PackageSource | null>;
+  /** Whether a package manager would take this folder for a member of a workspace. */
+  isInWorkspace?(dir: string): Promise<boolean>;
 
   /**
    * Loads the certificates of a configuration as an agent would, and returns warnings.

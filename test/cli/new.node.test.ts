@@ -68,6 +68,20 @@ test("`new worker -all-objects` keeps the classes and migrations of a Worker dep
   assert.deepEqual(configOf(at("all/wrangler.jsonc")), configOf(join(import.meta.dirname, "../../wrangler.toml")));
 });
 
+test("`new worker` names the package's modules, except where a workspace may install them elsewhere", async () => {
+  write({
+    "npm/package.json": '\uFEFF{ "workspaces": ["apps/*", "./one/"] }',
+    "yarn/package.json": '{ "workspaces": { "packages": ["**"] } }',
+    "broken/package.json": "{",
+  });
+  const named = { alone: true, "npm/apps/dc": false, "npm/one": false, "npm/other": true, "yarn/dc": false };
+  for (const [dir, isNamed] of Object.entries({ ...named, "broken/dc": true })) {
+    assert.equal((await newWorker([at(dir)])).code, 0);
+    const config = readConfig({ config: at(dir, "wrangler.jsonc") });
+    assert.deepEqual([config.base_dir !== undefined, config.find_additional_modules === true], [isNamed, isNamed], dir);
+  }
+});
+
 test("`new worker` refuses invalid input before writing anything", async () => {
   write({ "used/notes.txt": "mine" });
   const rows: [string[], RegExp][] = [

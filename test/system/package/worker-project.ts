@@ -1,10 +1,10 @@
 // Tests a project from `new worker`, outside the checkout, in the real Wrangler. package.slow.ts runs these tests, so
 // that the package is built only once.
 import assert from "node:assert/strict";
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test, type TestContext } from "node:test";
-import { LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
+import { codeIn, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../conformance/agent-process.ts";
 import { releasedWorker } from "../upgrades/released-worker.ts";
@@ -14,8 +14,8 @@ import { plain, root, section, tour, type } from "./console-examples.ts";
 import { type Terminal, terminal, wranglerVariables } from "./wrangler.ts";
 
 const PAGE = "docs/workers-app.md";
-/** Wrangler's bundle, gzipped. It leaves over three quarters of the free plan's 3 MB to the app, and only goes down. */
-const KIB_MAX = 630;
+/** What a cold start compiles besides the modules that it imports. Joined with the rest, it has 2 MB. */
+const ENTRY_BYTES_MAX = 20_000;
 const blockOf = (text: string, language: string): string =>
   new RegExp(`^\`\`\`${language}\n([^]*?)^\`\`\`$`, "m").exec(text)?.[1] ?? "";
 const textOf = async (server: Terminal, path: string): Promise<string> => (await server.fetch(path)).text();
@@ -45,14 +45,14 @@ export function workerProjectTests(built: () => BuiltPackage): void {
     });
     after(() => folder.remove());
 
-    test("a project from `new worker` passes its own test, and is ready to deploy", async (t) => {
+    test("a project from `new worker` passes its own test, and is ready to deploy", async () => {
       // Without this variable, Node would take the run for a part of this one, and skip it.
       assert.match(await run("env -u NODE_TEST_CONTEXT npm test"), /pass 1\n/);
-      const said = await run("npx wrangler deploy --dry-run");
+      const said = await run("npx wrangler deploy --dry-run --outdir .wrangler/upload");
       assert.match(said, /env\.DATACENTER \(DatacenterObject\)/);
-      const kib = Number(/gzip: ([\d.]+) KiB/.exec(said)?.[1]);
-      t.diagnostic(`${kib} KiB gzip`);
-      assert.ok(kib < KIB_MAX, said);
+      const upload = codeIn(join(project, ".wrangler/upload"));
+      assert.ok(upload["index.js"]!.length < ENTRY_BYTES_MAX, said);
+      assert.ok(Object.keys(upload).some((name) => name.startsWith("cloudflare/datacenter-object-")));
     });
 
     test("an app uses a `new worker` project as documented, and its data survives a restart", async (t) => {
@@ -101,7 +101,8 @@ export function workerProjectTests(built: () => BuiltPackage): void {
       const code = blockOf(section("docs/operating/cloudflare.md", "Put it inside your app"), "ts");
       const fits = "\ndeclare const env: Env;\nvoid (() => datacenterFetch(env));\n";
       writeFileSync(join(dir, "src/index.ts"), code + fits);
-      cpSync(join(project, "wrangler.jsonc"), join(dir, "wrangler.jsonc"));
+      const config = readFileSync(join(project, "wrangler.jsonc"), "utf8");
+      writeFileSync(join(dir, "wrangler.jsonc"), config.replace('"base_dir": "', '"base_dir": "../'));
       const [port = 0] = await freePorts(1);
       const app = await open(t, `npx wrangler dev --port ${port}`, dir, port);
       await app.fetch("/consul/v1/kv/color", { method: "PUT", body: "blue" });

@@ -3,7 +3,8 @@ import { spawn } from "node:child_process";
 import { delimiter, join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
 import { childEnvironment } from "../conformance/agent-process.ts";
-import { root } from "./console-examples.ts";
+
+const root = join(import.meta.dirname, "../../..");
 
 /** The variables for Wrangler in this project. */
 export const wranglerVariables = (project: string): Record<string, string> => ({

@@ -42,7 +42,8 @@ if that came from git or is a clone, and otherwise on a copy in DIR/vendor.
     await checkEmpty(call, dir);
     const source = await sourceOf(call);
     const { workerProject } = await import("./worker-project.ts");
-    const files = workerProject({ name, source, hasAllObjects: flags.bool("all-objects") });
+    const isInWorkspace = (await io.isInWorkspace?.(dir)) === true;
+    const files = workerProject({ name, source, hasAllObjects: flags.bool("all-objects"), isInWorkspace });
     for (const [path, content] of files) {
       await io.makeDir?.(`${dir}/${path}`.replace(/\/[^/]*$/, "")).catch((error: Error) => {
         throw new CliError(`Failed to create ${dir}: ${error.message}`, { cause: error });

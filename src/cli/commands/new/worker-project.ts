@@ -6,6 +6,8 @@ export interface WorkerProject {
   readonly name: string;
   readonly source: PackageSource;
   readonly hasAllObjects: boolean;
+  /** A workspace installs packages in a folder above the project, so the project cannot name their files. */
+  readonly isInWorkspace: boolean;
 }
 
 /**
@@ -21,12 +23,13 @@ const OBJECTS = [
 const ARCHIVE = "vendor/proconsul.tgz";
 
 /** Returns the content of each file by its path. */
-export function workerProject({ name, source, hasAllObjects }: WorkerProject): Map<string, string | Uint8Array> {
+export function workerProject(project: WorkerProject): Map<string, string | Uint8Array> {
+  const { name, source, hasAllObjects } = project;
   const objects = hasAllObjects ? OBJECTS : OBJECTS.slice(0, 1);
   const classes = objects.map((object) => object.name).join(", ");
   const files = new Map<string, string | Uint8Array>([
     ["package.json", packageJson("url" in source ? source.url : `file:${ARCHIVE}`)],
-    ["wrangler.jsonc", wranglerJson(name, objects)],
+    ["wrangler.jsonc", wranglerJson(project, objects)],
     ["src/index.ts", `export { default, ${classes} } from "proconsul/cloudflare";\n`],
     ["test/datacenter.test.js", TEST],
     ["README.md", readme(name)],
@@ -50,17 +53,27 @@ function packageJson(proconsul: string): string {
   return `${JSON.stringify(described, null, 2)}\n`;
 }
 
-const wranglerJson = (name: string, objects: typeof OBJECTS): string => `{
+const SEPARATE_MODULES = [
+  '"base_dir": "node_modules/proconsul/dist",',
+  '"find_additional_modules": true,',
+  '"rules": [{ "type": "ESModule", "globs": ["**/cloudflare/*.js"] }],',
+];
+
+const wranglerJson = ({ name, isInWorkspace }: WorkerProject, objects: typeof OBJECTS): string => `{
   "$schema": "node_modules/wrangler/config-schema.json",
   // The data belongs to this name. Under another one, the Worker starts empty.
   "name": "${name}",
   "main": "src/index.ts",
   "minify": true,
   "keep_names": false, // Without the names of functions, the upload is smaller.
+  // The next three settings keep Proconsul's modules apart, which makes a cold start several times faster.
+  // base_dir must be where the package is installed. In a workspace, that may be in a folder above this one.
+${SEPARATE_MODULES.map((line) => `  ${isInWorkspace ? "// " : ""}${line}`).join("\n")}
   "compatibility_date": "2026-04-01",
   "compatibility_flags": [
     "global_fetch_strictly_public", // Health checks may call other Workers of the same account.
-    "enable_request_signal" // A watch ends when its client disconnects.
+    "enable_request_signal", // A watch ends when its client disconnects.
+    "new_module_registry" // A module is compiled when it is imported, not when the Worker starts.
   ],
   // Keeps the log. Cloudflare's own line for each request is left out, because a URL may hold a token.
   "observability": { "enabled": true, "logs": { "invocation_logs": false } },
