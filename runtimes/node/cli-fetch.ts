@@ -56,7 +56,8 @@ async function openPlain(): Promise<Open> {
 }
 
 async function openSecure(options: TransportOptions): Promise<Open> {
-  const [{ request }, { tlsOptions }] = await Promise.all([import("node:https"), import("./cli-tls.ts")]);
+  const { request } = await import("node:https");
+  const { tlsOptions } = await import("./cli-tls.ts");
   const tls = tlsOptions(options);
   return (url, settings, answered) => request(url, { ...settings, ...tls }, answered);
 }

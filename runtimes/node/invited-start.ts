@@ -102,11 +102,9 @@ function named<T>(parse: (text: string) => T, given: string): T {
 }
 
 async function join(config: AgentConfig, configDir: string, given: string): Promise<void> {
-  const [{ initialize }, { parseInvitation }, { nodeInstaller }] = await Promise.all([
-    import("../../src/features/setup/init/initialize.ts"),
-    import("../../src/features/setup/invitation-text.ts"),
-    import("./init-installer.ts"),
-  ]);
+  const { initialize } = await import("../../src/features/setup/init/initialize.ts");
+  const { parseInvitation } = await import("../../src/features/setup/invitation-text.ts");
+  const { nodeInstaller } = await import("./init-installer.ts");
   const clock = {
     now: () => performance.now(),
     wall: () => Date.now(),

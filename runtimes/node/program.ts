@@ -9,7 +9,9 @@ import { drain, nodeCliIo } from "./cli-io.ts";
 export async function run(args: readonly string[], load: () => Promise<{ runtime: Runtime }>): Promise<void> {
   const version = { version: VERSION, revision: COMMIT, buildDate: "" };
   const io = nodeCliIo(args, version, async (words, backupStore) => {
-    const [{ runAgent }, { runtime }] = await Promise.all([import("./run-agent.ts"), load()]);
+    // One after the other: Deno 2.8.0 fails to resolve `node:` modules in two imports at once.
+    const { runAgent } = await import("./run-agent.ts");
+    const { runtime } = await load();
     return runAgent(words, runtime, backupStore);
   });
   const code = await runCli(io, cliFeatures);
