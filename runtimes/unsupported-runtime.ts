@@ -18,11 +18,15 @@ function runtime(): { name: keyof typeof OLDEST; version: string } {
 const sortable = (version: string): string => version.replace(/\d+/g, (digits) => digits.padStart(6, "0"));
 const isBefore = (version: string, other: string): boolean => sortable(version) < sortable(other);
 
-function tooOld(): string | null {
+function tooOld(what = "Proconsul", oldest: string = OLDEST[runtime().name]): string | null {
   const { name, version } = runtime();
-  if (!isBefore(version, OLDEST[name])) return null;
-  return `Proconsul needs ${name} ${OLDEST[name]} or later, and this is ${name} ${version}. Upgrade ${name}.`;
+  if (!isBefore(version, oldest)) return null;
+  return `${what} needs ${name} ${oldest} or later, and this is ${name} ${version}. Upgrade ${name}.`;
 }
+
+/** The line that says that `what` needs a newer Bun. Null on that version or a later one, and on other runtimes. */
+export const needsNewerBun = (what: string, oldest: string): string | null =>
+  runtime().name === "Bun" ? tooOld(what, oldest) : null;
 
 /** @throws Error on a Node that is certain to fail. Other old runtimes get a try, since they may do for a command. */
 export function refuseOldNode(): void {

@@ -26,6 +26,7 @@ import { listenGossip } from "./gossip-listener.ts";
 import { GrpcPorts } from "./grpc/ports.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "./http.ts";
 import { LogSink } from "./log-output.ts";
+import { isOldBun, oldBunWarnings, refuseTlsOnOldBun } from "./old-bun.ts";
 import { listenPeers, type PeerHandle } from "./peers.ts";
 import { NodePlatform } from "./platform.ts";
 import { serverPortLimit } from "./server-port-limit.ts";
@@ -134,6 +135,7 @@ export class AgentInstance {
   async start(): Promise<RunningAgent> {
     const { sink } = this;
     const { backupStore, tool } = this.#options;
+    refuseTlsOnOldBun(this.#config, this.#options.isAlone);
     if (this.#config.syslog !== null) this.#syslog = await sink.openSyslog(this.#config.syslog);
     const warn = (message: string): void => sink.report({ type: "log", level: "warn", module: "agent", message });
     if (tlsSettingInUse(this.#config) !== null) {
@@ -321,7 +323,7 @@ export class AgentInstance {
   }
 
   async #listenToPeers(peer: PeerHandle, config: AgentConfig): Promise<void> {
-    const max = config.limits.rpcMaxConnsPerClient;
+    const max = isOldBun ? 0 : config.limits.rpcMaxConnsPerClient;
     const limit = max > 0 ? { admit: serverPortLimit(max, () => this.#running?.agent) } : {};
     // The native servers of Bun and Deno reveal neither connections nor the caller's certificate.
     const listen = max > 0 || usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
@@ -367,6 +369,7 @@ export class AgentInstance {
     this.#warn(running, read.warnings, read.config);
     this.#tlsPaths = tlsPaths(read.config);
     try {
+      refuseTlsOnOldBun(read.config, this.#options.isAlone);
       refuseEnablingTls(this.#config, read.config);
       const useCertificates = this.#tls?.prepareReload(read.config);
       running.reload({ ...read.config, nodeId: running.agent.config.nodeId });
@@ -384,6 +387,7 @@ export class AgentInstance {
     const complaint = this.#room.complaint(config.limits.httpMaxConnsPerClient);
     const exposure = exposureWarning(agent.config, agent.encryption.enabled, config);
     const warnings = [...ofFiles, complaint, exposure, remoteExecWarning(agent.config)].filter((line) => line !== null);
+    warnings.push(...oldBunWarnings(config));
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }

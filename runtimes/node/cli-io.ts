@@ -68,6 +68,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
       const { certificateWarnings } = await import("./tls/certificate-self-test.ts");
       return certificateWarnings(new Certificates(config).state);
     },
+    checkRuntime: async (config) => (await import("./old-bun.ts")).checkOldBun(config),
     checkRefusal: async (spec) => (await import("./checks/system-checks.ts")).checkRefusal(spec),
     runAgent,
   };

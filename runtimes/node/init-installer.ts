@@ -9,14 +9,20 @@ import { OperationalError } from "../../src/types/error.ts";
 import { machineInfo } from "./config-files.ts";
 import { dial } from "./dialler.ts";
 import { readableError } from "./file-error.ts";
+import { refuseOnOldBun } from "./old-bun.ts";
 import { NodeTls } from "./tls/agent-tls.ts";
 import { sentChain } from "./tls/deno-chain.ts";
 
 const HANDSHAKE_MS = 5000;
 const PARENT_MODE = 0o755;
 
-/** The installer of this process. */
-export const nodeInstaller = (): Installer => ({
+/** The installer of this process. @throws OperationalError if the runtime could not run the agent that it sets up. */
+export function nodeInstaller(): Installer {
+  refuseOnOldBun("A secure datacenter");
+  return installer();
+}
+
+const installer = (): Installer => ({
   ...machineInfo(),
   absolute: (path) => resolve(path),
   makeDir: (path, mode) => naming(path, () => makeDir(path, mode)),

@@ -9,6 +9,7 @@ import { RefusalLog } from "../../../src/rpc/refusal-log.ts";
 import { joinHostPort } from "../../../src/util/ip-address.ts";
 import { ConnectionCounts } from "../connection-limits.ts";
 import type { DescriptorBudget } from "../descriptor-limit.ts";
+import { refuseOnOldBun } from "../old-bun.ts";
 import { type Listener, listen, type TlsAcceptor, withoutHandshake } from "../open-port.ts";
 import type { NodeTls } from "../tls/agent-tls.ts";
 import type { GrpcCalls } from "./calls.ts";
@@ -85,6 +86,7 @@ export class GrpcPorts {
         if (this.#listeners.delete(at)) say("warn", `${setting} is now closed, because of the new TLS settings`);
         await listener?.close();
       } else {
+        refuseOnOldBun("gRPC");
         const tls = port === "grpcTls" ? await this.#loadTls() : null;
         if (listener === undefined) {
           this.#listeners.set(at, await this.#listen(at, tls?.grpcAcceptor() ?? withoutHandshake));

@@ -60,7 +60,10 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   // Loaded on first use, because it brings parts of the agent with it.
   const { checkStart } = await import("../validate-start.ts");
   warnings.push(...(await checkStart(call.io, result.config)));
-  if (tlsSettingInUse(result.config) !== null && !call.flags.bool("skip-certificates"))
+  // With this flag, the files may be meant for another machine.
+  const isForHere = !call.flags.bool("skip-certificates");
+  if (isForHere) warnings.push(...((await call.io.checkRuntime?.(result.config)) ?? []));
+  if (isForHere && tlsSettingInUse(result.config) !== null)
     warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));
   return [...warnings, ...result.warnings];
 }
