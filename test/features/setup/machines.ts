@@ -44,6 +44,8 @@ export class Machine {
   aheadMs = 0;
   /** Words before each of its commands, such as a shell that lowers a limit. */
   wrapper: string[] = [];
+  /** Replaces the runtime and the tool, such as with older ones. */
+  command: string[] | null = null;
   #agent: ChildProcess | null = null;
 
   private constructor(name: string, runtime: RuntimeName) {
@@ -73,10 +75,11 @@ export class Machine {
   }
 
   #spawn(words: readonly string[], env: Record<string, string>): ChildProcess {
-    const [program, ...first] = [...this.wrapper, ...runtimeCommand(this.runtime)];
     const clock = this.aheadMs === 0 ? [] : [`--${this.runtime === "node" ? "import" : "preload"}=${MOVED_CLOCK}`];
     const more = { CONSUL_HTTP_ADDR: `127.0.0.1:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
-    return spawn(program!, [...first, ...clock, toolFile(), ...words], { cwd: this.dir, env: childEnvironment(more) });
+    const command = this.command ?? [...runtimeCommand(this.runtime), ...clock, toolFile()];
+    const [program, ...first] = [...this.wrapper, ...command];
+    return spawn(program!, [...first, ...words], { cwd: this.dir, env: childEnvironment(more) });
   }
 
   async run(
@@ -122,6 +125,12 @@ export class Machine {
     const agent = this.#agent!;
     if (agent.exitCode === null && agent.signalCode === null) await once(agent, "exit");
     return agent.exitCode;
+  }
+
+  /** Stops the agent as a service manager does. */
+  async stop(): Promise<void> {
+    this.#agent!.kill("SIGTERM");
+    await this.exitCode();
   }
 
   async kill(): Promise<void> {

@@ -8,6 +8,7 @@ import { freePorts, RUNTIMES, runtimeCommand, startAgentProcess } from "../confo
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
+import { oldestRuntimeTests } from "./promised-runtimes.ts";
 import { routingTests } from "./routing-entry.ts";
 import { releasedTypesTest } from "./released-types.ts";
 import { workerProjectTests } from "./worker-project.ts";
@@ -30,6 +31,7 @@ describe("package", () => {
   after(() => built?.remove());
   appEntryTests(() => built);
   releasedTypesTest(() => built);
+  oldestRuntimeTests(() => built);
   routingTests(() => built);
   workerProjectTests(() => built);
 
@@ -88,7 +90,10 @@ describe("package", () => {
       const [grpcPort] = (await freePorts(1)) as [number];
       const agent = await startAgentProcess(command, { args: [`-grpc-port=${grpcPort}`] });
       try {
-        assert.match(agent.log(), new RegExp(`Version: '${version.replaceAll(".", "\\.")}' .*\\b${runtime}\\)`));
+        assert.match(
+          agent.log(),
+          new RegExp(`Version: '${version.replaceAll(".", "\\.")}(\\+\\S+)?' .*\\b${runtime}\\)`),
+        );
         const tool = (...words: string[]): ReturnType<typeof runProgram> =>
           runProgram([...command, ...words], built.dir, { CONSUL_HTTP_ADDR: agent.base });
         assert.deepEqual(await tool("kv", "put", "a/key", "some value"), {
