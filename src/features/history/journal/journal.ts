@@ -25,8 +25,6 @@ const SLICE_RECORDS = 500;
 const SLICE_BYTES = 1024 * 1024;
 /** A write with more changes is encoded in turns, and ends its segment. */
 const CHANGES_AT_ONCE = 4096;
-/** Rows are encoded this long after their write, so its reply does not wait for them. */
-const ENCODE_AFTER_MS = 5;
 
 /** Fills gaps from other servers. */
 export interface GapFiller {
@@ -52,7 +50,6 @@ export class Journal {
   #upkeep: Promise<void> = Promise.resolve();
   #isUpkeepQueued = false;
   #timer: Timer | null = null;
-  #encodeTimer: Timer | null = null;
 
   constructor(host: JournalHost, state: () => StateStore, filler: () => GapFiller | null) {
     const { journal, platform } = host;
@@ -91,7 +88,6 @@ export class Journal {
   stop(): void {
     this.files.isStopped = true;
     this.#host.timers.cancel(this.#timer);
-    this.#host.timers.cancel(this.#encodeTimer);
   }
 
   /** Continues at the store's present state, without the rows that lead up to it. */
@@ -112,7 +108,6 @@ export class Journal {
     if (!this.isOn) return;
     const tail = this.#tail;
     try {
-      tail.startWrite();
       const bytesMax = tail.bytes + this.#writeBytes;
       if (index > previousIndex + 1) tail.add(index, atMs, by, jumpEvent(previousIndex));
       if (changes.length > CHANGES_AT_ONCE && !this.#isStored && forget === undefined)
@@ -125,25 +120,10 @@ export class Journal {
       }
       tail.endWrite();
       if (forget !== undefined || this.#isDue(atMs)) this.cut();
-      else if (tail.waitingBytes > 0 && this.#encodeTimer?.pending !== true)
-        this.#encodeTimer = this.#host.timers.after(ENCODE_AFTER_MS, () => this.#encode());
     } catch (error) {
-      this.#failed(error);
+      this.#host.log("error", "failed to record a write in the journal, which now begins after it", { index, error });
+      this.restart();
     }
-  }
-
-  #encode(): void {
-    try {
-      this.#tail.encode();
-    } catch (error) {
-      this.#failed(error);
-    }
-  }
-
-  #failed(error: unknown): void {
-    const index = this.#state().lastIndex;
-    this.#host.log("error", "failed to record a write in the journal, which now begins after it", { index, error });
-    this.restart();
   }
 
   /** Readers and snapshots wait for the segment's content, so nobody sees a part of the write. */
@@ -172,7 +152,6 @@ export class Journal {
     let [count, bytes] = [0, rows.bytes];
     for (const change of changes) {
       if (change !== null) rows.change(index, atMs, by, change, bytesMax);
-      rows.encode();
       if (++count < SLICE_RECORDS && rows.bytes - bytes < SLICE_BYTES) continue;
       [count, bytes] = [0, rows.bytes];
       await pause(this.#host);
@@ -181,13 +160,12 @@ export class Journal {
 
   #isDue(nowMs: number): boolean {
     const { bytes, mark } = this.#tail;
-    if (this.#tail.hasAtLeast(this.#segmentBytes) || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
+    if (bytes >= this.#segmentBytes || (this.#isStored && mark.blocks >= STORED_BLOCKS_MAX)) return true;
     return bytes > 0 && nowMs - mark.from.atMs > this.#host.journal.keepMs * SEGMENT_SHARE;
   }
 
   /** Ends a segment at the store's present state. On table storage, call it only while an entry is applied. */
   cut(): void {
-    this.#encode();
     const { from, lastIndex } = this.mark;
     if (!this.isOn || this.#state().lastIndex === from.index) return;
     const segment = this.#tailSegment(0);
@@ -279,7 +257,6 @@ export class Journal {
 
   /** The journal as it is now. The view may leave out the rows up to the index `after`. */
   view(after: number): JournalView {
-    this.#encode();
     return new JournalReader(this.#host, this.files, [
       this.#tailSegment(after),
       ...this.files.chain(this.mark.from, after),
@@ -312,7 +289,6 @@ export class Journal {
     const { timers, journal, platform } = this.#host;
     this.#timer = timers.after(Math.min(UPKEEP_MS, journal.keepMs * SEGMENT_SHARE), () => {
       this.#scheduleUpkeep();
-      this.#encode();
       if (this.#isDue(platform.wall())) this.cut();
       void this.files.save();
       void this.upkeep();

@@ -13,14 +13,6 @@ import type { Boundary, Forgetting, SegmentContent, Skipped } from "./segment.ts
 const BLOCK_BYTES = 64 * 1024;
 /** When a write has no more room for values, its keys may still take this much. */
 const NAMES_BYTES_MAX = 8 * 1024 * 1024;
-/** What a row counts until it is encoded, besides its key and its values. */
-const ROW_BYTES = 64;
-/** How much more than that the row of a key, or of another record, may well take. */
-const KEY_SLACK_BYTES = 256;
-const RECORD_SLACK_BYTES = 4096;
-/** With more, as in a replay, encoding them would be a long turn. */
-const WAITING_ROWS_MAX = 1000;
-const WAITING_BYTES_MAX = 1024 * 1024;
 
 /** Everything about a tail except its rows. On table storage it is saved with the store's mark. */
 export interface TailMark {
@@ -48,8 +40,6 @@ const emptyMark = (from: Boundary): TailMark => ({
   forgets: [],
 });
 
-const valueBytes = (entry: object | null): number => (entry as Partial<KVEntry> | null)?.Value?.length ?? 0;
-
 /** The rows since one boundary. */
 export class JournalTail {
   mark: TailMark = emptyMark({ index: 0, atMs: 0, hash: "" });
@@ -57,11 +47,6 @@ export class JournalTail {
   readonly #table: StoredTable | undefined;
   readonly #writer = new BlockWriter();
   #blocks: { lastIndex: number; block: Block }[] = [];
-  /** Rows that are not encoded yet. */
-  #waiting: [index: number, atMs: number, by: Author | undefined, row: KeptChange][] = [];
-  /** An estimate of their size. */
-  waitingBytes = 0;
-  #slackBytes = 0;
 
   constructor(exclude: readonly string[], table?: StoredTable) {
     this.#exclude = exclude;
@@ -69,18 +54,7 @@ export class JournalTail {
   }
 
   get bytes(): number {
-    return this.mark.bytes + this.#writer.bytes + this.waitingBytes;
-  }
-
-  /** Near the limit this encodes the rows, so that a replay ends its segments where the first run did. */
-  hasAtLeast(bytes: number): boolean {
-    if (this.bytes + this.#slackBytes >= bytes) this.encode();
-    return this.bytes >= bytes;
-  }
-
-  /** Call this before the first row of each write. */
-  startWrite(): void {
-    if (this.#waiting.length > WAITING_ROWS_MAX || this.waitingBytes > WAITING_BYTES_MAX) this.encode();
+    return this.mark.bytes + this.#writer.bytes;
   }
 
   /** Drops all rows. */
@@ -88,7 +62,6 @@ export class JournalTail {
     this.mark = emptyMark(from);
     this.#writer.take();
     this.#blocks = [];
-    this.#dropWaiting();
     this.#table?.clear();
   }
 
@@ -109,7 +82,7 @@ export class JournalTail {
         ? this.#skip(prefix, index)
         : withoutValues(change);
     }
-    return bytes + valueBytes(before) + valueBytes(after) > bytesMax ? withoutValues(change) : change;
+    return bytes + (before?.Value.length ?? 0) + (after?.Value.length ?? 0) > bytesMax ? withoutValues(change) : change;
   }
 
   forget(index: number, atMs: number, by: Author | undefined, range: KeyRange): void {
@@ -123,24 +96,8 @@ export class JournalTail {
     if (atMs < mark.from.atMs) mark.from = { ...mark.from, atMs };
     mark.lastIndex = index;
     mark.lastMs = atMs;
-    this.#waiting.push([index, atMs, by, row]);
-    this.waitingBytes += ROW_BYTES + row.key.length + valueBytes(row.before) + valueBytes(row.after);
-    this.#slackBytes += row.table === "kv" ? KEY_SLACK_BYTES : RECORD_SLACK_BYTES;
-    if (this.#table !== undefined) this.encode();
-  }
-
-  /** Encodes the rows that wait, which lets go of their records. */
-  encode(): void {
-    for (const [index, atMs, by, row] of this.#waiting) {
-      this.#writer.add(index, atMs, by, row);
-      if (this.#table === undefined && this.#writer.bytes >= BLOCK_BYTES) this.#finishBlock(index);
-    }
-    this.#dropWaiting();
-  }
-
-  #dropWaiting(): void {
-    this.#waiting = [];
-    this.waitingBytes = this.#slackBytes = 0;
+    this.#writer.add(index, atMs, by, row);
+    if (this.#table === undefined && this.#writer.bytes >= BLOCK_BYTES) this.#finishBlock();
   }
 
   /** Call this after the last row of each write. */
@@ -150,7 +107,6 @@ export class JournalTail {
 
   /** A snapshot that has at least the rows above an index. */
   content(after: number): SegmentContent {
-    this.encode();
     this.#finishBlock();
     const blocks =
       this.#table === undefined
@@ -177,13 +133,13 @@ export class JournalTail {
     return null;
   }
 
-  #finishBlock(lastIndex: number = this.mark.lastIndex): void {
+  #finishBlock(): void {
     const { mark } = this;
     if (this.#writer.bytes === 0) return;
     mark.bytes += this.#writer.bytes;
     mark.blocks++;
     const block = this.#writer.take();
-    if (this.#table === undefined) this.#blocks.push({ lastIndex, block });
-    else this.#table.set(keyOf(lastIndex), encode(block), 0);
+    if (this.#table === undefined) this.#blocks.push({ lastIndex: mark.lastIndex, block });
+    else this.#table.set(keyOf(mark.lastIndex), encode(block), 0);
   }
 }
