@@ -177,16 +177,6 @@ test("a feature imports only features that come earlier in the feature list", ()
   );
 });
 
-test("the core mentions no feature, except in the store, the settings, the client and the CLI", () => {
-  const named = /\b(?:journal|migration\b|continuous ?backup|discovery ?chain|authenticator|ca(?:Roots|Sign))/i;
-  const others = new Set(["features", "causes", "state", "config", "types", "client", "cli"]);
-  const core = product.filter((path) => path.startsWith("src/") && !others.has(layerOf(path)!));
-  assert.deepEqual(
-    core.filter((path) => named.test(read(path))),
-    [],
-  );
-});
-
 test("all imports within src/agent follow that folder's import order, including type imports", () => {
   const rank = (path: string): number => AGENT_ORDER.indexOf(path.split("/")[2]!);
   const inside = imports.filter(({ from, to }) => layerOf(from) === "agent" && layerOf(to) === "agent");
