@@ -2,7 +2,7 @@
 import type { AgentMember } from "../client/types.ts";
 import type { AgentConfig } from "../config/config-types.ts";
 import { diffReloadable, restartWarning } from "../config/reload.ts";
-import { PacedCalls } from "../host/paced-calls.ts";
+import { WorkQueue } from "../host/work-queue.ts";
 import { Timers } from "../host/timers.ts";
 import type { Platform } from "../platform.ts";
 import type { QueryOptions } from "../rpc/answer.ts";
@@ -59,8 +59,8 @@ export class Agent implements Topology {
   readonly gate: Gate;
   readonly network: PeerNetwork;
   readonly lan: LanPools;
-  /** A server answers the LAN pool through this. */
-  readonly gossipCalls: PacedCalls;
+  /** A server answers the LAN pool through this. When a fleet starts, every agent asks it for the whole pool. */
+  readonly gossipCalls: WorkQueue;
   readonly role: Role;
   readonly route: Route;
   readonly keyring: Keyring;
@@ -102,7 +102,7 @@ export class Agent implements Topology {
     const gate = (this.gate = new Gate(this.resolver));
     const shared = { config, platform, timers, logs, logger, random, tokens, gate, nodeName };
     this.network = new PeerNetwork({ ...shared, answerGossip: (...call) => answerGossip(this, ...call) });
-    this.gossipCalls = new PacedCalls(timers);
+    this.gossipCalls = new WorkQueue(timers);
     this.lan = joinedPools(this, pools);
     const { server, wan, upstream } = (this.role = roleOf(this));
     if (server !== null) this.resolver?.useServer(server, () => this.local.serverUp());

@@ -1,5 +1,5 @@
 // Hands what the gossip pools hear to the parts of the agent that need it.
-import type { PacedCalls } from "../host/paced-calls.ts";
+import type { WorkQueue } from "../host/work-queue.ts";
 import { poolNodes } from "../server/leader/member-to-catalog.ts";
 import type { TokenResolver } from "./acl/resolver.ts";
 import { type Events, USER_EVENT } from "./recent-user-events.ts";
@@ -20,7 +20,7 @@ interface ListeningAgent extends PooledAgent {
   readonly role: Role;
   readonly keyring: Keyring;
   readonly events: Events;
-  readonly gossipCalls: PacedCalls;
+  readonly gossipCalls: WorkQueue;
   serversChanged(): void;
   stopped(exitCode: number): void;
   failed(error: unknown): void;
@@ -68,6 +68,6 @@ export function answerGossip(
   const answer = keyring.answer(path, bytes, isSealed);
   if (answer !== null) return answer;
   if (path === gossip?.path)
-    return server === null ? gossip.handle(from, bytes) : gossipCalls.run(() => gossip.handle(from, bytes));
+    return server === null ? gossip.handle(from, bytes) : gossipCalls.call(() => gossip.handle(from, bytes));
   return path === wan?.path ? wan.handle(from, bytes) : null;
 }

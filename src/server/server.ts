@@ -61,7 +61,7 @@ export class Server implements Authority {
   readonly #options: ServerOptions;
   readonly #raftMetrics: RaftMetrics;
   readonly #leadership: ServerLeadership;
-  readonly #answers: Answers = new Answers(this);
+  readonly #answers: Answers;
   readonly #transport: RaftTransport;
   #consensus: Consensus | null = null;
 
@@ -75,6 +75,7 @@ export class Server implements Authority {
     this.#options = options;
     this.timers = timers;
     this.gate = options.gate;
+    this.#answers = new Answers(this);
     this.random = new Random(seedOf(platform.random(4)));
     const instruments = (this.instruments = new ServerInstruments(meter, now));
     const metrics = (this.#raftMetrics = new RaftMetrics(meter, now, () => this.#consensus?.raft ?? null));

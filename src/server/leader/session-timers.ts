@@ -2,9 +2,9 @@
 // (https://developer.hashicorp.com/consul/docs/automate/session). The timer is set to twice the TTL and restarts on a
 // new leader, so an election never expires a session early. A server that wakes from sleep resumes its timers instead:
 // it may be started for every request, so restarted timers would never fire.
-import { WorkSlicer } from "../../host/burst-slicer.ts";
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
+import { WorkQueue } from "../../host/work-queue.ts";
 import type { Session } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
@@ -26,17 +26,14 @@ export class SessionTimers {
   readonly #expire: (id: string) => Promise<unknown>;
   readonly #running = new Map<string, Timer>();
   readonly #times: StoredTimes | null;
-  readonly #ends: WorkSlicer<() => void>;
+  readonly #ends: WorkQueue;
 
   /** @param expire destroys a session through the log. @param times storage that lets deadlines survive a sleep. */
   constructor(timers: Timers, expire: (id: string) => Promise<unknown>, times: StoredTimes | null = null) {
     this.#timers = timers;
     this.#expire = expire;
     this.#times = times;
-    this.#ends = new WorkSlicer({ timers }, ENDS_A_TURN, (end) => {
-      end();
-      return 1;
-    });
+    this.#ends = new WorkQueue(timers, { costMax: ENDS_A_TURN });
   }
 
   /** How many sessions have a timer. */
@@ -91,15 +88,16 @@ export class SessionTimers {
   }
 
   #start(id: string, delayMs: number, retries: number): Timer {
-    const end = (): void => {
+    const end = (): number => {
       // The session was renewed at the last moment, or this server is no longer leader.
-      if (this.#running.get(id) !== timer) return;
+      if (this.#running.get(id) !== timer) return 1;
       void this.#expire(id).catch(() => {
         if (this.#running.get(id) !== timer) return;
         this.#start(id, backoffMs(retries, RETRY_MS, RETRY_MAX_MS), retries + 1);
       });
+      return 1;
     };
-    const timer = this.#timers.after(delayMs, () => this.#ends.add(end), true);
+    const timer = this.#timers.after(delayMs, () => this.#ends.runOrAdd({ run: end }), true);
     this.#running.set(id, timer);
     return timer;
   }

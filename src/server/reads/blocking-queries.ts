@@ -4,7 +4,7 @@
 // The wait is capped at `max_query_time` in `http/wait-limit.ts`.
 import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
-import { WorkSlicer } from "../../host/burst-slicer.ts";
+import { type Job, WorkQueue } from "../../host/work-queue.ts";
 import { weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
@@ -29,6 +29,8 @@ const FOREIGN_INDEX_WAIT_MS = 1000;
  * counts as several (see `answerWeight`), because its bytes must be written to every client's connection.
  */
 const ANSWERS_A_TURN = 256;
+/** A turn also ends after this time. */
+const ANSWERING_MS = 10;
 
 /** What blocking queries need from the server. The store can be replaced while they wait. */
 export interface BlockingHost {
@@ -48,8 +50,7 @@ export class Blocking {
 
   constructor(host: BlockingHost) {
     const waiting = new Set<Waiting>();
-    // A query may have ended between being woken and having its turn.
-    const woken = new WorkSlicer<Waiting>(host, ANSWERS_A_TURN, (query) => (waiting.has(query) ? query.check() : 0));
+    const woken = new WorkQueue(host.timers, { costMax: ANSWERS_A_TURN, turnMs: ANSWERING_MS });
     const runner: QueryRunner = {
       run: (state, endpoint, args) => host.cache.run(state, endpoint, args),
       wide: (state, request, rights) => host.cache.wide(state, request, rights, turnsOf(host.timers)),
@@ -138,13 +139,13 @@ interface WaitingRoom {
   readonly runner: QueryRunner;
   readonly host: BlockingHost;
   readonly waiting: Set<Waiting>;
-  readonly woken: WorkSlicer<Waiting>;
+  readonly woken: WorkQueue;
   readonly neighbours: Neighbours;
 }
 
-interface Waiting {
+interface Waiting extends Job {
   /** Answers if there is something new, or else keeps waiting. Returns how much of `ANSWERS_A_TURN` it used. */
-  check(): number;
+  run(): number;
   finish(isReplaced?: boolean): void;
   abandon(): void;
 }
@@ -183,7 +184,7 @@ class BlockedQuery<A, R> implements Waiting {
   wait(seen: SharedRead<R>): void {
     const { host, woken, neighbours } = this.#room;
     const { topics, index, beside } = seen.read;
-    const wake = (): void => woken.add(this);
+    const wake = (): void => woken.runOrAdd(this);
     this.#unwatch();
     this.#watch = host.watches.add(topics, Math.max(this.#request.read.index, index), wake);
     this.#fingerprint = seen.fingerprint;
@@ -192,7 +193,7 @@ class BlockedQuery<A, R> implements Waiting {
   }
 
   finish(isReplaced: boolean = false): void {
-    const shared = this.#run();
+    const shared = this.#read();
     if (shared !== null) this.#answer(shared, isReplaced);
   }
 
@@ -203,8 +204,10 @@ class BlockedQuery<A, R> implements Waiting {
     this.#reject(notLeader());
   }
 
-  check(): number {
-    const shared = this.#run();
+  run(): number {
+    // It may have ended between being woken and having its turn.
+    if (!this.#room.waiting.has(this)) return 0;
+    const shared = this.#read();
     if (shared === null) return 1;
     const isNews = shared.read.index > this.#request.read.index || shared.fingerprint !== this.#fingerprint;
     if (isNews) this.#answer(shared, false);
@@ -215,7 +218,7 @@ class BlockedQuery<A, R> implements Waiting {
   }
 
   /** Returns null if the query has failed and ended. */
-  #run(): SharedRead<R> | null {
+  #read(): SharedRead<R> | null {
     const { state } = this.#room.host;
     try {
       checkFence(state, this.#request.endpoint, false);

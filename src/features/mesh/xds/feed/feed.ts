@@ -10,7 +10,7 @@ import { hex } from "../../../../util/bytes.ts";
 import { type Item, usesOf } from "../offer.ts";
 import type { Resource } from "../resources/source.ts";
 import { LiveReading, type Question } from "./live-reading.ts";
-import { type Job, WorkQueue } from "./work-queue.ts";
+import { type Job, WorkQueue } from "../../../../host/work-queue.ts";
 
 /** How long an encoded resource is kept for other tokens, whose sources are built after the same change. */
 const SHARED_MS = 2000;

@@ -6,7 +6,7 @@ import type { Built, Problem, Reading, Source } from "../resources/source.ts";
 import { type Feed, LimitReached, type TokenFeed } from "./feed.ts";
 import type { LiveReading, Question, Reader } from "./live-reading.ts";
 import { meshFor, type ReadingUser } from "./mesh-reads.ts";
-import type { Job } from "./work-queue.ts";
+import type { Job } from "../../../../host/work-queue.ts";
 
 /** How long a source may wait for readings that disagree, before they are read again from the start. */
 const STALL_MS = 5000;
