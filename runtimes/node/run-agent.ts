@@ -31,7 +31,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   const read = readConfig(flags);
   if ("errors" in read) {
     for (const error of read.errors) console.error(`==> ${error}`);
-    const advice = refusalAdvice(read.errors, flags, interfaceAddresses(), invitation !== undefined);
+    const advice = refusalAdvice(read, flags, interfaceAddresses(), invitation !== undefined);
     for (const line of advice) console.error(`    ${line}`);
     return 1;
   }

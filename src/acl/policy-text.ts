@@ -72,7 +72,7 @@ export class PolicyText {
       return parseHcl(source, { refuseDuplicates, members: this.#members }).root;
     } catch (error) {
       if (!(error instanceof ConfigSyntaxError)) throw error;
-      const isUnfinishedJson = this.#isJson && error.message.endsWith("got the end of the text");
+      const isUnfinishedJson = this.#isJson && error.isAtEnd;
       if (isUnfinishedJson) return parseHcl(finishJson(source), { members: this.#members }).root;
       throw malformed(error.message);
     }

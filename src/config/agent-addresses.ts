@@ -5,7 +5,7 @@ import { formatIp, type IpAddress, isUnspecified, joinHostPort, parseIp } from "
 import { quote } from "../util/quote.ts";
 import { AddressTemplateError, expandTemplate } from "./address-template/address-template.ts";
 import { type InterfaceAddress, privateIpv4, publicIpv6 } from "./address-template/network-interface.ts";
-import type { SettingReader } from "./setting-reader.ts";
+import type { ConfigErrorCode, SettingReader } from "./setting-reader.ts";
 
 /** Where to listen: a TCP (and for DNS also UDP) address, or a Unix socket. */
 export type ListenAddress = { type: "tcp"; host: string; port: number } | { type: "unix"; path: string };
@@ -184,18 +184,24 @@ export class AddressResolver {
     const wanted = given ?? bind;
     if (!isUnspecified(wanted)) return wanted;
     const kind = wanted.family === 4 ? "private IPv4" : "public IPv6";
+    const refuse = (message: string, code: ConfigErrorCode): void =>
+      this.#reader.refuse(message, wanted.family === 4 ? code : undefined);
     if (this.#interfaces === null) {
-      this.#fault(
+      refuse(
         `Error detecting ${kind} address: this runtime does not expose the machine's network interfaces. ` +
           "Please configure one with 'bind' and/or 'advertise'.",
+        "no-private-ipv4",
       );
       return wanted;
     }
     const candidates = wanted.family === 4 ? privateIpv4(this.#interfaces) : publicIpv6(this.#interfaces);
     if (candidates.length > 1) {
-      this.#fault(`Multiple ${kind} addresses found. Please configure one with 'bind' and/or 'advertise'.`);
+      refuse(
+        `Multiple ${kind} addresses found. Please configure one with 'bind' and/or 'advertise'.`,
+        "several-private-ipv4",
+      );
     }
-    if (candidates.length === 0) this.#fault(`No ${kind} address found`);
+    if (candidates.length === 0) refuse(`No ${kind} address found`, "no-private-ipv4");
     return parseIp(candidates[0] ?? "") ?? wanted;
   }
 

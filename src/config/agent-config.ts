@@ -10,7 +10,7 @@ import type { AgentConfig } from "./config-types.ts";
 import { type ConfigSource, mergeSources } from "./merge.ts";
 import { readFields, type RowContext } from "./settings/row.ts";
 import { agentFields, configKeys } from "./schema.ts";
-import { SettingReader } from "./setting-reader.ts";
+import { type ConfigErrorCode, SettingReader } from "./setting-reader.ts";
 import { validateConfig } from "./validate-config.ts";
 
 export type * from "./config-types.ts";
@@ -28,7 +28,14 @@ export interface ConfigInput {
   interfaces: readonly InterfaceAddress[] | null;
 }
 
-export type ConfigResult = { config: AgentConfig; warnings: string[] } | { errors: string[] };
+/** Why a configuration was refused. */
+export interface ConfigRefusal {
+  errors: string[];
+  /** The codes of the errors that have one. */
+  codes?: ReadonlySet<ConfigErrorCode>;
+}
+
+export type ConfigResult = { config: AgentConfig; warnings: string[] } | ConfigRefusal;
 
 /** Builds and validates the configuration. The caller must check that `data_dir` is usable. */
 export function buildConfig(input: ConfigInput): ConfigResult {
@@ -64,8 +71,8 @@ export function buildConfig(input: ConfigInput): ConfigResult {
       `read_replica has no effect on ${config.server ? "a server that starts a group alone" : "a client agent"}`,
     );
   }
-  validateConfig(config, errors, warnings);
-  if (errors.length > 0) return { errors };
+  validateConfig(config, reader, warnings);
+  if (errors.length > 0) return { errors, codes: reader.codes };
   const accepted = acceptedKeysWarning(merged.settings, merged.userKeys);
   if (accepted !== null) warnings.push(accepted);
   return { config: withAnchor(config), warnings };

@@ -9,10 +9,15 @@ import { Places } from "./definition-positions.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 import type { KeySpec, KeyType, Settings, SettingValue } from "./key-spec.ts";
 
+/** Identifies an error for which a command has advice of its own. */
+export type ConfigErrorCode = "no-data-dir" | "bootstrap-without-server" | "no-private-ipv4" | "several-private-ipv4";
+
 export class SettingReader {
   readonly settings: Settings;
   /** The errors in the order found. Callers append their own. */
   readonly errors: string[];
+  /** The codes of the errors that have one. */
+  readonly codes: Set<ConfigErrorCode> = new Set();
   /** The file positions of blocks. */
   readonly places: Places;
   readonly #keys: ReadonlyMap<string, KeySpec>;
@@ -22,6 +27,12 @@ export class SettingReader {
     this.settings = settings;
     this.errors = errors;
     this.places = places;
+  }
+
+  /** Adds an error, with its code if it has one. */
+  refuse(message: string, code?: ConfigErrorCode): void {
+    this.errors.push(message);
+    if (code !== undefined) this.codes.add(code);
   }
 
   /** True if the key is set or has a default. */

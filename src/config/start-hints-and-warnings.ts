@@ -1,5 +1,6 @@
 // Hints for first-time users who start an agent without a required setting.
 import { describeExposure } from "../util/describe-exposure.ts";
+import type { ConfigRefusal } from "./agent-config.ts";
 import type { AgentFlags } from "./agent-flags.ts";
 import type { AgentConfig } from "./config-types.ts";
 import { exposureOf } from "./exposed-ports.ts";
@@ -7,7 +8,7 @@ import { type InterfaceAddress, privateIpv4 } from "./address-template/network-i
 
 /** Returns hints for these start-up errors, or none if the errors are clear enough. */
 export function refusalAdvice(
-  errors: readonly string[],
+  { codes = new Set() }: ConfigRefusal,
   flags: AgentFlags,
   interfaces: readonly InterfaceAddress[],
   isInvited: boolean = false,
@@ -20,10 +21,9 @@ export function refusalAdvice(
     missing.push(flag);
     reasons.push(`${flag} (${why})`);
   };
-  if (errors.some((error) => /^'bootstrap.* requires 'server = true'$/.test(error)))
-    add("-server", "only servers can bootstrap a datacenter");
-  if (errors.includes("data_dir cannot be empty")) add("-data-dir=./data", "where the agent keeps its state");
-  if (errors.some((error) => error.startsWith("Multiple private IPv4 addresses found"))) {
+  if (codes.has("bootstrap-without-server")) add("-server", "only servers can bootstrap a datacenter");
+  if (codes.has("no-data-dir")) add("-data-dir=./data", "where the agent keeps its state");
+  if (codes.has("several-private-ipv4")) {
     const routed = interfaces.filter((each) => each.defaultRoute === true);
     const [address] = [...privateIpv4(routed), ...privateIpv4(interfaces)];
     add(`-bind=${address}`, "the address at which other agents reach this one");

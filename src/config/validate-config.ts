@@ -9,13 +9,15 @@ import type { AgentConfig } from "./config-types.ts";
 import { enrolmentRules } from "./auto-encrypt-and-config.ts";
 import { metadataFault } from "./metadata-rules.ts";
 import { tokenFaults } from "./remote-datacenters.ts";
+import type { SettingReader } from "./setting-reader.ts";
 import { tlsRules } from "./tls-config.ts";
 
-/** Appends to `errors` and `warnings`. Well-known messages keep Consul's wording. */
-export function validateConfig(config: AgentConfig, errors: string[], warnings: string[]): void {
-  identity(config, errors, warnings);
+/** Appends to the reader's errors and to `warnings`. Well-known messages keep Consul's wording. */
+export function validateConfig(config: AgentConfig, reader: SettingReader, warnings: string[]): void {
+  const { errors } = reader;
+  identity(config, reader, warnings);
   ports(config, errors);
-  bootstrap(config, errors, warnings);
+  bootstrap(config, reader, warnings);
   ui(config, errors);
   numbers(config, errors);
   mesh(config, errors, warnings);
@@ -42,7 +44,8 @@ function basicNameFault(field: string, value: string): string | null {
   return `${field} can only contain lowercase alphanumeric, - or _ characters. received: ${quote(value)}`;
 }
 
-function identity(config: AgentConfig, errors: string[], warnings: string[]): void {
+function identity(config: AgentConfig, reader: SettingReader, warnings: string[]): void {
+  const { errors } = reader;
   const { datacenter, nodeName } = config;
   const add = (fault: string | null): void => {
     if (fault !== null) errors.push(fault);
@@ -61,7 +64,7 @@ function identity(config: AgentConfig, errors: string[], warnings: string[]): vo
         "Valid characters include lowercase alphanumeric characters with dashes in between.",
     );
   }
-  if (config.dataDir === "" && !config.dev) errors.push("data_dir cannot be empty");
+  if (config.dataDir === "" && !config.dev) reader.refuse("data_dir cannot be empty", "no-data-dir");
   if (config.primaryDatacenter !== datacenter) add(basicNameFault("primary_datacenter", config.primaryDatacenter));
   if (nodeName === "") {
     errors.push("node_name cannot be empty");
@@ -100,11 +103,14 @@ function ports({ ports: each, settings, server }: AgentConfig, errors: string[])
   }
 }
 
-function bootstrap(config: AgentConfig, errors: string[], warnings: string[]): void {
+function bootstrap(config: AgentConfig, reader: SettingReader, warnings: string[]): void {
+  const { errors } = reader;
   const { server, dev, bootstrapExpect: expect } = config;
-  if (config.bootstrap && !server) errors.push("'bootstrap = true' requires 'server = true'");
+  if (config.bootstrap && !server)
+    reader.refuse("'bootstrap = true' requires 'server = true'", "bootstrap-without-server");
   if (expect < 0) errors.push(`bootstrap_expect cannot be ${expect}. Must be greater than or equal to zero`);
-  if (expect > 0 && !server) errors.push("'bootstrap_expect > 0' requires 'server = true'");
+  if (expect > 0 && !server)
+    reader.refuse("'bootstrap_expect > 0' requires 'server = true'", "bootstrap-without-server");
   if (expect > 0 && dev) errors.push("'bootstrap_expect > 0' not allowed in dev mode");
   if (expect > 0 && config.bootstrap) {
     errors.push("'bootstrap_expect > 0' and 'bootstrap = true' are mutually exclusive");

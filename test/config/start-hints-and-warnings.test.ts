@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseAgentFlags } from "../../src/config/agent-flags.ts";
 import { lonelyAdvice, refusalAdvice } from "../../src/config/start-hints-and-warnings.ts";
-import { built, errorsOf } from "./build.ts";
+import { build, built, errorsOf } from "./build.ts";
 
 const interfaces = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {
   const [name = "", address = ""] = each.split(" ");
@@ -11,7 +11,8 @@ const interfaces = ["docker0 172.17.0.1", "eth0 10.0.0.5"].map((each) => {
 const advice = (...words: string[]): string[] => {
   const flags = parseAgentFlags(words);
   assert.ok(!("error" in flags));
-  return refusalAdvice(errorsOf({ flags: words, interfaces }), flags, interfaces);
+  const result = build({ flags: words, interfaces });
+  return refusalAdvice("errors" in result ? result : { errors: [] }, flags, interfaces);
 };
 
 const dataDir = "-data-dir=./data (where the agent keeps its state)";

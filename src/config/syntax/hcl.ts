@@ -177,7 +177,7 @@ class HclParser {
   #unexpected(wanted: string): ConfigSyntaxError {
     const { type, value, position } = this.#token;
     const got = type === "end" ? "the end of the text" : type === "string" ? "a string" : `'${value}'`;
-    return new ConfigSyntaxError(position, `expected ${wanted}, got ${got}`);
+    return new ConfigSyntaxError(position, `expected ${wanted}, got ${got}`, type === "end");
   }
 }
 

@@ -168,14 +168,14 @@ class ConfigJsonParser {
     }
   }
 
-  #error(at: number, reason: string): ConfigSyntaxError {
-    return new ConfigSyntaxError(this.#counter.position(at), reason);
+  #error(at: number, reason: string, isAtEnd: boolean = false): ConfigSyntaxError {
+    return new ConfigSyntaxError(this.#counter.position(at), reason, isAtEnd);
   }
 
   #unexpected(wanted: string): ConfigSyntaxError {
     const character = this.#peek();
     if (character === "/" || character === "#") return this.#error(this.#at, "JSON allows no comments");
     const got = character === "" ? "the end of the text" : quote(character);
-    return this.#error(this.#at, `expected ${wanted}, got ${got}${usualCause(character)}`);
+    return this.#error(this.#at, `expected ${wanted}, got ${got}${usualCause(character)}`, character === "");
   }
 }

@@ -49,9 +49,12 @@ export interface RawDocument {
 export class ConfigSyntaxError extends Error {
   override readonly name: string = "ConfigSyntaxError";
   readonly position: Position;
-  constructor(position: Position, reason: string) {
+  /** True if the text ended where more was expected. */
+  readonly isAtEnd: boolean;
+  constructor(position: Position, reason: string, isAtEnd: boolean = false) {
     super(`At ${position.line}:${position.column}: ${reason}`);
     this.position = position;
+    this.isAtEnd = isAtEnd;
   }
 }
 

@@ -112,7 +112,8 @@ function configOf({ flags }: Invocation, host: Installer): AgentConfig {
   if ("error" in parsed) throw new UsageError(parsed.error);
   const result = buildConfig({ sources: [], flags: parsed, hostname: host.hostname, interfaces: host.interfaces });
   if (!("errors" in result)) return result.config;
-  if (!result.errors.some((error) => /private IPv4 address/.test(error))) throw new CliError(result.errors.join("\n"));
+  const { errors, codes = new Set() } = result;
+  if (!codes.has("no-private-ipv4") && !codes.has("several-private-ipv4")) throw new CliError(errors.join("\n"));
   const found = privateIpv4(host.interfaces ?? []);
   const has = found.length === 0 ? "no private address" : `several private addresses: ${found.join(", ")}`;
   throw new CliError(`This machine has ${has}. Set -advertise to the one at which other agents reach it.`);
