@@ -3,7 +3,7 @@
 import { createHash } from "node:crypto";
 import { awsEndpoint, isTrue } from "./aws-endpoints.ts";
 import { type CloudHost, fail, readRequired } from "./cloud-host.ts";
-import { fetchText } from "./requests.ts";
+import { fetchText, hasStatus } from "./requests.ts";
 import { signedHeaders, type SigningKeys } from "./signature-v4.ts";
 
 /** One service in one region. */
@@ -53,7 +53,7 @@ export async function instanceMetadata(host: CloudHost): Promise<(path: string) 
     const hint = `no session token was given (${(error as Error).message}): in a container, set the instance's hop limit to 2`;
     return (path) =>
       fetchText(host, { url: `${base}/${path}`, isMetadata: true }).catch((refusal: Error) => {
-        if (/\b401\b/.test(refusal.message)) refusal.message += `; ${hint}`;
+        if (hasStatus(refusal, 401)) refusal.message += `; ${hint}`;
         throw refusal;
       });
   }

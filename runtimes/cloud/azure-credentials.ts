@@ -4,7 +4,7 @@ import { createHash, randomUUID } from "node:crypto";
 import type { CloudQuery } from "../../src/config/cloud-join.ts";
 import { pemBlock, signAssertion } from "./oauth-assertion.ts";
 import { type CloudHost, fail, parseJson, readRequired } from "./cloud-host.ts";
-import { encodeFields, fetchAccessToken, formRequest } from "./requests.ts";
+import { encodeFields, fetchAccessToken, formRequest, hasStatus } from "./requests.ts";
 
 /** Reads a setting from Terraform's `ARM_` variable or the SDK's `AZURE_` variable. */
 export function azureVariable({ env }: CloudHost, name: string): string | undefined {
@@ -44,7 +44,7 @@ async function machineToken(host: CloudHost, client: string | undefined, resourc
   try {
     return await managedIdentityToken(host, client, resource);
   } catch (error) {
-    if (!client || !/\b400\b/.test((error as Error).message)) throw error;
+    if (!client || !hasStatus(error, 400)) throw error;
     return managedIdentityToken(host, undefined, resource);
   }
 }

@@ -1,4 +1,5 @@
 // Requests to cloud APIs: errors without secrets, pagination and OAuth token requests.
+import { OperationalError } from "../../src/types/error.ts";
 import { reasonOf } from "../../src/util/error-reason.ts";
 import { type CloudHost, type CloudRequest, fail, parseJson } from "./cloud-host.ts";
 
@@ -10,13 +11,29 @@ const CREDENTIAL = /(?:authorization|token|secret|assertion|identity-header)$/i;
 const REASON_LENGTH_MAX = 300;
 const PAGES_MAX = 1000;
 
+/** A request that failed. */
+class CloudRequestError extends OperationalError {
+  /** 0 without a reply. */
+  readonly replyStatus: number;
+  constructor(message: string, replyStatus: number) {
+    super("unreachable", message);
+    this.replyStatus = replyStatus;
+  }
+}
+
+/** True if `fetchText` failed because the reply had this status. */
+export const hasStatus = (error: unknown, status: number): boolean =>
+  error instanceof CloudRequestError && error.replyStatus === status;
+
 /** Returns the body of a successful reply. @throws OperationalError with the cloud's reason. */
 export async function fetchText(host: CloudHost, request: CloudRequest): Promise<string> {
   const place = placeOf(request);
   let reason: string;
+  let replyStatus = 0;
   try {
     const { status, body } = await host.fetch(request);
     if (status >= 200 && status < 300) return body;
+    replyStatus = status;
     reason = [`status ${status}`, ...reasonsIn(body)].join(": ");
   } catch (error) {
     reason = reasonOf(error);
@@ -24,7 +41,7 @@ export async function fetchText(host: CloudHost, request: CloudRequest): Promise
   // Some errors quote the request. AWS does so for a wrong signature.
   for (const secret of secretsIn(request))
     reason = reason.replaceAll(secret, "hidden").replaceAll(encodeURIComponent(secret), "hidden");
-  return fail(`${place}: ${reason.replace(/[\r\n].*/s, "").slice(0, REASON_LENGTH_MAX)}`);
+  throw new CloudRequestError(`${place}: ${reason.replace(/[\r\n].*/s, "").slice(0, REASON_LENGTH_MAX)}`, replyStatus);
 }
 
 /** Like `fetchText`, for a JSON reply. */
