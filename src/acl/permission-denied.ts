@@ -5,6 +5,9 @@ import { ANONYMOUS_ACCESSOR_ID } from "./builtin.ts";
 import { hasNames } from "./policy.ts";
 import type { Need } from "./rights.ts";
 
+/** The accessor of a token that could not be resolved. */
+export const UNRESOLVED_ACCESSOR = "unresolved";
+
 /** The 403 for a token that does not meet a need. Alternatives of the need are not mentioned. */
 export function permissionDenied(accessorId: string, need: Need): OperationalError {
   const lacks = `lacks permission '${need.resource}:${need.access}'${subjectOf(need)}`;
@@ -12,7 +15,8 @@ export function permissionDenied(accessorId: string, need: Need): OperationalErr
     accessorId === ANONYMOUS_ACCESSOR_ID
       ? `anonymous token ${lacks}. The anonymous token is used implicitly when a request does not specify a token.`
       : `token with AccessorID '${accessorId}' ${lacks}`;
-  return new OperationalError("permission-denied", `Permission denied: ${reason}`);
+  const subcode = accessorId === UNRESOLVED_ACCESSOR ? "token-unresolved" : undefined;
+  return new OperationalError("permission-denied", `Permission denied: ${reason}`, { subcode });
 }
 
 /** The 403 for a token that is unknown, deleted or expired. */

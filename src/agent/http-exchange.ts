@@ -3,6 +3,7 @@
 import type { Timers } from "../host/timers.ts";
 import { inTime, unlessAborted } from "../host/unless-aborted.ts";
 import type { HttpProbeAnswer, HttpProbeRequest, Platform } from "../platform.ts";
+import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
 
 /** An HTTP request without its abort signal. */
@@ -54,7 +55,8 @@ function send(asked: HttpProbeRequest, platform: ExchangeMeans["platform"]): Pro
   });
   return unlessAborted(platform.fetch(request), signal).then((response) => {
     // With `redirect: "manual"`, browsers hide the redirect's status.
-    if (response.type === "opaqueredirect") throw new Error("redirected, and redirects are disabled");
+    if (response.type === "opaqueredirect")
+      throw new OperationalError("refused", "redirected, and redirects are disabled", { subcode: "redirected" });
     const retryAfter = response.headers.get("retry-after") ?? undefined;
     return { status: response.status, reason: response.statusText, body: response.body, retryAfter };
   });

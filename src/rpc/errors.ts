@@ -5,14 +5,14 @@ import { OperationalError } from "../types/error.ts";
 export const noLeader = (advice = ""): OperationalError =>
   new OperationalError("no-leader", advice === "" ? "No cluster leader" : `No cluster leader: ${advice}`);
 
-const NOT_CAUGHT_UP = "No cluster leader: the server has not caught up since its start";
-
 /** A server cannot use its store yet. The code makes agents of every version try another server. */
-export const notCaughtUp = (): OperationalError => new OperationalError("unreachable", NOT_CAUGHT_UP);
+export const notCaughtUp = (): OperationalError =>
+  new OperationalError("unreachable", "No cluster leader: the server has not caught up since its start", {
+    subcode: "not-caught-up",
+  });
 
 /** True for a server's `notCaughtUp`. */
-export const isNotCaughtUp = ({ code, message }: OperationalError): boolean =>
-  code === "unreachable" && message.endsWith(NOT_CAUGHT_UP);
+export const isNotCaughtUp = ({ subcode }: OperationalError): boolean => subcode === "not-caught-up";
 
 /** A request for the leader reached another server. Nothing was done. */
 export const notLeader = (): OperationalError => new OperationalError("not-leader", "node is not the leader");

@@ -236,7 +236,8 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
 export const unknownEndpoint = (name: string): OperationalError =>
   new OperationalError("unsupported", `servers of this version know no ${name}`);
 
-const isUnknownEndpoint = (error: unknown, name: string): boolean =>
+/** True if the agent that was called lacks this endpoint. */
+export const isUnknownEndpoint = (error: unknown, name: string): boolean =>
   error instanceof OperationalError && error.message === unknownEndpoint(name).message;
 
 function onWire(

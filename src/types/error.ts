@@ -32,8 +32,18 @@ export type ErrorCode =
   | "outcome-unknown"
   | "shutting-down";
 
+/** Tells apart errors of one code. A new code would not do, because agents of earlier versions act on the old one. */
+export type ErrorSubcode =
+  /** With `permission-denied`: nobody could look the token up, so the refusal says nothing about it. */
+  | "token-unresolved"
+  /** With `unreachable`: the server has not caught up since its start. */
+  | "not-caught-up"
+  /** With `refused`: the reply is a redirect, whose status the runtime hides. */
+  | "redirected";
+
 export interface ErrorOptions {
   cause?: unknown;
+  subcode?: ErrorSubcode | undefined;
   /** Overrides the code's default HTTP status. */
   status?: number;
   /** With `unreachable`: the connection was refused. */
@@ -45,12 +55,14 @@ export interface ErrorOptions {
 export class OperationalError extends Error {
   override readonly name: string = "OperationalError";
   readonly code: ErrorCode;
+  readonly subcode: ErrorSubcode | undefined;
   readonly status: number | undefined;
   readonly isRefused: boolean;
   readonly isAnswer: boolean;
   constructor(code: ErrorCode, message: string, options: ErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
+    this.subcode = options.subcode;
     this.status = options.status;
     this.isRefused = options.isRefused === true;
     this.isAnswer = options.isAnswer === true;

@@ -1,7 +1,7 @@
 // Caches rights that another agent resolves. A client agent asks a server, and a secondary datacenter asks the primary.
 // Rights are cached for their time to live. If no server answers, `down_policy` decides.
 // https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/acl
-import { aclNotFound } from "../../acl/permission-denied.ts";
+import { aclNotFound, UNRESOLVED_ACCESSOR } from "../../acl/permission-denied.ts";
 import { ALLOW_ALL, defaultRules, DENY_ALL, type RuleSet } from "../../acl/rule-set.ts";
 import type { AclConfig } from "../../config/config-types.ts";
 import { isSilence } from "../../rpc/answer-cache-entry.ts";
@@ -17,8 +17,6 @@ const SECRET_CHARS_MAX = 8192;
 const UNRESOLVED_TTL_MS = 1000;
 /** How long `extend-cache` waits for a refresh before it uses the cached rights. DNS clients give up after 5 s. */
 const PATIENCE_MS = 2000;
-/** The accessor of a token that could not be resolved. */
-export const UNRESOLVED_ACCESSOR = "unresolved";
 /** The accessor of every token while the other agent has no ACLs. */
 export const INACTIVE_ACCESSOR = "acls-not-active";
 

@@ -2,10 +2,9 @@
 import { aclNotFound } from "../../acl/permission-denied.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { ActionEndpoint } from "../../rpc/action.ts";
-import { unknownEndpoint } from "../../rpc/forward-request.ts";
+import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import { newRequest, READ_NOW } from "../../rpc/request.ts";
 import type { Route } from "../../rpc/route.ts";
-import { OperationalError } from "../../types/error.ts";
 import type { TokenResolver } from "./resolver.ts";
 import type { ResolvedToken } from "./token-rights.ts";
 
@@ -42,7 +41,7 @@ export async function fetchToken(route: Route, asker: string, datacenter: string
     return await route.act(newRequest(tokenResolve, null, { asker, datacenter }, read));
   } catch (error) {
     // Version 0.1.0 has no ACLs.
-    if (error instanceof OperationalError && error.message === unknownEndpoint(tokenResolve.name).message) return null;
+    if (isUnknownEndpoint(error, tokenResolve.name)) return null;
     throw error;
   }
 }

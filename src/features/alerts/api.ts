@@ -5,10 +5,9 @@ import { seesAlert } from "../../endpoint/acl-filter.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
 import type { Api } from "../../http/feature.ts";
 import type { Context } from "../../http/handler-context.ts";
-import { unknownEndpoint } from "../../rpc/forward-request.ts";
+import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
 import type { AlertStatus, AlertTest } from "../../types/alerts.ts";
 import { OperationalError } from "../../types/error.ts";
-import { messageOf } from "../../util/error-reason.ts";
 import { quote } from "../../util/quote.ts";
 import { alertings } from "./index.ts";
 import type { LeaderStatus } from "./server/status.ts";
@@ -63,7 +62,7 @@ async function statusAt(c: Context): Promise<LeaderStatus> {
   try {
     return await c.act(alertsStatus, null);
   } catch (error) {
-    if (messageOf(error) !== unknownEndpoint(alertsStatus.name).message) throw error;
+    if (!isUnknownEndpoint(error, alertsStatus.name)) throw error;
     const Reason = "The leader runs a version without alerts. They start when all servers have been upgraded.";
     return { State: "blocked", Reason, Alerts: [], Receivers: null };
   }

@@ -1,6 +1,7 @@
 // Makes one request to a receiver or to the heartbeat's URL, and says how it went without showing the URL.
 import type { Agent } from "../../../agent/agent.ts";
 import { exchange } from "../../../agent/http-exchange.ts";
+import { OperationalError } from "../../../types/error.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
@@ -60,8 +61,9 @@ export async function send(
       .replace(/https?:\/\/\S+/gi, "<hidden>")
       .replaceAll(parsed.hostname, "<hidden>");
     // A browser hides the status of a redirect.
+    const isRedirect = thrown instanceof OperationalError && thrown.subcode === "redirected";
     return {
-      outcome: reason.startsWith("redirected") ? "failed" : "retry",
+      outcome: isRedirect ? "failed" : "retry",
       status: 0,
       error: plain(reason, 200),
       pauseMs: 0,

@@ -1,5 +1,4 @@
 // One value that blocking requests keep up to date, for as long as a source uses it.
-import { UNRESOLVED_ACCESSOR } from "../../../../agent/acl/remote-rights-and-down-policy.ts";
 import type { Agent } from "../../../../agent/agent.ts";
 import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
 import type { QueryOptions } from "../../../../rpc/answer.ts";
@@ -17,7 +16,7 @@ const FINAL: ReadonlySet<ErrorCode> = new Set(["permission-denied", "not-found",
 
 /** True for the refusal of a token that nobody could look up. It says nothing about the token. */
 export const isUnresolved = (error: unknown): boolean =>
-  error instanceof OperationalError && error.message.includes(`AccessorID '${UNRESOLVED_ACCESSOR}'`);
+  error instanceof OperationalError && error.subcode === "token-unresolved";
 
 /** True if the error is the answer to the question. Any other leaves the reading as it is. */
 const isFinal = (error: OperationalError): boolean => FINAL.has(error.code) && !isUnresolved(error);
