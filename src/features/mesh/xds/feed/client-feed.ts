@@ -12,6 +12,18 @@ const BY_NAME: readonly ResourceKind[] = ["listener", "route", "cluster", "endpo
 const isOutbound = ({ json }: Item): boolean =>
   (JSON.parse(json) as { traffic_direction?: string }).traffic_direction === "OUTBOUND";
 
+function dropInbound(listeners: Map<string, Item>): void {
+  for (const item of listeners.values()) if (!isOutbound(item)) listeners.delete(item.name);
+}
+
+type Asked = ByKind<{ readonly names: ReadonlySet<string> }>;
+
+/** What an offer consists of so far. */
+interface Found {
+  readonly sources: Set<LiveSource>;
+  readonly items: ByKind<Map<string, Item>>;
+}
+
 /** The sources of one stream. */
 export class ClientFeed {
   sources: Set<LiveSource> = new Set();
@@ -26,45 +38,53 @@ export class ClientFeed {
 
   /** @param proxyId null unless the client is a sidecar. */
   constructor(feed: Feed, token: TokenFeed, watcher: Watcher, proxyId: string | null) {
-    [this.#feed, this.#token, this.#watcher] = [feed, token, watcher];
+    this.#feed = feed;
+    this.#token = token;
+    this.#watcher = watcher;
     this.#proxySource = proxyId === null ? null : proxySource(proxyId);
   }
 
   /** Starts the sources that are needed now, and leaves the others. @throws LimitReached */
-  offer(asked: ByKind<{ readonly names: ReadonlySet<string> }>): Offer {
-    const items = byKind(() => new Map<string, Item>());
-    const lacking: Offer["lacking"][number][] = [];
-    const used = new Set<LiveSource>();
-    const add = (source: Source): LiveSource => {
-      const live = LiveSource.watch(this.#feed, this.#token, source, this.#watcher);
-      if (used.has(live)) return live;
-      used.add(live);
-      this.sources.add(live);
-      const isGuard = source.isGuard === true || live.items.some(({ kind }) => kind === "extension");
-      if (isGuard && (live.state === "broken" || live.state === "denied")) this.isClosed = true;
-      for (const item of live.items) items[item.kind].set(item.name, item);
-      for (const part of live.result?.parts ?? []) add(part);
-      return live;
-    };
-    this.isClosed = false;
-    if (this.#proxySource !== null) this.proxy = add(this.#proxySource);
-    else
-      for (const kind of BY_NAME)
-        for (const name of asked[kind].names) {
-          if (items[kind].has(name)) continue;
-          const source = sourceOfName(kind, name);
-          const state = source === null ? "built" : add(source).state;
-          if (items[kind].has(name) || state === "loading" || kind === "route" || kind === "endpoints") continue;
-          lacking.push({ kind, name, why: state === "broken" ? "broken" : "absent" });
-        }
-    if (this.isClosed)
-      for (const item of items.listener.values()) if (!isOutbound(item)) items.listener.delete(item.name);
-    this.#keep(used);
+  offer(asked: Asked): Offer {
+    const found: Found = { sources: new Set(), items: byKind(() => new Map()) };
+    if (this.#proxySource !== null) this.proxy = this.#use(this.#proxySource, found);
+    const lacking = this.#proxySource === null ? this.#useNames(asked, found) : [];
+    const { sources, items } = found;
+    this.isClosed = [...sources].some((live) => live.isFailedGuard);
+    if (this.isClosed) dropInbound(items.listener);
+    this.#keep(sources);
     return { items, lacking, whole: this.#whole };
   }
 
   stop(): void {
     this.#keep(new Set());
+  }
+
+  /** Adds a source and its parts to `found`. */
+  #use(source: Source, found: Found): LiveSource {
+    const live = LiveSource.watch(this.#feed, this.#token, source, this.#watcher);
+    if (found.sources.has(live)) return live;
+    found.sources.add(live);
+    // At once, so that `stop` leaves it even if a later source reaches a limit.
+    this.sources.add(live);
+    for (const item of live.items) found.items[item.kind].set(item.name, item);
+    for (const part of live.result?.parts ?? []) this.#use(part, found);
+    return live;
+  }
+
+  /** Adds the sources of the names to `found`. Returns the listeners and clusters that they do not give. */
+  #useNames(asked: Asked, found: Found): Offer["lacking"] {
+    const lacking: Offer["lacking"][number][] = [];
+    for (const kind of BY_NAME)
+      for (const name of asked[kind].names) {
+        if (found.items[kind].has(name)) continue;
+        const source = sourceOfName(kind, name);
+        const state = source === null ? "built" : this.#use(source, found).state;
+        if (found.items[kind].has(name) || state === "loading") continue;
+        if (kind === "listener" || kind === "cluster")
+          lacking.push({ kind, name, why: state === "broken" ? "broken" : "absent" });
+      }
+    return lacking;
   }
 
   get #whole(): Offer["whole"] {

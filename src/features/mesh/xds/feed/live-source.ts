@@ -51,13 +51,22 @@ export class LiveSource implements Job, Reader, ReadingUser {
   }
 
   constructor(feed: Feed, token: TokenFeed, source: Source) {
-    [this.#feed, this.#token, this.#source, this.key] = [feed, token, source, source.key];
+    this.#feed = feed;
+    this.#token = token;
+    this.#source = source;
+    this.key = source.key;
     this.changed();
   }
 
   /** True if its items reflect its readings. */
   get isCurrent(): boolean {
     return this.state === "built" && !this.#feed.queue.has(this);
+  }
+
+  /** True if it decides who may connect, and cannot be built. */
+  get isFailedGuard(): boolean {
+    const isGuard = this.#source.isGuard === true || this.items.some(({ kind }) => kind === "extension");
+    return isGuard && (this.state === "broken" || this.state === "denied");
   }
 
   get chainReadings(): LiveReading<unknown>[] {
@@ -99,7 +108,8 @@ export class LiveSource implements Job, Reader, ReadingUser {
       else this.#take(built);
     } catch (error) {
       if (error instanceof LimitReached) limit = error;
-      [this.state, this.fault] = ["broken", `Cannot build ${this.key}: ${(error as Error).message}`];
+      this.state = "broken";
+      this.fault = `Cannot build ${this.key}: ${(error as Error).message}`;
       if (this.fault !== fault) this.#feed.log.error("failed to build xDS resources", { source: this.key, error });
     }
     this.#using = null;
@@ -130,7 +140,9 @@ export class LiveSource implements Job, Reader, ReadingUser {
   #take({ resources, ...result }: Built): void {
     const known = new Map(this.items.map((item) => [`${item.kind} ${item.name}`, item]));
     this.items = resources.map((each) => this.#feed.encode(each, known.get(`${each.kind} ${each.name}`)));
-    [this.state, this.fault, this.result] = ["built", "", result];
+    this.state = "built";
+    this.fault = "";
+    this.result = result;
   }
 
   #wait(readings: ReadonlySet<LiveReading<unknown>>): void {
@@ -139,10 +151,16 @@ export class LiveSource implements Job, Reader, ReadingUser {
     const settled = [...readings].some(({ current }) => current.state === "loading") ? [] : [...readings];
     const errors = settled.flatMap(({ current }) => (current.state === "failed" ? [current.error] : []));
     const refusal = errors.find(({ code }) => code === "permission-denied");
-    if (refusal !== undefined)
-      [this.state, this.fault, this.result, this.items] = ["denied", refusal.message, null, NONE];
-    // The failed reading says why.
-    else [this.state, this.fault] = [errors.length > 0 ? "broken" : "loading", ""];
+    if (refusal === undefined) {
+      this.state = errors.length > 0 ? "broken" : "loading";
+      // The failed reading says why.
+      this.fault = "";
+      return;
+    }
+    this.state = "denied";
+    this.fault = refusal.message;
+    this.result = null;
+    this.items = NONE;
   }
 
   /** A blocking read can miss a change that lowers its index, such as a restore between two requests. */

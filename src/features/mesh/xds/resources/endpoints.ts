@@ -97,29 +97,9 @@ export function assignmentOf(
   // gRPC rejects an address that occurs twice, even in different priorities, and a gap between priorities.
   const seen = new Set<string>();
   let priority = 0;
-  for (const { id, instances, onlyPassing = false } of groups) {
-    const localities = new Map<number, EnvoyJson[]>();
-    const unusable: string[] = [];
-    for (const instance of instances) {
-      const weight = weightOf(instance, onlyPassing);
-      if (weight < 1) continue;
-      const { Service, Node } = instance;
-      const ip = parseIp(Service.Address || Node.Address);
-      const port_value = Service.Port || (Service.Ports?.find(({ Default }) => Default)?.Port ?? 0);
-      if (ip === null || port_value < 1 || port_value > 65_535) {
-        unusable.push(Service.ID);
-        continue;
-      }
-      const address = formatIp(ip);
-      if (seen.size === seen.add(`${address} ${port_value}`).size) continue;
-      const locality = weighsLocalities ? weight : 1;
-      if (!localities.has(locality)) localities.set(locality, []);
-      localities.get(locality)!.push({
-        endpoint: { address: { socket_address: { address, port_value } } },
-        health_status: "HEALTHY",
-        load_balancing_weight: weight,
-      });
-    }
+  for (const group of groups) {
+    const { id } = group;
+    const { localities, unusable } = localitiesOf(group, weighsLocalities, seen);
     for (const [weight, lb_endpoints] of localities)
       endpoints.push({
         locality: { zone: id, ...(weight > 1 && { sub_zone: `weight-${weight}` }) },
@@ -134,9 +114,51 @@ export function assignmentOf(
       problems.push({ effect: "warning", message });
     }
   }
-  const policy = priority > 1 && { policy: { overprovisioning_factor: OVERPROVISIONING } };
+  const policy = priority > 1 ? { policy: { overprovisioning_factor: OVERPROVISIONING } } : {};
   const body = { cluster_name: name, endpoints, ...policy };
   return { resources: [{ kind: "endpoints", name, body }], problems, parts: [] };
+}
+
+/**
+ * A group's endpoints by the weight of their locality, and the ids of its instances that lack an address.
+ * @param seen addresses to leave out. The group's own are added.
+ */
+function localitiesOf(
+  { instances, onlyPassing = false }: InstanceGroup,
+  weighsLocalities: boolean,
+  seen: Set<string>,
+): { localities: Map<number, EnvoyJson[]>; unusable: string[] } {
+  const localities = new Map<number, EnvoyJson[]>();
+  const unusable: string[] = [];
+  for (const instance of instances) {
+    const weight = weightOf(instance, onlyPassing);
+    if (weight < 1) continue;
+    const socket_address = socketAddressOf(instance);
+    if (socket_address === null) {
+      unusable.push(instance.Service.ID);
+      continue;
+    }
+    const key = `${socket_address.address} ${socket_address.port_value}`;
+    if (seen.has(key)) continue;
+    seen.add(key);
+    const locality = weighsLocalities ? weight : 1;
+    const endpoints = localities.get(locality) ?? [];
+    endpoints.push({
+      endpoint: { address: { socket_address } },
+      health_status: "HEALTHY",
+      load_balancing_weight: weight,
+    });
+    localities.set(locality, endpoints);
+  }
+  return { localities, unusable };
+}
+
+/** Null unless the instance has an IP address and a port. */
+function socketAddressOf({ Service, Node }: InstanceHealth): { address: string; port_value: number } | null {
+  const ip = parseIp(Service.Address || Node.Address);
+  const port = Service.Port || (Service.Ports?.find(({ Default }) => Default)?.Port ?? 0);
+  if (ip === null || port < 1 || port > 65_535) return null;
+  return { address: formatIp(ip), port_value: port };
 }
 
 /** 0 if the instance must get no traffic. */
