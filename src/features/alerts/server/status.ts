@@ -28,32 +28,52 @@ export function statusOf(
   }
   const open = state.alerts().sort((a, b) => rankOf(b.Severity) - rankOf(a.Severity) || b.Since - a.Since);
   const Alerts = open.map(({ ID, Kind, Name, Severity, Summary, Headline, Since, Told }) => {
-    const Deliveries = Told.map(({ Receiver, Message, Attempts, Error }): AlertDelivery => {
-      if (!waiting.has(Message))
-        return { Receiver, State: Error ? "failed" : "delivered", Attempts: Attempts || +!Error, LastError: Error };
-      const first = queues.get(Receiver)![0]!;
-      const isKnown = settings.receivers.some(({ name }) => name === Receiver);
-      return {
-        Receiver,
-        State: "pending",
-        Attempts: first.Attempts,
-        LastError: isKnown ? first.LastError : UNKNOWN_RECEIVER,
-      };
+    const Deliveries = Told.map((told) => {
+      if (!waiting.has(told.Message)) return endedDelivery(told);
+      const isKnown = settings.receivers.some(({ name }) => name === told.Receiver);
+      return pendingDelivery(queues.get(told.Receiver)![0]!, isKnown);
     });
     return { ID, Kind, Name, Severity, Summary, Headline, Since: timeOf(Since), Deliveries };
   });
   const Receivers = settings.receivers.map(({ name, format, severity }): AlertReceiver => {
-    const [last, queue = []] = [outboxes?.get(name)?.last, queues.get(name)];
+    const last = outboxes?.get(name)?.last;
+    const queue = queues.get(name) ?? [];
     const LastError = last?.error ?? queue[0]?.LastError ?? "";
     return {
       Name: name,
       Format: format,
       Severity: severity,
-      State: last?.outcome === "failed" ? "failed" : LastError ? "retrying" : last ? "ok" : "unused",
+      State: receiverState(last?.outcome, LastError),
       Pending: queue.length,
       LastError,
       LastAttempt: last ? timeOf(last.atMs) : null,
     };
   });
   return { State: Reason === "" ? "on" : "blocked", Reason, Alerts, Receivers };
+}
+
+function endedDelivery({
+  Receiver,
+  Attempts,
+  Error,
+}: {
+  Receiver: string;
+  Attempts: number;
+  Error: string;
+}): AlertDelivery {
+  if (Error) return { Receiver, State: "failed", Attempts, LastError: Error };
+  // A delivered message took at least one attempt, even if none is recorded.
+  return { Receiver, State: "delivered", Attempts: Attempts || 1, LastError: Error };
+}
+
+/** A receiver gets its messages in order, so the first in its queue says why the others wait. */
+function pendingDelivery({ Receiver, Attempts, LastError }: QueuedMessage, isKnown: boolean): AlertDelivery {
+  return { Receiver, State: "pending", Attempts, LastError: isKnown ? LastError : UNKNOWN_RECEIVER };
+}
+
+/** @param outcome that of this leader's last attempt, if it has made one. */
+function receiverState(outcome: string | undefined, lastError: string): AlertReceiver["State"] {
+  if (outcome === "failed") return "failed";
+  if (lastError !== "") return "retrying";
+  return outcome === undefined ? "unused" : "ok";
 }
