@@ -46,7 +46,10 @@ export function nearestRegion(regions: readonly string[], asker: AskerPlace | un
   let best = Number.NEGATIVE_INFINITY;
   for (const region of regions) {
     const closeness = cosine(from, REGIONS.get(region) as Place);
-    if (closeness > best) [nearest, best] = [region, closeness];
+    if (closeness > best) {
+      nearest = region;
+      best = closeness;
+    }
   }
   return nearest;
 }

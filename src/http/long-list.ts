@@ -82,7 +82,8 @@ export class LongList {
     if (encoding.list === undefined) return;
     const empty = this.#encode(0, 0, []).body as string;
     const at = empty.indexOf("[") + 1;
-    [this.#head, this.#tail] = [empty.slice(0, at), empty.slice(at)];
+    this.#head = empty.slice(0, at);
+    this.#tail = empty.slice(at);
   }
 
   /** Null unless the value has a long list, which is encoded as an array. */

@@ -122,7 +122,8 @@ async function restoreOnMachine(c: Context, file: Chunks): Promise<object | void
       part.push(chunk);
       if ((end += chunk.length) - offset < PART_BYTES && end < size) continue;
       await send(concat(part));
-      [part, offset] = [[], end];
+      part = [];
+      offset = end;
     }
   } catch (error) {
     send("cancel").catch(() => {});

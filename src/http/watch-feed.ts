@@ -111,7 +111,8 @@ async function* stateParts({ place, batches, fields = "" }: FeedState, contact: 
   let [rows, chars, count] = [[] as string[], 0, 0];
   const part = (isMore: boolean): FeedMessage => {
     const body = `"Index":${place.index}${contact}${fields},"Part":${count++},"More":${isMore},"Changes":[${rows.join(",")}]`;
-    [rows, chars] = [[], 0];
+    rows = [];
+    chars = 0;
     return message("state", isMore ? "" : placeText(place), body);
   };
   for await (const batch of batches)

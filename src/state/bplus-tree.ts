@@ -322,7 +322,10 @@ export class BPlusTree<V> extends View<V> implements OrderedMap<V> {
     const { root, count } = this;
     this.#edition++;
     for (let found; (found = this.first(first)) !== undefined && found[0] <= last;) this.#deleteInLeaf(found[0], last);
-    return () => void ([this.root, this.count] = [root, count]);
+    return () => {
+      this.root = root;
+      this.count = count;
+    };
   }
 
   /** Removes a key that exists, and the later keys of its leaf up to `last`. Returns the key's value. */

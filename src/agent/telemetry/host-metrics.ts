@@ -17,7 +17,8 @@ export function watchHost({ config, platform, metrics, log }: TelemetryAgent): v
     if (isReading) return;
     isReading = true;
     const next = await usage(directory).catch((error: unknown) => log.debug("cannot read host metrics", { error }));
-    [previous, latest] = [latest, next ?? null];
+    previous = latest;
+    latest = next ?? null;
     isReading = false;
   };
   void read();

@@ -41,7 +41,10 @@ export class CoordinateBatches {
     if (update === undefined || command.updates.length > 1 || update.Segment !== "") return false;
     if (source?.remoteAddress !== "" || source.agentName !== update.Node) return false;
     if (this.#waiting.size === 0) {
-      if (timers.now >= this.#periodEndMs) [this.#periodEndMs, this.#prompt] = [timers.now + PERIOD_MS, 0];
+      if (timers.now >= this.#periodEndMs) {
+        this.#periodEndMs = timers.now + PERIOD_MS;
+        this.#prompt = 0;
+      }
       if (++this.#prompt <= PROMPT_MAX) return false;
     }
     // One malformed update would spoil its whole batch.

@@ -105,7 +105,10 @@ export class QueryTable extends RowTable<PreparedQuery> {
     for (const length of this.#lengths.keys()) {
       if (length <= longest || length > folded.length) continue;
       const template = this.#templates.get(folded.slice(0, length));
-      if (template !== undefined) [found, longest] = [template, length];
+      if (template !== undefined) {
+        found = template;
+        longest = length;
+      }
     }
     return found;
   }

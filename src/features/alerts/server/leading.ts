@@ -101,7 +101,8 @@ export class Leading {
   async #run(): Promise<void> {
     const { agent, log } = this.#host;
     const { timers } = agent;
-    [this.#isStale, this.#isLooking] = [false, true];
+    this.#isStale = false;
+    this.#isLooking = true;
     // This wakes a server that is evicted in the meantime.
     const guard = (this.#timers.look = timers.after(10 * LOOK_MS, () => {}, true));
     try {
@@ -111,7 +112,8 @@ export class Leading {
       log.error("failed to look for alerts: this is a bug", { error });
     }
     timers.cancel(guard);
-    [this.#isLooking, this.#lookAtMs] = [false, timers.now + LOOK_MS];
+    this.#isLooking = false;
+    this.#lookAtMs = timers.now + LOOK_MS;
     if (this.#isStale && !this.#isStopped) this.#plan();
   }
 

@@ -123,8 +123,10 @@ export class AlertOutbox {
     const old = queue.slice(0, queue.findLastIndex(({ Time }) => Time + DAY_MS <= agent.platform.wall()) + 1);
     if (outcome === "retry" && receiver === this.#receiver)
       this.#wait("pause", Math.max(attempt!.pauseMs, backoffMs(first.Attempts, 1000, PAUSE_MS_MAX)));
-    if (old.length > 0 && (receiver === undefined || (outcome === "retry" && attempts >= ATTEMPTS_MIN)))
-      [outcome, batch] = ["failed", old];
+    if (old.length > 0 && (receiver === undefined || (outcome === "retry" && attempts >= ATTEMPTS_MIN))) {
+      outcome = "failed";
+      batch = old;
+    }
     this.#counters[outcome].add(outcome === "retry" ? 1 : batch.length);
     const fields = { receiver: name, messages: batch.length, attempts, error };
     if (outcome === "failed") log.error("gave up sending alerts", fields);

@@ -38,8 +38,11 @@ export function changedLines(before: readonly string[], after: readonly string[]
         old[i] === next[j] ? common(i + 1, j + 1) + 1 : Math.max(common(i + 1, j), common(i, j + 1));
   const lines: string[] = [];
   for (let i = 0, j = 0; i < old.length || j < next.length;) {
-    if (old[i] === next[j]) [i, j] = [i + 1, j + 1];
-    else if (j === next.length || (i < old.length && common(i + 1, j) >= common(i, j + 1))) lines.push(`- ${old[i++]}`);
+    if (old[i] === next[j]) {
+      i++;
+      j++;
+    } else if (j === next.length || (i < old.length && common(i + 1, j) >= common(i, j + 1)))
+      lines.push(`- ${old[i++]}`);
     else lines.push(`+ ${next[j++]}`);
   }
   return lines;

@@ -153,7 +153,8 @@ export class Journal {
     for (const change of changes) {
       if (change !== null) rows.change(index, atMs, by, change, bytesMax);
       if (++count < SLICE_RECORDS && rows.bytes - bytes < SLICE_BYTES) continue;
-      [count, bytes] = [0, rows.bytes];
+      count = 0;
+      bytes = rows.bytes;
       await pause(this.#host);
     }
   }

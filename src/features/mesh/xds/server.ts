@@ -39,7 +39,8 @@ function afterLoading(agent: Agent, call: GrpcCall): GrpcHandler {
       loaded = wire;
       const messages = early;
       if (messages === null) return;
-      [early, handler] = [null, openStream(agent, call)];
+      handler = openStream(agent, call);
+      early = null;
       for (const message of messages) handler.receive(message);
     },
     (error: Error) => giveUp(error.message),

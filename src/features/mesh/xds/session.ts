@@ -44,7 +44,9 @@ export class Session implements GrpcHandler {
   #timer: Timer | null = null;
 
   constructor(host: SessionHost, id: string, call: GrpcCall) {
-    [this.#host, this.id, this.call] = [host, id, call];
+    this.#host = host;
+    this.id = id;
+    this.call = call;
     this.sinceMs = host.feed.agent.platform.wall();
     host.sessions.add(this);
   }

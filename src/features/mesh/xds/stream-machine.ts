@@ -58,7 +58,8 @@ export class StreamMachine {
 
   step(nowMs: number, input: StreamInput | null): StreamEffect[] {
     const effects: StreamEffect[] = [];
-    [this.#nowMs, this.#deadline] = [nowMs, null];
+    this.#nowMs = nowMs;
+    this.#deadline = null;
     if (this.#isOver) return effects;
     if (input?.type === "request") this.#request(input, effects);
     else if (input?.type === "offer") this.#offer = input.offer;

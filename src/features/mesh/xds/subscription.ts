@@ -52,9 +52,13 @@ export class Subscription {
     const added = [...names].filter((name) => !this.names.has(name));
     if (this.#isOpen && isWildcard === this.isWildcard && added.length === 0 && names.size === this.names.size)
       return false;
-    if (!this.#isOpen) [this.inherited, this.hasReconnected] = [names, version !== ""];
-    else if (this.inherited.size > 0) this.inherited = new Set([...this.inherited].filter((name) => names.has(name)));
-    [this.#isOpen, this.names, this.isWildcard] = [true, names, isWildcard];
+    if (!this.#isOpen) {
+      this.inherited = names;
+      this.hasReconnected = version !== "";
+    } else if (this.inherited.size > 0) this.inherited = new Set([...this.inherited].filter((name) => names.has(name)));
+    this.#isOpen = true;
+    this.names = names;
+    this.isWildcard = isWildcard;
     // The client may have ignored a resource that a wildcard brought before it asked for the name.
     for (const name of added) this.resend(name);
     if (isWildcard) return true;
@@ -91,7 +95,9 @@ export class Subscription {
     let sum = 0;
     for (const { hash } of this.sent.values()) sum = (sum + hash) % HASH_RANGE;
     this.version = sum.toString(16).padStart(13, "0");
-    [this.nonce, this.sentAtMs, this.due] = [nonce, nowMs, null];
+    this.nonce = nonce;
+    this.sentAtMs = nowMs;
+    this.due = null;
   }
 
   /** Records the answer to the last response. @param rejection null if the client has accepted it. */
@@ -101,7 +107,8 @@ export class Subscription {
     if (rejection !== null) {
       const changed = [...items.values()].filter((item) => !this.has(item));
       const earlier = this.#rejected.filter((item) => !items.has(item.name) && this.#isCurrent(item));
-      [this.rejection, this.#rejected] = [rejection, [...earlier, ...changed]];
+      this.rejection = rejection;
+      this.#rejected = [...earlier, ...changed];
       return;
     }
     if (this.isWhole) this.accepted = items;

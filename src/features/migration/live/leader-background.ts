@@ -104,10 +104,12 @@ export class MigrationLeader {
       let [startedMs, served] = [0, [] as (() => void)[]];
       try {
         await this.alone(() => {
-          [startedMs, served] = [timers.now, this.#waiting.splice(0)];
+          startedMs = timers.now;
+          served = this.#waiting.splice(0);
           return this.#round();
         });
-        [this.error, failures] = ["", 0];
+        this.error = "";
+        failures = 0;
       } catch (error) {
         if (!task.signal.aborted && this.error !== reasonOf(error)) log.warn("failed to follow Consul", { error });
         this.error = reasonOf(error);

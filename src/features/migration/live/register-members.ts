@@ -97,7 +97,8 @@ export class ConsulMembers {
         if (now !== seen || timers.now >= dueMs) {
           await this.#pass(members.map(catalogMember));
           const isWaiting = members.some(({ name, status }) => status === "alive" && !this.#ready.has(name));
-          [seen, dueMs] = [now, timers.now + (isWaiting ? RETRY_MS : FULL_PASS_MS)];
+          seen = now;
+          dueMs = timers.now + (isWaiting ? RETRY_MS : FULL_PASS_MS);
         }
         if (task.record.Phase === "lead") await each([...this.#ready], (name) => this.#copyServices(name));
         this.error = "";

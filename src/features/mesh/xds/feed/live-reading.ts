@@ -68,7 +68,9 @@ export class LiveReading<T> {
 
   /** @param ended called when its last reader has left. */
   constructor(agent: Agent, question: Question<T>, ended: () => void) {
-    [this.#agent, this.question, this.#onGone] = [agent, question, [ended]];
+    this.#agent = agent;
+    this.question = question;
+    this.#onGone = [ended];
     void follow({
       isOver: () => this.#onGone === null,
       read: (index) => this.#read(index),
@@ -107,7 +109,8 @@ export class LiveReading<T> {
       },
       last,
     );
-    [this.index, this.#fingerprint] = [fetched.index, fetched.fingerprint];
+    this.index = fetched.index;
+    this.#fingerprint = fetched.fingerprint;
     this.warning = fetched.warning ?? "";
     if (fetched.value !== last) this.#set({ state: "loaded", value: fetched.value });
     const pauseMs = pollMs ?? (fetched.index === index ? startedMs + IDLE_MS - timers.now : 0);

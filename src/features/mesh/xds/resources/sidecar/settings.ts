@@ -15,7 +15,8 @@ export class Report {
   readonly #where: string;
 
   constructor(where: string = "", problems: Problem[] = []) {
-    [this.#where, this.problems] = [where, problems];
+    this.#where = where;
+    this.problems = problems;
   }
 
   /** A report on a part, such as "Upstreams[0].", that adds to the same list. */
