@@ -7,7 +7,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
-import { Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { unstable_readConfig as readConfig } from "wrangler";
 import { bundle, codeIn, type WorkerCode } from "../test/runtimes/cloudflare/local-worker.ts";
 import { wranglerVariables } from "../test/system/package/wrangler.ts";
@@ -60,15 +60,17 @@ const uploads: Record<string, Upload> = {
 };
 for (const checkout of flags.package) uploads[`a project of ${checkout}`] = uploadOfProject(resolve(checkout));
 
-const miniflare = new Miniflare({
-  modules: [
-    { type: "ESModule", path: "loader.js", contents: LOADER },
-    { type: "ESModule", path: "uploads.json", contents: `export default ${JSON.stringify(uploads)}` },
-  ],
-  compatibilityDate: "2026-04-01",
-  cf: false,
-  workerLoaders: { LOADER: {} },
-});
+const miniflare = new Miniflare(
+  convertV4MiniflareOptions({
+    modules: [
+      { type: "ESModule", path: "loader.js", contents: LOADER },
+      { type: "ESModule", path: "uploads.json", contents: `export default ${JSON.stringify(uploads)}` },
+    ],
+    compatibilityDate: "2026-04-01",
+    cf: false,
+    workerLoaders: { LOADER: {} },
+  }),
+);
 try {
   const { origin } = await miniflare.ready;
   const pid = Number(

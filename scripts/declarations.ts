@@ -1,11 +1,13 @@
-// Writes the type declarations that tsup bundles. Given the sources, tsup would read and check the whole project again for
-// each folder that has an entry point.
-import { copyFileSync, mkdirSync, rmSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+// Writes the type declarations that tsup bundles. Every export states its type (`isolatedDeclarations`), so each file is
+// converted by itself. The compiler would take ten times as long, and an install from git waits for this.
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const outDir = join(root, "build/types");
+
+const declarationOf = (path: string): string => join(outDir, path.replace(/(?:\.d)?\.ts$/, ".d.ts"));
 
 /**
  * It leaves the type check to `npm run check:types`.
@@ -13,22 +15,22 @@ const outDir = join(root, "build/types");
  * @returns the paths of their declarations
  */
 export async function writeDeclarations(entries: Record<string, string>): Promise<Record<string, string>> {
-  // Imported lazily, because tests read the build's configuration too.
-  const { default: ts } = await import("typescript");
-  const { config } = ts.readConfigFile(join(root, "tsconfig.json"), ts.sys.readFile);
-  const { options, fileNames } = ts.parseJsonConfigFileContent(config, ts.sys, root);
-  const written = fileNames.filter((path) => path.endsWith(".d.ts"));
-  const sources = Object.values(entries).map((path) => join(root, path));
-  const emitting = { noEmit: false, emitDeclarationOnly: true, noCheck: true, rootDir: root, outDir };
+  // Imported lazily, because Bun reads the build's configuration without its tools.
+  const { isolatedDeclarationSync } = await import("oxc-transform");
   rmSync(outDir, { recursive: true, force: true });
-  const { diagnostics } = ts.createProgram([...sources, ...written], { ...options, ...emitting }).emit();
-  if (diagnostics.length > 0) throw new Error(ts.formatDiagnostics(diagnostics, ts.createCompilerHost(options)));
-  for (const path of written) {
-    const copy = join(outDir, relative(root, path));
-    mkdirSync(dirname(copy), { recursive: true });
-    copyFileSync(path, copy);
+  for (const path of ["src", "runtimes"].flatMap(sourcesIn)) {
+    const source = readFileSync(join(root, path), "utf8");
+    const { code, errors } = path.endsWith(".d.ts")
+      ? { code: source, errors: [] }
+      : isolatedDeclarationSync(path, source);
+    if (errors.length > 0) throw new Error(errors.map(({ codeframe, message }) => codeframe ?? message).join("\n"));
+    mkdirSync(dirname(declarationOf(path)), { recursive: true });
+    writeFileSync(declarationOf(path), code);
   }
-  return Object.fromEntries(
-    Object.entries(entries).map(([name, path]) => [name, join(outDir, path.replace(/\.ts$/, ".d.ts"))]),
-  );
+  return Object.fromEntries(Object.entries(entries).map(([name, path]) => [name, declarationOf(path)]));
+}
+
+function sourcesIn(folder: string): string[] {
+  const names = readdirSync(join(root, folder), { recursive: true, encoding: "utf8" });
+  return names.filter((name) => name.endsWith(".ts")).map((name) => join(folder, name));
 }

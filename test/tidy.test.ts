@@ -473,6 +473,12 @@ test("the package's exports, command and build agree", () => {
     assert.ok(existsSync(join(root, path)), path);
 });
 
+test("the tools have one copy of workerd, which is large", () => {
+  const { packages } = JSON.parse(read("package-lock.json")) as { packages: object };
+  const copies = Object.keys(packages).filter((path) => path.endsWith("/workerd"));
+  assert.deepEqual(copies, ["node_modules/workerd"], "upgrade miniflare and wrangler together");
+});
+
 test("the agent reports the same version as package.json", () => {
   const { version } = JSON.parse(read("package.json")) as PackageFile;
   assert.equal(/VERSION = "([^"]+)"/.exec(read("src/version.ts"))?.[1], version);

@@ -1,11 +1,10 @@
 // Runs a Worker in workerd, built as wrangler would deploy it, for tests that call it over HTTP.
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Miniflare, type WorkerOptions } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare, type V4WorkerOptions } from "miniflare";
 import type { BoundBucket } from "../../../runtimes/cloudflare/object-state.ts";
 import { buildWorker } from "../../../scripts/worker.ts";
 import { madeOnce } from "../../support/built.ts";
@@ -37,12 +36,6 @@ export function codeIn(dir: string): WorkerCode {
   return Object.fromEntries(names.map((name) => [name, readFileSync(join(dir, name), "utf8")]));
 }
 
-/** Returns the workerd that `wrangler dev` uses. Miniflare's default does not support all flags in wrangler.toml. */
-export function workerd(): string {
-  const ofWrangler = createRequire(createRequire(import.meta.url).resolve("wrangler/package.json"));
-  return (ofWrangler("workerd") as { default: string }).default;
-}
-
 /** What a Worker is run with. */
 export interface LocalWorkerOptions {
   code: WorkerCode;
@@ -71,7 +64,7 @@ function workerOf(
   { "index.js": main = "", ...modules }: WorkerCode,
   bindings: Record<string, string>,
   elsewhere: readonly string[],
-): WorkerOptions {
+): V4WorkerOptions {
   const scriptOf = (className: string): string => (elsewhere.includes(className) ? "others" : "worker");
   return {
     name,
@@ -121,20 +114,21 @@ export class LocalWorker {
     isInspected,
   }: LocalWorkerOptions): Promise<LocalWorker> {
     const ownDir = dir === undefined ? mkdtempSync(join(tmpdir(), "proconsul-objects-")) : null;
-    process.env.MINIFLARE_WORKERD_PATH ??= workerd();
     const variables = { DATACENTERS: "dc1", ...bindings };
     const workers = [workerOf("worker", code, variables, others?.classes ?? [])];
     if (others !== undefined)
       workers.push(workerOf("others", others.code, { ...variables, ...others.bindings }, others.classes));
-    const miniflare = new Miniflare({
-      workers: workers as [WorkerOptions, ...WorkerOptions[]],
-      // Use fake `request.cf` data instead of fetching it from Cloudflare.
-      cf: false,
-      host: "127.0.0.1",
-      port,
-      ...(isInspected === true && { inspectorPort: 0 }),
-      durableObjectsPersist: dir ?? (ownDir as string),
-    });
+    const miniflare = new Miniflare(
+      convertV4MiniflareOptions({
+        workers,
+        // Use fake `request.cf` data instead of fetching it from Cloudflare.
+        cf: false,
+        host: "127.0.0.1",
+        port,
+        ...(isInspected === true && { inspectorPort: 0 }),
+        resourcePersistencePath: dir ?? (ownDir as string),
+      }),
+    );
     const url = await miniflare.ready;
     return new LocalWorker(miniflare, url.origin, ownDir);
   }

@@ -7,7 +7,7 @@ import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { createStorage, type Driver } from "unstorage";
 import fsLite from "unstorage/drivers/fs-lite";
 import httpDriver from "unstorage/drivers/http";
@@ -113,13 +113,15 @@ test("an unstorage driver without raw values, such as KV or Redis, stores base64
 
 test("large values are stored in Workers KV in unstorage's own format", async () => {
   const script = await builtForWorkers();
-  const worker = new Miniflare({
-    modules: true,
-    script,
-    compatibilityDate: "2026-04-01",
-    cf: false,
-    kvNamespaces: ["KV"],
-  });
+  const worker = new Miniflare(
+    convertV4MiniflareOptions({
+      modules: true,
+      script,
+      compatibilityDate: "2026-04-01",
+      cf: false,
+      kvNamespaces: ["KV"],
+    }),
+  );
   try {
     const url = await worker.ready;
     for (const length of [0, 1, 120_001, 3_000_000]) {
@@ -234,7 +236,9 @@ test("the error for an unreachable Redis gives the cause, not the retry count", 
 });
 
 test("storage in R2 works through the Worker's binding", async () => {
-  const worker = new Miniflare({ modules: true, script: "export default {}", cf: false, r2Buckets: ["BUCKET"] });
+  const worker = new Miniflare(
+    convertV4MiniflareOptions({ modules: true, script: "export default {}", cf: false, r2Buckets: ["BUCKET"] }),
+  );
   try {
     const binding = (await worker.getR2Bucket("BUCKET")) as never;
     await keepsNamesApart(r2Binding({ binding }));

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { RUNTIMES, runtimeCommand } from "../conformance/agent-process.ts";
 import { findChromium, page, reporting, visit } from "./chromium.ts";
 import { bundle, startHarness } from "./harness.ts";
@@ -37,7 +37,9 @@ test("the client's suite passes in workerd", async () => {
       },
     };`);
   const harness = await startHarness();
-  const worker = new Miniflare({ modules: true, script, compatibilityDate: "2026-05-01", cf: false });
+  const worker = new Miniflare(
+    convertV4MiniflareOptions({ modules: true, script, compatibilityDate: "2026-05-01", cf: false }),
+  );
   try {
     const answer = await worker.dispatchFetch(`http://worker/?base=${encodeURIComponent(harness.base)}`);
     check((await answer.json()) as Result[]);

@@ -1,7 +1,7 @@
 // One client across many requests in workerd, which ties timers, promises and I/O to the request that made them.
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
-import { Miniflare, type Request as WorkerRequest } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare, type Request as WorkerRequest } from "miniflare";
 import { startTestAgent, type TestAgent } from "../../../runtimes/testing/index.ts";
 import { eventually } from "../../support/eventually.ts";
 import { bundle } from "./harness.ts";
@@ -23,13 +23,15 @@ before(async () => {
   const api = "export default { fetch: async (request) => new Response(`${request.url} ${await request.text()}`) }";
   const script = await bundle('export { worker as default } from "./handler-worker.ts"');
   const common = { modules: true, compatibilityDate: "2026-05-01" };
-  worker = new Miniflare({
-    cf: false,
-    workers: [
-      { ...common, name: "app", script, serviceBindings: { CONSUL: CONSUL as never, API: "api" } },
-      { ...common, name: "api", script: api },
-    ],
-  });
+  worker = new Miniflare(
+    convertV4MiniflareOptions({
+      cf: false,
+      workers: [
+        { ...common, name: "app", script, serviceBindings: { CONSUL: CONSUL as never, API: "api" } },
+        { ...common, name: "api", script: api },
+      ],
+    }),
+  );
 });
 after(async () => {
   await worker.dispose();

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { createClient } from "../../../src/client/index.ts";
 import { type AgentProcess, eventually, startAgent } from "../../support/process.ts";
 
@@ -75,15 +75,17 @@ describe("examples", () => {
     const script = await bundle("worker/worker.ts");
     const url = `http://127.0.0.1:${(service.address() as AddressInfo).port}/v2`;
     const start = (): Miniflare => {
-      const started = new Miniflare({
-        modules: true,
-        script,
-        compatibilityDate: "2026-04-01",
-        compatibilityFlags: ["global_fetch_strictly_public"],
-        cf: false,
-        bindings: { API_URL: url },
-        serviceBindings: { CONSUL: { external: { address: new URL(agent.base).host, http: {} } } },
-      });
+      const started = new Miniflare(
+        convertV4MiniflareOptions({
+          modules: true,
+          script,
+          compatibilityDate: "2026-04-01",
+          compatibilityFlags: ["global_fetch_strictly_public"],
+          cf: false,
+          bindings: { API_URL: url },
+          serviceBindings: { CONSUL: { external: { address: new URL(agent.base).host, http: {} } } },
+        }),
+      );
       t.after(() => started.dispose());
       return started;
     };

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
-import { Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { type Gateway, proxySuite } from "../../runtimes/hono/suite.ts";
 import type { Result } from "../client-runtimes/tests.ts";
 import { RUNTIMES, runtimeCommand, type RuntimeName } from "../conformance/agent-process.ts";
@@ -65,15 +65,17 @@ export async function startWorker(
     write: false,
   });
   const modules = [{ type: "ESModule" as const, path: "worker.js", contents: outputFiles[0]?.text ?? "" }];
-  return new Miniflare({
-    modules,
-    bindings,
-    compatibilityDate: "2026-04-01",
-    compatibilityFlags: ["enable_request_signal"],
-    cf: false,
-    // Miniflare's usual port has a Worker of its own in front, which changes requests and replies.
-    unsafeDirectSockets: [{ host: "127.0.0.1", port: 0 }],
-  });
+  return new Miniflare(
+    convertV4MiniflareOptions({
+      modules,
+      bindings,
+      compatibilityDate: "2026-04-01",
+      compatibilityFlags: ["enable_request_signal"],
+      cf: false,
+      // Miniflare's usual port has a Worker of its own in front, which changes requests and replies.
+      unsafeDirectSockets: [{ host: "127.0.0.1", port: 0 }],
+    }),
+  );
 }
 
 const TEST_AGENT_TESTS = `import "./runtimes/testing/test-agent.test.ts"; import { runAll } from "./system/client-runtimes/tests.ts";`;

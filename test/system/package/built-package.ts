@@ -63,7 +63,7 @@ export async function succeed(
 }
 
 /** The files that a build or an agent reads. */
-const SOURCES = /^(?:[^/]+|(?:page|src|packaging|runtimes|scripts|examples)\/.*)$/;
+const SOURCES = /^(?:[^/]+|(?:page|src|packaging|runtimes|scripts|tools|examples)\/.*)$/;
 
 /** Commits the working tree's sources to a new repository. @param change edits them first */
 export async function makeRepository(path: string, change: () => void = () => {}): Promise<void> {
@@ -93,9 +93,11 @@ async function pack(folders: readonly string[], into: string): Promise<(Packed &
 /** Packs the installed dependencies, and theirs. @returns their locations by name, in package.json format */
 export async function packDependencies(into: string): Promise<Record<string, string>> {
   const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as {
-    packages: Record<string, { dev?: boolean }>;
+    packages: Record<string, { dev?: boolean; link?: boolean }>;
   };
-  const folders = Object.entries(packages).flatMap(([path, { dev }]) => (path === "" || dev ? [] : `./${path}`));
+  const folders = Object.entries(packages).flatMap(([path, { dev, link }]) =>
+    !path.startsWith("node_modules/") || dev || link ? [] : `./${path}`,
+  );
   return Object.fromEntries((await pack(folders, into)).map(({ name, archive }) => [name, `file:${archive}`]));
 }
 

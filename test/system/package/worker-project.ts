@@ -120,7 +120,7 @@ export function workerProjectTests(built: () => BuiltPackage): void {
         // Both Cloudflare and workerd keep objects under the Worker's name. LocalWorker's is "worker".
         await proconsul(`new worker ${version} -all-objects -name worker`);
         symlinkSync(join(project, "node_modules"), join(dir, "node_modules"));
-        const state = join(dir, ".wrangler/state/v3/do");
+        const state = join(dir, ".wrangler/state/v3");
         const released = await LocalWorker.start({ code: releasedWorker(version), bindings: VARIABLES, dir: state });
         t.after(() => released.stop());
         await fill(released, `${released.base}/livez`);
