@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hostFacts, runtimeFacts } from "../../../runtimes/node/host-facts.ts";
 import { startTestAgent } from "../../support/agent.ts";
-import { HEADERS, recordedRequests, settingsOf } from "./recorded-requests.ts";
+import { HEADERS, type Recorded, recordedRequests, settingsOf } from "./recorded-requests.ts";
 
 /** The refusals that correct a wrong result of 0.1.0, as "path: message". What later ones accepted is never refused. */
 const CORRECTED = [
@@ -20,6 +20,13 @@ const CORRECTED = [
 ];
 const platform = { host: { hostname: "n1", facts: hostFacts, runtime: runtimeFacts, memory: () => ({}) } };
 
+/** Leaves out the reads and the writes of new records that `earlier` has too, to save time. */
+function beyond(requests: Recorded[], earlier: Recorded[]): Recorded[] {
+  const shape = (request: Recorded): string => JSON.stringify(request).replaceAll(/"r\d+"/g, '"@"');
+  const known = new Set(earlier.map(shape).filter((text) => text.startsWith('["GET"') || text.includes('"@"')));
+  return requests.filter((request) => !known.has(shape(request)));
+}
+
 for (const version of ["0.1.0", "0.2.0", "fbef0ca0"])
   test(`the requests that ${version} accepted are still accepted`, async (t) => {
     const agent = await startTestAgent({ settings: settingsOf(version), platform });
@@ -28,8 +35,9 @@ for (const version of ["0.1.0", "0.2.0", "fbef0ca0"])
     await agent.advance(12_000);
     const requests = recordedRequests(version);
     assert.ok(requests.length > 5000);
+    const replayed = version === "fbef0ca0" ? beyond(requests, recordedRequests("0.2.0")) : requests;
     const refused = [];
-    for (const [method, path, body] of requests) {
+    for (const [method, path, body] of replayed) {
       const { status, text } = await agent.fetch(method, path, body, HEADERS);
       if (status < 300) continue;
       const refusal = `${path.split("?")[0]}: ${text.replaceAll(/\s+/g, " ")}`;

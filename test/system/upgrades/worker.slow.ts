@@ -1,4 +1,4 @@
-// Runs version 0.1.0 and this version together in workerd. Covers upgrading and rolling back a Worker with data, client
+// Runs an older version and this one together in workerd. Covers upgrading and rolling back a Worker with data, client
 // agents of one version in the other's datacenter, and mixed-version objects in one Worker, as after a deployment.
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
@@ -44,6 +44,25 @@ test("a Worker keeps all its data through a downgrade to 0.1.0 and another upgra
   const last = await started(t, { code: await bundle(), bindings, dir });
   await assertAnswers(last, written);
   assert.equal(await last.text("/v1/kv/other?raw&dc=dc2"), "of 0.1.0");
+});
+
+test("a Worker of fbef0ca0 keeps all its data at level 3 through an upgrade and a downgrade", async (t) => {
+  const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const options = { bindings: { ...VARIABLES }, dir };
+  const autopilot = "/v1/operator/autopilot/configuration";
+  let worker = await started(t, { ...options, code: releasedWorker("fbef0ca0") });
+  await fill(worker, (await startWeb(t)).url);
+  assert.equal((await worker.put(autopilot, { RedundancyZoneTag: "zone" })).status, 200);
+  const written = [...(await answers(worker)), ...(await answers(worker, [autopilot]))];
+  for (const [round, code] of [await bundle(), releasedWorker("fbef0ca0")].entries()) {
+    await worker.stop();
+    worker = await started(t, { ...options, code });
+    await assertAnswers(worker, written);
+    assert.match(await worker.text("/v1/agent/self"), /"level": ?"3"/);
+    if (round === 0) assert.equal(await (await worker.put("/v1/kv/other?dc=dc2", "new")).text(), "true");
+  }
+  assert.equal(await worker.text("/v1/kv/other?raw&dc=dc2"), "new");
 });
 
 for (const [what, isReleased] of [
