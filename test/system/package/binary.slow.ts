@@ -9,6 +9,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { after, before, test, type TestContext } from "node:test";
 import { type Binary, buildBinary } from "../../../scripts/binary.ts";
+import { buildCommit } from "../../../scripts/build-commit.ts";
 import { buildDebian } from "../../../scripts/debian.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
 import { type AgentProcessOptions, freePorts, startAgentProcess } from "../conformance/agent-process.ts";
@@ -69,7 +70,10 @@ test("the executable ignores .env and bunfig.toml, and handles --version itself 
     "a.js": "console.log('preloaded')",
   });
   assert.equal(run(["lock", `-http-addr=${base}`, "a", 'echo "[$LOADED]"'], cwd), "[]\n");
-  assert.match(run(["--version"], cwd), /^Proconsul v/);
+  assert.match(
+    run(["--version"], cwd),
+    new RegExp(`^Proconsul v.*\n${buildCommit() && `Revision ${buildCommit()}\n`}`),
+  );
 });
 
 test("the executable loads certificates, TLS and cloud auto-join on demand", async (t) => {
