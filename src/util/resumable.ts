@@ -14,7 +14,7 @@ interface Loop {
 /** The step that is running: how many items it may still handle, and which loop starts next. */
 let step: { left: number; loops: Loop[]; next: number } | null = null;
 
-const PAUSE = new Error("the step is over");
+const pause = (): Error => new Error("the step is over");
 
 /**
  * Runs a function in steps of `size` items. It must do the same on every call, and must not change what its loops
@@ -45,7 +45,7 @@ export function gather<T, R>(items: readonly T[], empty: R, add: (result: R, ite
     return empty;
   }
   const { loops, next, left } = step;
-  if (left <= 0) throw PAUSE;
+  if (left <= 0) throw pause();
   const loop = (loops[next] ??= { at: 0, result: empty, inner: [] });
   try {
     while (loop.at < items.length) {
@@ -54,7 +54,7 @@ export function gather<T, R>(items: readonly T[], empty: R, add: (result: R, ite
       add(loop.result as R, items[loop.at] as T, loop.at);
       loop.at += 1;
       loop.inner = [];
-      if ((step.left -= 1) <= 0) throw PAUSE;
+      if ((step.left -= 1) <= 0) throw pause();
     }
   } finally {
     step.loops = loops;
