@@ -4,8 +4,9 @@
 //
 // The file is a module that exports the `proconsul` command (`main`), the library, and a few internals that tests
 // compare. It must never change after the release.
-import { writeFileSync } from "node:fs";
+import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import { keep } from "./released-sources.ts";
 
@@ -16,8 +17,11 @@ export { decode, encode } from "./src/codec/value.ts";
 export { StateStore } from "./src/state/store.ts";
 `;
 
-await keep(["src", "runtimes", "tsconfig.json"], async (dir) => {
+await keep(["src", "runtimes", "scripts", "tsconfig.json"], async (dir) => {
   writeFileSync(join(dir, "entry.ts"), ENTRY);
+  // Builds up to fbef0ca0 lack this script, and name no commit.
+  const script = join(dir, "scripts/build-commit.ts");
+  const found = existsSync(script) ? ((await import(pathToFileURL(script).href)) as { buildCommit(): string }) : null;
   const { outputFiles } = await build({
     absWorkingDir: dir,
     entryPoints: ["entry.ts"],
@@ -26,6 +30,7 @@ await keep(["src", "runtimes", "tsconfig.json"], async (dir) => {
     minify: true,
     // Errors are identified by their class names.
     keepNames: true,
+    define: { PROCONSUL_COMMIT: JSON.stringify(found?.buildCommit() ?? "") },
     platform: "node",
     format: "esm",
     logLevel: "warning",
