@@ -10,6 +10,8 @@ const shared: Options = {
   target: "node22",
   outDir: "dist",
   sourcemap: false,
+  // Old versions of Deno find built-in modules only by their prefix.
+  removeNodeProtocol: false,
   // Less text starts sooner. Names stay, so that stack traces can be read.
   minifySyntax: true,
   minifyWhitespace: true,
