@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { commandEntry, libraryEntries } from "../tsup.config.ts";
+import { filesOfTests, importsOf as loadedBy, suiteOf, SUITES } from "./support/suites.ts";
 
 const root = fileURLToPath(new URL("../", import.meta.url));
 
@@ -308,6 +309,23 @@ test("tests that start agent processes run only under Node", () => {
   }
   const thrice = [...starts].filter((path) => path.endsWith(".test.ts") && !path.endsWith(".node.test.ts"));
   assert.deepEqual(thrice, [], "name them *.node.test.ts");
+});
+
+test("every file with tests belongs to one command, or is imported by a file that does", () => {
+  const files = filesOfTests();
+  const loaded = new Set(files.flatMap(loadedBy));
+  const hasTests = (path: string): boolean => /^import .*\b(?:test|describe)\b.* from "node:test"/m.test(read(path));
+  assert.deepEqual(
+    files.filter((path) => hasTests(path) && suiteOf(path) === null && !loaded.has(path)),
+    [],
+    "no command runs these: name them *.test.ts or *.slow.ts",
+  );
+  const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
+  for (const suite of SUITES) {
+    const script = suite === "quick" ? "test" : `test:${suite}`;
+    assert.equal(scripts[script], `node test/run.ts${suite === "quick" ? "" : ` --suite ${suite}`}`);
+    assert.match(read(".ci/run"), new RegExp(`^stage .* suite ${script}$`, "m"));
+  }
 });
 
 test("test folders mirror the sources, or are suites that test/README.md lists", () => {

@@ -1,45 +1,54 @@
-// Builds shared programs once per `npm test`. Tests start the tool hundreds of times, and its sources take two to three
-// times as long to load as a bundle. A test file run on its own uses the sources, and builds anything else it needs.
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+// Gives tests the built package. They start the tool hundreds of times, and its sources take two to three times as long
+// to load. A test file run on its own uses the sources, and builds anything else it needs.
+import { exec } from "node:child_process";
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { buildPage } from "../../scripts/page.ts";
-import { commandAliases } from "../../tsup.config.ts";
+import { root } from "./suites.ts";
 
-const root = fileURLToPath(new URL("../../", import.meta.url));
-/** The environment variable that passes the build folder to child processes. */
+/** Tells child processes that dist/ is current, and names a folder that they share. */
 const FOLDER = "PROCONSUL_TEST_BUILT";
+const SOURCE_FOLDERS = ["page", "packaging", "runtimes", "scripts", "src"];
+const SOURCE_FILES = ["package.json", "package-lock.json", "tsconfig.json", "tsup.config.ts"];
+/** One result of each step, so that a build that was interrupted does not count. */
+const RESULTS = ["dist/cli.js", "dist/index.js", "dist/index.d.ts", "dist/cloudflare/index.js"];
 
-/** Builds the tool for all processes started from now on. `dir` must exist until the tests end. */
-export async function buildForAll(dir: string): Promise<void> {
-  // Imported lazily, so that callers that only need paths do not load esbuild.
-  const { build } = await import("esbuild");
-  await buildPage();
-  await build({
-    entryPoints: [join(root, "runtimes/cli.ts")],
-    absWorkingDir: root,
-    alias: commandAliases,
-    outdir: dir,
-    outExtension: { ".js": ".mjs" },
-    bundle: true,
-    splitting: true,
-    platform: "node",
-    format: "esm",
-    logLevel: "warning",
+/** Runs `npm run build`, if dist/ is missing or older than a source. @throws Error with its output */
+export async function buildIfStale(): Promise<void> {
+  if (process.env[FOLDER] !== undefined || !isStale()) return;
+  await new Promise<void>((resolve, reject) => {
+    exec("npm run --silent build", { cwd: root }, (error, output) =>
+      error === null ? resolve() : reject(new Error(`${error.message}\n${output}`)),
+    );
   });
+}
+
+function isStale(): boolean {
+  const changedMs = (path: string): number => statSync(join(root, path), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const builtMs = Math.min(...RESULTS.map(changedMs));
+  // Folders count too, because they change when a file is removed.
+  const within = (folder: string): string[] =>
+    readdirSync(join(root, folder), { recursive: true, encoding: "utf8" }).map((name) => join(folder, name));
+  return [...SOURCE_FILES, ...SOURCE_FOLDERS, ...SOURCE_FOLDERS.flatMap(within)].some(
+    (path) => changedMs(path) > builtMs,
+  );
+}
+
+/** Makes all processes started from now on use the built tool. `dir` must exist until they end. */
+export async function buildForAll(dir: string): Promise<void> {
+  await buildIfStale();
+  mkdirSync(dir, { recursive: true });
   process.env[FOLDER] = dir;
 }
 
 /** The file that runs the tool, on any runtime. */
 export function toolFile(): string {
-  const dir = process.env[FOLDER];
-  return dir === undefined ? join(root, "runtimes/cli.ts") : join(dir, "cli.mjs");
+  return join(root, process.env[FOLDER] === undefined ? "runtimes/cli.ts" : "dist/cli.js");
 }
 
-/** Node's compile cache for programs that tests start. It lives next to the built tool, whose path changes each run. */
+/** Node's compile cache for tests and the programs that they start. */
 export function compileCache(): string {
-  return join(process.env[FOLDER] ?? tmpdir(), "proconsul-test-compile-cache");
+  return join(tmpdir(), "proconsul-test-compile-cache");
 }
 
 /** Caches the result of `make` across test files. */

@@ -1,15 +1,5 @@
 // Parses the JUnit reports of Bun and Deno.
-
-/** The test results of one file. */
-export interface FileReport {
-  /** The path from the report, without "./". */
-  file: string;
-  passed: number;
-  skipped: number;
-  failures: { name: string; message: string }[];
-  /** How often each test or suite name was reported, whatever the outcome. */
-  names: Map<string, number>;
-}
+import { emptyReport, type FileReport } from "./reports.ts";
 
 const TAG = /<(\/?)([a-z]+)((?:\s+[\w-]+="[^"]*")*)\s*(\/?)>/g;
 const ATTRIBUTE = /([\w-]+)="([^"]*)"/g;
@@ -21,11 +11,10 @@ interface Case {
   message: string;
 }
 
-/** Returns the results for each file, in report order. */
-export function parseJunit(xml: string): FileReport[] {
-  const reports: FileReport[] = [];
+/** Reads the report of one file's run. Its outermost suites are that file, and the helpers that define tests for it. */
+export function parseJunit(file: string, xml: string): FileReport {
+  const report = emptyReport(file);
   let depth = 0;
-  let current: FileReport | null = null;
   let test: Case | null = null;
   let textFrom: number | null = null;
   for (const match of xml.matchAll(TAG)) {
@@ -39,12 +28,11 @@ export function parseJunit(xml: string): FileReport[] {
           break;
         }
         depth += empty ? 0 : 1;
-        if (depth === 1) reports.push((current = fileReport(name.replace(/^\.\//, ""))));
-        else if (current !== null) count(current.names, name);
+        if (depth > 1) report.names.push(name);
         break;
       case "testcase":
         if (!closing) test = { name, outcome: "passed", message: "" };
-        if (current !== null && test !== null && (closing || empty)) add(current, test, depth);
+        if (test !== null && (closing || empty)) add(report, test, depth);
         break;
       case "skipped":
         if (test !== null) test.outcome = "skipped";
@@ -60,22 +48,14 @@ export function parseJunit(xml: string): FileReport[] {
       default:
     }
   }
-  return reports;
-}
-
-function fileReport(file: string): FileReport {
-  return { file, passed: 0, skipped: 0, failures: [], names: new Map() };
+  return report;
 }
 
 function add(report: FileReport, test: Case, depth: number): void {
-  if (depth === 1) count(report.names, test.name);
+  if (depth === 1) report.names.push(test.name);
   if (test.outcome === "failed") report.failures.push({ name: test.name, message: test.message });
-  else report[test.outcome] += 1;
-}
-
-/** Increments the count for a name. */
-export function count(names: Map<string, number>, name: string): void {
-  names.set(name, (names.get(name) ?? 0) + 1);
+  else if (test.outcome === "skipped") report.skips.push({ name: test.name, reason: "" });
+  else report.passed += 1;
 }
 
 function attributesOf(written: string): Map<string, string> {

@@ -1,10 +1,10 @@
-// Runs `npm test` as a user would: in a terminal, with environment variables that affect programs.
+// Starts the runner as a user would: in a terminal, with environment variables that affect programs.
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { root } from "./runs.ts";
+import { root } from "./suites.ts";
 
-/** Small files that compare what programs write. The first runs on Bun and Deno too. */
+/** Small files that compare what programs write. They run on Bun and Deno too. */
 const FILES = ["support/environment.test.ts", "dns/dig.test.ts"];
 const SHELL = {
   TERM: "xterm-256color",
@@ -21,11 +21,11 @@ const SHELL = {
 const hasScript = /util-linux/.test(spawnSync("script", ["--version"], { encoding: "utf8" }).stdout ?? "");
 
 test(
-  "npm test passes in a terminal with a full environment, as it does in CI",
+  "tests pass in a terminal with a full environment, as it does in CI",
   { skip: !hasScript && "there is no `script` of util-linux on this machine" },
   () => {
     const { NODE_TEST_CONTEXT: _, NO_COLOR: __, ...inherited } = process.env;
-    const command = `node_modules/.bin/node test/run.ts ${FILES.join(" ")}`;
+    const command = `node_modules/.bin/node test/run.ts --suite programs ${FILES.join(" ")}`;
     const { status, stdout } = spawnSync("script", ["-qec", command, "/dev/null"], {
       cwd: root,
       env: { ...inherited, ...SHELL },

@@ -44,7 +44,7 @@ function home(t: TestContext, isSmall: boolean) {
 for (const runtime of RUNTIMES)
   test(
     `${runtime}: a frequently changing key on an 80 MB disk neither blocks writes nor evicts other keys' history`,
-    { skip: !canMount },
+    { skip: !canMount && "mounting needs root on Linux" },
     async (t) => {
       const { start } = home(t, true);
       let agent = await start({ runtime });
@@ -88,19 +88,26 @@ test("version 0.2.0 opens a pruned journal and returns no wrong history", async 
   }
 });
 
-test("when other files fill the disk, history is dropped and writes resume", { skip: !canMount }, async (t) => {
-  const { path, start } = home(t, true);
-  const agent = await start({});
-  const cold = await put(agent, "cold", "old");
-  for (let count = 0; count < 130; count++) await put(agent, "hot", noise());
-  assert.throws(() => {
-    for (;;) appendFileSync(join(path, "filler"), Buffer.alloc(65_536));
-  }, /ENOSPC/);
-  for (let count = 0; count < 20; count++)
-    await eventually("a write succeeds", async () => (await agent.send("PUT", "/v1/kv/hot", noise())).text === "true");
-  assert.match(agent.log(), /gives up old history/);
-  assert.equal(await valueAt(agent, "cold", cold), "old");
-});
+test(
+  "when other files fill the disk, history is dropped and writes resume",
+  { skip: !canMount && "mounting needs root on Linux" },
+  async (t) => {
+    const { path, start } = home(t, true);
+    const agent = await start({});
+    const cold = await put(agent, "cold", "old");
+    for (let count = 0; count < 130; count++) await put(agent, "hot", noise());
+    assert.throws(() => {
+      for (;;) appendFileSync(join(path, "filler"), Buffer.alloc(65_536));
+    }, /ENOSPC/);
+    for (let count = 0; count < 20; count++)
+      await eventually(
+        "a write succeeds",
+        async () => (await agent.send("PUT", "/v1/kv/hot", noise())).text === "true",
+      );
+    assert.match(agent.log(), /gives up old history/);
+    assert.equal(await valueAt(agent, "cold", cold), "old");
+  },
+);
 
 test("one start with the clock 100 days ahead deletes no history", async (t) => {
   const { path, dataDir, start } = home(t, false);

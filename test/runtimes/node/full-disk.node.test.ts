@@ -25,7 +25,7 @@ for (const runtime of RUNTIMES) {
   test(
     `a server on ${runtime} starts on a full disk, reports the problem, and serves reads and snapshots`,
     {
-      skip: !canMount,
+      skip: !canMount && "mounting needs root on Linux",
     },
     async () => {
       const dir = temporaryDir();

@@ -77,12 +77,16 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     await eventually("the agent counts down again", async () => (await blocked()) === 0);
   });
 
-  test("an agent on Bun serves more than 200 connections of one address", { skip: runtime !== "bun" }, async () => {
-    const clients = Array.from({ length: 256 }, () => new RawConnection(agent().ports.http));
-    for (const client of clients) client.write(requestBytes("GET", "/v1/status/leader"));
-    for (const client of clients) assert.equal((await client.next())?.status, 200);
-    for (const client of clients) client.close();
-  });
+  test(
+    "an agent on Bun serves more than 200 connections of one address",
+    { skip: runtime !== "bun" && "it is about Bun" },
+    async () => {
+      const clients = Array.from({ length: 256 }, () => new RawConnection(agent().ports.http));
+      for (const client of clients) client.write(requestBytes("GET", "/v1/status/leader"));
+      for (const client of clients) assert.equal((await client.next())?.status, 200);
+      for (const client of clients) client.close();
+    },
+  );
 
   // Deno's own server can enforce neither limit, so it is used only on loopback.
   test(

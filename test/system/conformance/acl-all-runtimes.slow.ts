@@ -1,4 +1,4 @@
-// A real Consul's answers with ACLs: the areas and runtimes that `npm test` leaves out.
+// A real Consul's answers with ACLs: the areas and runtimes that acl.node.test.ts leaves out.
 import { describe } from "node:test";
 import { ACL_AREAS, QUICK_ACL_AREAS, testAclArea } from "./acl-areas.ts";
 import { RUNTIMES } from "./agent-process.ts";

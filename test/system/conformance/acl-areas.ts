@@ -1,4 +1,4 @@
-// Replays the recordings of the ACL areas. `npm test` runs the quick ones on Node, and the slow suite runs the rest.
+// Replays the recordings of the ACL areas. The suite "programs" has the quick ones on Node, and "slow" has the rest.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { acceptedDifferences } from "./accepted.ts";

@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { buildIfStale } from "../../support/built.ts";
 import "../../support/environment.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
@@ -101,7 +102,7 @@ export async function packDependencies(into: string): Promise<Record<string, str
   return Object.fromEntries((await pack(folders, into)).map(({ name, archive }) => [name, `file:${archive}`]));
 }
 
-/** Builds, packs and installs. @throws Error with the output of the step that failed. */
+/** Packs and installs the current build. @throws Error with the output of the step that failed. */
 export async function installBuiltPackage(): Promise<BuiltPackage> {
   const temporary = mkdtempSync(join(tmpdir(), "proconsul-package-"));
   const packs = join(temporary, "packs");
@@ -109,7 +110,7 @@ export async function installBuiltPackage(): Promise<BuiltPackage> {
   try {
     mkdirSync(packs);
     mkdirSync(dir);
-    await succeed(["npm", "run", "--silent", "build"], root);
+    await buildIfStale();
     const own = (await pack(["."], packs))[0]!;
     const archives = [own.archive, ...Object.values(await packDependencies(packs))];
     writeFileSync(join(dir, "package.json"), JSON.stringify({ private: true, type: "module" }));
