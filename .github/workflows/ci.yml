@@ -9,7 +9,10 @@ jobs:
   test:
     runs-on: ubuntu-latest
     # The tests need Debian's packages: Ubuntu's Chromium is a snap.
-    container: node:24-bookworm
+    container:
+      image: node:24-bookworm
+      # Some tests mount small disks and make network namespaces.
+      options: --privileged --init
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
