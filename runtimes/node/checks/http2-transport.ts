@@ -3,6 +3,7 @@ import { type ClientHttp2Session, connect } from "node:http2";
 import type { ConnectionOptions, TLSSocket } from "node:tls";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
+import { surviveGoaway } from "../deno-goaway.ts";
 import { openTrusted } from "../tls/trust.ts";
 import { checkLookup } from "./check-lookup.ts";
 import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
@@ -61,6 +62,7 @@ async function withSession<T>(
     });
   const open = (options: ConnectionOptions): Promise<ClientHttp2Session> => {
     const session = connect(url, { lookup: checkLookup, ...options });
+    surviveGoaway(session);
     sessions.push(session);
     return until(session, (resolve) => session.once("connect", () => resolve(session)));
   };

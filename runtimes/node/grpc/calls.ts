@@ -9,6 +9,7 @@ import {
 import type { Socket } from "node:net";
 import { GRPC_STATUS, type GrpcCall, type GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
 import { wellFormed } from "../../../src/util/bytes.ts";
+import { surviveGoaway } from "../deno-goaway.ts";
 import { framed, type GrpcEnd, GrpcFrames } from "./frames.ts";
 
 const SERVICE = "/envoy.service.discovery.v3.AggregatedDiscoveryService/";
@@ -60,6 +61,7 @@ export class GrpcCalls {
       settings: { maxConcurrentStreams: STREAMS_MAX },
     });
     this.#server.on("sessionError", ignore).on("session", (session) => {
+      surviveGoaway(session);
       const address = session.socket.remoteAddress ?? "";
       const stopPings = this.#keepAlive(session);
       this.#sessions.add(session);

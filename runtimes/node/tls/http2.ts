@@ -7,6 +7,7 @@ import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
 import { bodyChunks, endedEarly } from "../stream-request.ts";
 import { WriteTimeout } from "../connection-limits.ts";
+import { surviveGoaway } from "../deno-goaway.ts";
 import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../non-ascii-urls.ts";
 import { pump } from "../stream-reply.ts";
@@ -30,6 +31,7 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
   });
   const writes = new WriteTimeout(options.writeTimeoutMs);
   server.on("sessionError", ignore).on("session", (session) => {
+    surviveGoaway(session);
     const from = session.socket.remoteAddress ?? "";
     let active = 0;
     const closeIfIdle = (): void => void (active === 0 && session.destroy());
