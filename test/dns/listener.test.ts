@@ -156,27 +156,29 @@ test("DNS: the listener stops reading from a connection that has too many pendin
 
 test("DNS: the listener drops idle, stalled and non-reading clients, but keeps active clients", async (t) => {
   const { port } = await listening(t, answerNow, { idleMs: 400 });
-  const silent = await connected(t, port);
-  const slow = await connected(t, port);
+  // Request megabytes of answers without reading them. This comes first, because it can stall the whole process.
   const deaf = await connected(t, port);
-  const busy = await connected(t, port);
-  const dropped = [silent, slow, deaf].map((socket) => closed(socket));
-  silent.resume();
-  slow.resume();
-  // Trickle bytes without ever completing a message.
-  every(t, 100, () => slow.write(Uint8Array.of(0)));
-  slow.write(framed(queryPacket("A", "web.service.consul")).subarray(0, 10));
-  // Request megabytes of answers without reading them.
+  const deafDropped = closed(deaf);
   deaf.pause();
   const question = framed(queryPacket("A", "web.service.consul"));
-  const heap = Buffer.concat(Array.from({ length: 2000 }, () => question));
-  deaf.write(heap);
+  deaf.write(Buffer.concat(Array.from({ length: 2000 }, () => question)));
   every(t, 50, () => deaf.write(question));
+  await deafDropped;
+
+  const busy = await connected(t, port);
   let answered = 0;
   busy.on("data", () => {
     answered += 1;
   });
   every(t, 100, () => busy.write(framed(queryPacket("A", "n1.node.consul"))));
+  const silent = await connected(t, port);
+  const slow = await connected(t, port);
+  const dropped = [silent, slow].map((socket) => closed(socket));
+  silent.resume();
+  slow.resume();
+  // Trickle bytes without ever completing a message.
+  every(t, 100, () => slow.write(Uint8Array.of(0)));
+  slow.write(question.subarray(0, 10));
   await Promise.all(dropped);
   assert.ok(answered > 1);
   assert.equal(busy.destroyed, false);
