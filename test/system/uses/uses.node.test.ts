@@ -8,7 +8,7 @@ import { delimiter, join } from "node:path";
 import { before, test } from "node:test";
 import { promisify } from "node:util";
 import { build } from "esbuild";
-import { Miniflare } from "miniflare";
+import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { codeIn, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { buildIfStale } from "../../support/built.ts";
 import { root } from "../../support/suites.ts";
@@ -74,12 +74,14 @@ test("an edge app finds a service through an agent, and fetches from it", async 
     metafile: true,
   });
   assert.ok("dist/client.js" in metafile.inputs);
-  const app = new Miniflare({
-    cf: false,
-    modules: true,
-    compatibilityDate: "2026-04-01",
-    script: outputFiles[0]!.text,
-  });
+  const app = new Miniflare(
+    convertV4MiniflareOptions({
+      cf: false,
+      modules: true,
+      compatibilityDate: "2026-04-01",
+      script: outputFiles[0]!.text,
+    }),
+  );
   t.after(() => app.dispose());
   assert.equal(await (await app.dispatchFetch("http://app/")).text(), "the api got /orders");
 });
