@@ -2,14 +2,14 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
-import { test, type TestContext } from "node:test";
+import { before, test, type TestContext } from "node:test";
 import { temporaryDir } from "./eventually.ts";
 import { runOnNode } from "./node-runs.ts";
 import { OTHERS, runOnOther } from "./other-runs.ts";
 import { refuseSkips, requireSameTests, type Run } from "./reports.ts";
 
-// With this variable, Node would refuse to run tests from within a test.
-delete process.env.NODE_TEST_CONTEXT;
+// With this variable, Node would refuse to run tests from within a test. By then it has chosen this file's reporter.
+before(() => delete process.env.NODE_TEST_CONTEXT);
 
 const KILL = 'process.kill(process.pid, "SIGKILL")';
 
