@@ -9,7 +9,7 @@ export const root: string = fileURLToPath(new URL("../../", import.meta.url));
 export const SUITES: readonly string[] = ["quick", "programs", "slow"];
 
 /** The built package in each of its four uses. These are the only programs that `npm test` starts. */
-export const USES = /^test\/system\/uses\//;
+const USES = /^test\/system\/uses\//;
 const STARTS_PROGRAMS = /^(?:node:child_process|miniflare|esbuild|playwright-core)$/;
 const TOUCHES_RUNTIME = /^(?:runtimes\/|node:(?:child_process|crypto|dgram|http|http2|https|net|tls|zlib)$)/;
 /** Bun and Deno run these whatever they import: the runtimes, the client, the replay, the API's forms, and the codecs. */
