@@ -46,7 +46,9 @@ for (const [typed, words] of [
   });
 
 test("a datacenter on Workers serves services, keys and the web page", async (t) => {
-  const worker = await LocalWorker.start({ code: codeIn(join(root, "dist/cloudflare")) });
+  const modules = Object.entries(codeIn(join(root, "dist"))).filter(([path]) => path.startsWith("cloudflare"));
+  const code = { "index.js": 'export * from "./cloudflare.js"; export { default } from "./cloudflare.js";' };
+  const worker = await LocalWorker.start({ code: { ...code, ...Object.fromEntries(modules) } });
   t.after(() => worker.stop());
   await tour(worker.base);
 });
@@ -72,6 +74,7 @@ test("an edge app finds a service through an agent, and fetches from it", async 
     format: "esm",
     write: false,
     metafile: true,
+    logLevel: "error",
   });
   assert.ok("dist/client.js" in metafile.inputs);
   const app = new Miniflare(
