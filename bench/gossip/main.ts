@@ -8,12 +8,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
-import {
-  childEnvironment,
-  freePorts,
-  type RuntimeName,
-  runtimeCommand,
-} from "../../test/system/conformance/agent-process.ts";
+import { freePorts } from "../../test/support/ports.ts";
+import { childEnvironment, type RuntimeName, runtimeCommand } from "../../test/system/conformance/agent-process.ts";
 
 const root = fileURLToPath(new URL("../../", import.meta.url));
 const { values: flags } = parseArgs({

@@ -21,7 +21,8 @@ import { decodeRequest, encodeAnswer, encodeRequest } from "../../src/codec/goss
 import type { Request } from "../../src/gossip/types.ts";
 import { concat } from "../../src/util/bytes.ts";
 import { ScriptedMembers } from "../../test/gossip/scripted-members.ts";
-import { childEnvironment, freePorts } from "../../test/system/conformance/agent-process.ts";
+import { freePorts } from "../../test/support/ports.ts";
+import { childEnvironment } from "../../test/system/conformance/agent-process.ts";
 import { ENVELOPE_BYTES, fleetRecord } from "./fleet.ts";
 
 const { values: flags } = parseArgs({

@@ -4,7 +4,7 @@ import { after, before, test } from "node:test";
 import type { Browser } from "playwright-core";
 import { bundle, LocalWorker } from "../runtimes/cloudflare/local-worker.ts";
 import { eventually, startAgent } from "../support/process.ts";
-import { freePorts } from "../system/conformance/agent-process.ts";
+import { freePorts } from "../support/ports.ts";
 import { launchBrowser, PATIENCE_MS, Visitor } from "./browser.ts";
 import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 

@@ -6,7 +6,7 @@ import { type EnvoyJson, type ResourceKind, TYPE_URLS } from "../../src/features
 import { bareCall, frame } from "../runtimes/node/grpc/client.ts";
 import { temporaryDir } from "../support/eventually.ts";
 import { requestBytes, responseJson } from "../support/xds-messages.ts";
-import { freePorts } from "../system/conformance/agent-process.ts";
+import { freePorts } from "../support/ports.ts";
 import { ROOT_TOKEN, send } from "./scene.ts";
 import { HOSTILE } from "./service-scene.ts";
 

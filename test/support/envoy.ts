@@ -19,7 +19,8 @@ import {
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { childEnvironment, freePorts } from "../system/conformance/agent-process.ts";
+import { freePorts } from "./ports.ts";
+import { childEnvironment } from "../system/conformance/agent-process.ts";
 import { eventually, temporaryDir } from "./eventually.ts";
 
 /** One worker, and no shared memory, so that any number can run side by side. */

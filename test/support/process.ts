@@ -10,7 +10,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseJson } from "../../src/util/json.ts";
-import { childEnvironment, freePorts, type RuntimeName, runtimeCommand } from "../system/conformance/agent-process.ts";
+import { freePorts } from "./ports.ts";
+import { childEnvironment, type RuntimeName, runtimeCommand } from "../system/conformance/agent-process.ts";
 import { toolFile } from "./built.ts";
 
 export { eventually, temporaryDir } from "./eventually.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { eventually, RUNTIMES, startAgent, temporaryDir } from "../../support/process.ts";
 import { instanceWith, verified, WebhookReceiver } from "../../support/webhook-receiver.ts";
-import { freePorts } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 
 const AT_ONCE = { after: "0s", clear_after: "0s" };
 const WAIT_MS = 60_000;

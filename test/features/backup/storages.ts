@@ -9,7 +9,8 @@ import { pathToFileURL } from "node:url";
 import { signedHeaders } from "../../../runtimes/cloud/signature-v4.ts";
 import { archiveAccess } from "../../../runtimes/node/backup/open-archive.ts";
 import { eventually } from "../../support/eventually.ts";
-import { childEnvironment, freePorts } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment } from "../../system/conformance/agent-process.ts";
 
 export interface Storage {
   readonly url: string;

@@ -10,7 +10,8 @@ import { ENVOY_VERSIONS } from "../../../src/types/envoy-versions.ts";
 import { envoyPath, envoyUnavailable, runEnvoy } from "../../support/envoy.ts";
 import { eventually, startAgent, temporaryDir } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { childEnvironment, freePorts, RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, RUNTIMES, toolCommand } from "../../system/conformance/agent-process.ts";
 
 const dir = temporaryDir();
 const [grpc, admin, metrics, stats, ready, sidecar, upstream] = (await freePorts(7)) as number[];

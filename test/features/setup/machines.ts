@@ -9,12 +9,8 @@ import { fileURLToPath } from "node:url";
 import type { TestContext } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventually } from "../../support/eventually.ts";
-import {
-  childEnvironment,
-  freePorts,
-  type RuntimeName,
-  runtimeCommand,
-} from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, type RuntimeName, runtimeCommand } from "../../system/conformance/agent-process.ts";
 
 const PORTS = ["http", "https", "dns", "server", "serf-lan", "serf-wan"];
 const MOVED_CLOCK = fileURLToPath(new URL("moved-clock.ts", import.meta.url));

@@ -7,12 +7,8 @@ import { FORWARD_PATH } from "../../../src/rpc/forward-request.ts";
 import { decodeReply, encodeRequestHead } from "../../../src/rpc/envelope.ts";
 import { RequestIds } from "../../../src/rpc/deduplicate-commands.ts";
 import { concat } from "../../../src/util/bytes.ts";
-import {
-  type AgentProcess,
-  freePorts,
-  startAgentProcess,
-  toolCommand,
-} from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { type AgentProcess, startAgentProcess, toolCommand } from "../../system/conformance/agent-process.ts";
 import { until } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
 

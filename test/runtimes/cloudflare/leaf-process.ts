@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { childEnvironment, freePorts, type RuntimeName, toolCommand } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, type RuntimeName, toolCommand } from "../../system/conformance/agent-process.ts";
 
 /** How to start the agent. */
 export interface LeafOptions {

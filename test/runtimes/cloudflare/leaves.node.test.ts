@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AgentMember, HealthCheck } from "../../../src/client/types.ts";
-import { freePorts } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { Leaf, type LeafOptions, until } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 

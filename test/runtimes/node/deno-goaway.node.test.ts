@@ -7,7 +7,7 @@ import { test, type TestContext } from "node:test";
 import { connect as connectTls } from "node:tls";
 import { eventually, startAgent, temporaryDir } from "../../support/process.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { freePorts } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 
 // glibc then overwrites memory when it is freed, so any later use of it crashes at once, and not only by chance.
 Object.assign(process.env, { GLIBC_TUNABLES: "glibc.malloc.tcache_count=0", MALLOC_PERTURB_: "165" });

@@ -3,6 +3,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
+import { freePorts } from "../../support/ports.ts";
 
 const runtime = "Bun" in globalThis ? "bun" : "Deno" in globalThis ? "deno" : "node";
 const { startAgent } = (await import(
@@ -14,9 +15,9 @@ after(() => dir.remove());
 
 /** Holds a free port until `close`. */
 async function takePort(): Promise<{ port: number; close(): Promise<unknown> }> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  return { port: (server.address() as { port: number }).port, close: () => new Promise((done) => server.close(done)) };
+  const [server, [port = 0]] = [createServer(), await freePorts(1)];
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
+  return { port, close: () => new Promise((done) => server.close(done)) };
 }
 
 test("an embedded agent persists its data, and locks the data directory against other agents", async () => {

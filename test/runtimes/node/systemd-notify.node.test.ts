@@ -8,13 +8,8 @@ import { createInterface } from "node:readline";
 import { describe, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { eventually, temporaryDir } from "../../support/process.ts";
-import {
-  childEnvironment,
-  freePorts,
-  RUNTIMES,
-  runtimeCommand,
-  toolCommand,
-} from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, RUNTIMES, runtimeCommand, toolCommand } from "../../system/conformance/agent-process.ts";
 
 const manager = fileURLToPath(new URL("service-manager.py", import.meta.url));
 const lacking = ["python3", "systemd-notify"].filter((name) => spawnSync(name, ["--version"]).status !== 0);

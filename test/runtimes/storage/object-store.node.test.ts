@@ -8,7 +8,7 @@ import { concat, utf8 } from "../../../src/util/bytes.ts";
 import { type Ran, run } from "../../cli/fake-io.ts";
 import { testWith } from "../../support/each-test.ts";
 import { packSnapshotTar } from "../../support/tar.ts";
-import { freePorts } from "../../system/conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { FakeBucket, KEYS } from "./fake-bucket.ts";
 
 const META = { Version: 1, ID: "2-13-1600000000000", Index: 13, Term: 2 };

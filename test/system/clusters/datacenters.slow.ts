@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 
 const TOKEN = "a-token-of-the-gateway";

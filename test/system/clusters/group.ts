@@ -9,7 +9,8 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { toolFile } from "../../support/built.ts";
-import { childEnvironment, freePorts, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, type RuntimeName, runtimeCommand } from "../conformance/agent-process.ts";
 import { LOOK_MS, SICKNESS_FILE, type Sickness } from "./sick-machine.ts";
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));

@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { toolFile } from "../../support/built.ts";
 import { eventually } from "../../support/eventually.ts";
-import { freePorts, type RuntimeName } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { type RuntimeName } from "../conformance/agent-process.ts";
 import { releasedTool } from "../upgrades/released.ts";
 import { GroupProcesses, LOOPBACK, ServerProcess } from "./group.ts";
 

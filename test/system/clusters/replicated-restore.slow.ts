@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { eventually, temporaryDir } from "../../support/process.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { GroupProcesses, type ServerProcess } from "./group.ts";
 import { runTool } from "./tool.ts";
 

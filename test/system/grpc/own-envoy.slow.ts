@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { envoyUnavailable, startEnvoy } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
-import { freePorts, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { apiOf } from "./scene.ts";
 
 test(

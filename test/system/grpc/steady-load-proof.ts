@@ -5,7 +5,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
 import { GroupProcesses } from "../clusters/group.ts";
-import { freePorts, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { LIBRARIES } from "./libraries.ts";
 import { apiOf, distinct, reach, startBackend } from "./scene.ts";
 

@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { testAuthority } from "../../support/test-authority.ts";
-import { freePorts, type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { type RuntimeName, RUNTIMES, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { type Caller, LIBRARIES } from "./libraries.ts";
 import { apiOf, distinct, reach, startBackend } from "./scene.ts";
 

@@ -12,7 +12,8 @@ import { type Binary, buildBinary } from "../../../scripts/binary.ts";
 import { buildCommit } from "../../../scripts/build-commit.ts";
 import { buildDebian } from "../../../scripts/debian.ts";
 import { eventually, temporaryDir } from "../../support/process.ts";
-import { type AgentProcessOptions, freePorts, startAgentProcess } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { type AgentProcessOptions, startAgentProcess } from "../conformance/agent-process.ts";
 import { checkTour } from "./console-examples.ts";
 import { checkStream } from "./xds-stream.ts";
 

@@ -7,7 +7,8 @@ import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { test } from "node:test";
 import { eventually } from "../../support/process.ts";
-import { childEnvironment, freePorts, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment, startAgentProcess, toolCommand } from "../conformance/agent-process.ts";
 import { checkTour, plain, root, section, tour, type } from "./console-examples.ts";
 
 /** Replaces the page's ports with the test's. */

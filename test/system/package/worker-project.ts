@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, test, type TestContext } from "node:test";
 import { codeIn, LocalWorker } from "../../runtimes/cloudflare/local-worker.ts";
 import { temporaryDir } from "../../support/eventually.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { releasedWorker } from "../upgrades/released-worker.ts";
 import { answers, assertAnswers, fill, VARIABLES } from "../upgrades/worker-data.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";

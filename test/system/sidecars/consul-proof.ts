@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
-import { childEnvironment, freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
+import { childEnvironment } from "../conformance/agent-process.ts";
 import { firstBytes, intentions, Site, tcpApp } from "./mesh.ts";
 
 const skip = spawnSync("consul", ["version"]).status !== 0 && "there is no consul on the PATH";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventually } from "../../support/eventually.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { call, firstBytes, httpApp, intentions, Site, speaks, tcpApp } from "./mesh.ts";
 
 test("sidecars call another datacenter, and fail over to it", async (t) => {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { eventually } from "../../support/eventually.ts";
 import { GroupProcesses } from "../clusters/group.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { call, dial, exchange, firstBytes, httpApp, intentions, Site, speaks, tcpApp } from "./mesh.ts";
 
 /** How many more requests must pass after each event. */

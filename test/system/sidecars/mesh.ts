@@ -8,10 +8,10 @@ import type { LeafCertificate } from "../../../src/types/ca.ts";
 import type { XdsClient, XdsClientDetail } from "../../../src/types/xds.ts";
 import { type Envoy, ENVOY_FLAGS, envoyPath, runEnvoy } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
+import { freePorts } from "../../support/ports.ts";
 import {
   type AgentProcess,
   type AgentProcessOptions,
-  freePorts,
   type RuntimeName,
   startAgentProcess,
   toolCommand,

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { Random } from "../../../src/util/random.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { randomService } from "../grpc/random-entries.ts";
 import { intentions, Site, speaks } from "./mesh.ts";
 

@@ -8,7 +8,7 @@ import { Client, credentials, Server, ServerCredentials, status as grpcStatus } 
 import { loadPki } from "../../../src/features/ca/pki/index.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
 import { eventually } from "../../support/eventually.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import {
   call,
   dial,

@@ -7,7 +7,7 @@ import type { TestContext } from "node:test";
 import { createSecureContext, createServer as createTlsServer } from "node:tls";
 import { NoInstanceError } from "../../../src/client/index.ts";
 import { createClient } from "../../../src/client/routing/index.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { LIBRARIES } from "../grpc/libraries.ts";
 import { apiOf } from "../grpc/scene.ts";
 import { Site } from "../sidecars/mesh.ts";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { toolFile } from "../../support/built.ts";
 import { GroupProcesses, type ServerProcess } from "../clusters/group.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { releasedTool } from "./released.ts";
 
 const PATIENCE_MS = 120_000;

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { toolFile } from "../../support/built.ts";
 import { GroupProcesses, LOOPBACK, ServerProcess } from "../clusters/group.ts";
 import { HttpConnection } from "../clusters/http-connection.ts";
-import { freePorts } from "../conformance/agent-process.ts";
+import { freePorts } from "../../support/ports.ts";
 import { releasedTool, type Version } from "./released.ts";
 
 /**

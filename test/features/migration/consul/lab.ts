@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { parseJson } from "../../../../src/util/json.ts";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
-import { childEnvironment, freePorts, toolCommand } from "../../../system/conformance/agent-process.ts";
+import { freePorts } from "../../../support/ports.ts";
+import { childEnvironment, toolCommand } from "../../../system/conformance/agent-process.ts";
 import { type Ask, ROOT_TOKEN } from "./sample.ts";
 
 export type Program = "consul" | "proconsul";

@@ -8,6 +8,7 @@ import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import { TYPE_URLS } from "../../../../src/features/mesh/xds/resources/source.ts";
 import { ENVOY_VERSIONS } from "../../../../src/types/envoy-versions.ts";
 import { eventually, temporaryDir } from "../../../support/eventually.ts";
+import { freePorts } from "../../../support/ports.ts";
 import { testAuthority } from "../../../support/test-authority.ts";
 import { requestBytes, responseJson } from "../../../support/xds-messages.ts";
 import { bareCall, frame } from "./client.ts";
@@ -20,13 +21,13 @@ const { startAgent } = (await import(
 const dir = temporaryDir();
 after(() => dir.remove());
 
+const freePort = async () => (await freePorts(1))[0]!;
+
 async function takePort() {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const { port } = server.address() as { port: number };
+  const [server, port] = [createServer(), await freePort()];
+  await new Promise<void>((resolve) => server.listen(port, "127.0.0.1", resolve));
   return { port, free: () => new Promise<number>((done) => server.close(() => done(port))) };
 }
-const freePort = async () => (await takePort()).free();
 
 async function agentWith(name: string, config: Record<string, unknown>) {
   const dataDir = join(dir.path, name);

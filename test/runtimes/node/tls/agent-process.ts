@@ -4,7 +4,8 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { eventually } from "../../../support/process.ts";
 import { LOOPBACK, ServerProcess } from "../../../system/clusters/group.ts";
-import { freePorts, type RuntimeName } from "../../../system/conformance/agent-process.ts";
+import { freePorts } from "../../../support/ports.ts";
+import { type RuntimeName } from "../../../system/conformance/agent-process.ts";
 
 const PORTS = ["http", "server", "serf_lan", "serf_wan", "https", "dns_tls", "gateway"] as const;
 type Ports = Record<(typeof PORTS)[number], number>;
