@@ -6,6 +6,7 @@ import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts"
 import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
 import { listenError } from "../node/open-port.ts";
 import { WebAnswers } from "../web-listener.ts";
+import { addCompressionStreams } from "./compression.ts";
 
 interface BunServer {
   readonly port: number;
@@ -31,6 +32,8 @@ const IDLE_SECONDS_MAX = 255;
 
 /** Starts the listener. @throws OperationalError with the address if it cannot be bound. */
 export async function listenHttp(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
+  // An agent that is assembled from its parts comes this way too.
+  await addCompressionStreams();
   if (needsSockets(options)) return listenHttpOnSockets(handle, options);
   if (http.createServer().listenerCount("connection") === 0) return listenNative(handle, options);
   // Released versions allowed any number of connections here, and Bun's own `fetch` opens 256.

@@ -1,5 +1,6 @@
 // Runs the sources on the oldest versions that docs/install.md promises. package.slow.ts tries the package on them.
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { join } from "node:path";
@@ -110,6 +111,35 @@ describe("the oldest runtimes", { concurrency: 2 }, () => {
     const reloaded = await server.api("PUT", "agent/reload", "");
     assert.equal(reloaded.text, needs("TLS between agents"));
     assert.equal((await server.api("GET", "kv/a?raw", "")).text, "{}");
+  });
+
+  test("on Bun 1.2, replies are compressed, and snapshots are saved and restored", async (t) => {
+    const server = await machineOn(t, "s1", "bun", BUN_WITHOUT_TLS);
+    server.start(["-dev", ...server.flags.filter((flag) => !/^-(?:data-dir|https-port)/.test(flag)), "-grpc-port=-1"]);
+    await server.untilNodes("", ["s1"]);
+    const address = `http://127.0.0.1:${server.ports.http}`;
+    const value = randomBytes(200_000).toString("hex");
+    await fetch(`${address}/v1/kv/large`, { method: "PUT", body: value });
+    const reply = await fetch(`${address}/v1/kv/large`);
+    assert.equal(reply.headers.get("content-encoding"), "gzip");
+    assert.equal(atob((await reply.json())[0].Value), value);
+
+    const file = join(server.dir, "all.snap");
+    const snapshot = (verb: string) => server.run(["snapshot", verb, file], { env: { CONSUL_HTTP_ADDR: address } });
+    assert.equal((await snapshot("save")).code, 0);
+    await fetch(`${address}/v1/kv/large`, { method: "DELETE" });
+    assert.equal((await snapshot("inspect")).code, 0);
+    assert.equal((await snapshot("restore")).code, 0);
+    assert.equal(await (await fetch(`${address}/v1/kv/large?raw`)).text(), value);
+
+    const whole = readFileSync(file);
+    for (const body of [whole.subarray(0, -1000), Buffer.from(whole).fill(7, 100, 200)]) {
+      const refused = await fetch(`${address}/v1/snapshot`, { method: "PUT", body });
+      assert.match(await refused.text(), /snapshot/i);
+      assert.ok(refused.status >= 400);
+    }
+    assert.equal(await (await fetch(`${address}/v1/kv/large?raw`)).text(), value);
+    assert.doesNotMatch(server.log, /this is a bug/);
   });
 
   test("on Bun 1.2, every way to start with TLS is refused in one line", async (t) => {
