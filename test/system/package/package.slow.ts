@@ -38,7 +38,7 @@ describe("package", () => {
 
   test("the package contains only the built files and the documentation", () => {
     const expected =
-      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.js|(?:\.d-[\w-]{8})?\.d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
+      /^(?:dist\/(?:[\w-]+\/)?[\w-]+(?:\.js|(?:\.d-[\w-]{8})?\.d\.ts)|(?:ARCHITECTURE|CHANGELOG|CONTRIBUTING|README|SECURITY)\.md|[\w/]+\/DESIGN\.md|docs\/[\w/-]+\.(?:md|png)|examples\/(?!.*(?:node_modules|\/\.(?!gitignore))).+|LICENSE|(?:packaging\/)?monitoring\/[\w/.-]+|src\/http\/openapi\.json|(?:tools\/)?package\.json|(?:packaging\/)?systemd\/proconsul\.service)$/;
     assert.deepEqual(
       built.files.filter((path) => !expected.test(path)),
       [],
@@ -52,6 +52,8 @@ describe("package", () => {
       "LICENSE",
       "monitoring/alerts.yml",
       "systemd/proconsul.service",
+      // Deno looks for each workspace that an unpacked archive names.
+      "tools/package.json",
     ])
       assert.ok(built.files.includes(path), path);
   });
