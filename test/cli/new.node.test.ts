@@ -47,6 +47,7 @@ test("`new worker` names the Worker after its folder, which may be a fresh repos
   assert.equal(code, 0, said);
   assert.match(said, /cd -- '.*My Edge_DC!\/'\n/);
   assert.match(read("My Edge_DC!/wrangler.jsonc"), /"name": "my-edge-dc"/);
+  assert.equal(JSON.parse(read("My Edge_DC!/package.json")).name, "my-edge-dc-worker");
   assert.equal(dependencyOf("My Edge_DC!"), URL_OF_GIT);
 });
 

@@ -28,7 +28,7 @@ export function workerProject(project: WorkerProject): Map<string, string | Uint
   const objects = hasAllObjects ? OBJECTS : OBJECTS.slice(0, 1);
   const classes = objects.map((object) => object.name).join(", ");
   const files = new Map<string, string | Uint8Array>([
-    ["package.json", packageJson("url" in source ? source.url : `file:${ARCHIVE}`)],
+    ["package.json", packageJson(name, "url" in source ? source.url : `file:${ARCHIVE}`)],
     ["wrangler.jsonc", wranglerJson(project, objects)],
     ["src/index.ts", `export { default, ${classes} } from "proconsul/cloudflare";\n`],
     ["test/datacenter.test.js", TEST],
@@ -39,8 +39,10 @@ export function workerProject(project: WorkerProject): Map<string, string | Uint
   return files;
 }
 
-function packageJson(proconsul: string): string {
+function packageJson(name: string, proconsul: string): string {
   const described = {
+    // A workspace of Bun skips a project without a name. The suffix keeps it apart from its dependencies.
+    name: `${name}-worker`,
     private: true,
     type: "module",
     scripts: { dev: "wrangler dev", deploy: "wrangler deploy", test: "node --test" },
@@ -67,7 +69,7 @@ const wranglerJson = ({ name, isInWorkspace }: WorkerProject, objects: typeof OB
   "minify": true,
   "keep_names": false, // Without the names of functions, the upload is smaller.
   // The next three settings keep Proconsul's modules apart, which makes a cold start several times faster.
-  // base_dir must be where the package is installed. In a workspace, that may be in a folder above this one.
+  // base_dir must be the package's real folder, not a link. In a workspace, that may be above this one.
 ${SEPARATE_MODULES.map((line) => `  ${isInWorkspace ? "// " : ""}${line}`).join("\n")}
   "compatibility_date": "2026-04-01",
   "compatibility_flags": [
@@ -117,7 +119,7 @@ test("the datacenter keeps a key, and refuses a client without the secret", asyn
 
 const readme = (name: string): string => `# ${name}
 
-A Proconsul datacenter on Cloudflare Workers. Wrangler needs Node 22 or later.
+A Proconsul datacenter on Cloudflare Workers. Wrangler needs Node 22.19 or later.
 
 \`\`\`sh
 npm install
@@ -136,6 +138,6 @@ The API answers 403 until the secret is set. Clients send it as their Consul tok
 
 ## Upgrade
 
-Run \`npm install\` with the git URL or the archive of the newer version, then deploy. The data stays. Do not install
-\`proconsul\` by its name alone: it is not on the npm registry.
+Run \`npm install\` with the git URL or the archive of the newer version, then deploy. The data stays. Copy an archive
+into \`vendor/\` first. Do not install \`proconsul\` by its name alone: it is not on the npm registry.
 `;
