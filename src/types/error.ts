@@ -43,6 +43,7 @@ export type ErrorSubcode =
 
 export interface ErrorOptions {
   cause?: unknown;
+  /** Tells this error from others of its code. */
   subcode?: ErrorSubcode | undefined;
   /** Overrides the code's default HTTP status. */
   status?: number;
