@@ -43,7 +43,8 @@ const { values: flags, positionals: parts } = parseArgs({
   },
 });
 const suites = chosen("suite", SUITES);
-const runtimes = chosen("runtime", ["node", ...OTHERS.keys()]);
+const allRuntimes = ["node", ...OTHERS.keys()];
+const runtimes = flags.everywhere ? allRuntimes : chosen("runtime", allRuntimes);
 const named = filesOfTests().filter((file) => parts.length === 0 || parts.some((part) => file.includes(part)));
 const files = named.filter((file) => suites.includes(suiteOf(file) ?? ""));
 
