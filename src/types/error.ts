@@ -56,7 +56,8 @@ export interface ErrorOptions {
 export class OperationalError extends Error {
   override readonly name: string = "OperationalError";
   readonly code: ErrorCode;
-  readonly subcode: ErrorSubcode | undefined;
+  // Optional, so that the errors of released versions still fit this type.
+  readonly subcode?: ErrorSubcode | undefined;
   readonly status: number | undefined;
   readonly isRefused: boolean;
   readonly isAnswer: boolean;

@@ -23,6 +23,7 @@ export const WHOLE_FILE = "the file itself";
 /** The reasons to skip a test that CI accepts: a runtime's design, or a limit of the machine that no install removes. */
 const ACCEPTED_SKIPS = [
   /^(?:Bun closes such a connection|Deno\.serve waits|only Deno has|it is about Bun|OpenSSL made version 3)/,
+  /^a local workerd does not tell a Worker/,
   /no IPv6|needs? root|namespaces/,
 ];
 
