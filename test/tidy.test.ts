@@ -323,8 +323,9 @@ test("every file with tests belongs to one command, or is imported by a file tha
   const { scripts } = JSON.parse(read("package.json")) as { scripts: Record<string, string> };
   for (const suite of SUITES) {
     const script = suite === "quick" ? "test" : `test:${suite}`;
-    assert.equal(scripts[script], `node test/run.ts${suite === "quick" ? "" : ` --suite ${suite}`}`);
-    assert.match(read(".ci/run"), new RegExp(`^stage .* suite ${script}$`, "m"));
+    assert.equal(scripts[script], `node test/run.ts ${suite === "quick" ? "--runtime node" : `--suite ${suite}`}`);
+    const flags = suite === "quick" ? " --runtime node,bun,deno" : "";
+    assert.match(read(".ci/run"), new RegExp(`^stage .* suite ${script}${flags}$`, "m"));
   }
 });
 
