@@ -2,7 +2,7 @@
 import { GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
 import { tokenHash } from "../../acl/hash.ts";
 import { POLICY_TEMPLATES } from "../../acl/templates.ts";
-import type { AclToken } from "../../types/acl.ts";
+import type { AclNodeIdentity, AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
 import { quote } from "../../util/quote.ts";
@@ -43,4 +43,29 @@ export function newToken(
     },
   }[kind];
   return { AccessorID: uuid(host.random(16)), SecretID, ...fields, CreateTime: host.wall(), Hash: tokenHash(fields) };
+}
+
+/** What tells a machine's token from others. Stored tokens and those of the HTTP API both have it. */
+type Described = Pick<AclToken, "Description" | "Local"> & {
+  readonly NodeIdentities?: readonly AclNodeIdentity[] | null | undefined;
+};
+
+const DESCRIBED = /^(Agent|DNS) token of node "([^"\\]+)", from (?:init|invitation [\da-f-]{36})$/;
+
+/**
+ * The node, in lower case, for which `init` or an invitation made a token, or null. Only the description says so: an
+ * operator who changes it takes the token over.
+ */
+export function machineOf({ Description, Local, NodeIdentities }: Described, datacenter: string): string | null {
+  const [, kind, name] = (Local && DESCRIBED.exec(Description)) || [];
+  if (name === undefined) return null;
+  const node = name.toLowerCase();
+  const isOwn = (each: AclNodeIdentity): boolean =>
+    each.NodeName.toLowerCase() === node && each.Datacenter === datacenter;
+  return kind === "DNS" || NodeIdentities?.some(isOwn) === true ? node : null;
+}
+
+/** Picks the agent and DNS tokens that `init` or invitations made for a node, from the tokens of its datacenter. */
+export function machineTokensOf<T extends Described>(tokens: readonly T[], node: string, datacenter: string): T[] {
+  return tokens.filter((token) => machineOf(token, datacenter) === node.toLowerCase());
 }
