@@ -7,6 +7,7 @@ import type { AgentConfig, ConfigResult, ListenAddress } from "../../src/config/
 import type { AgentFlags } from "../../src/config/agent-flags.ts";
 import type { GossipPoolConfig } from "../../src/config/config-types.ts";
 import type { ConfigSource } from "../../src/config/merge.ts";
+import { idleSettingWarnings } from "../../src/config/idle-settings.ts";
 import { exposureWarning, lonelyAdvice, remoteExecWarning } from "../../src/config/start-hints-and-warnings.ts";
 import { tlsSettingInUse, usesTlsBetweenAgents } from "../../src/config/tls-config.ts";
 import { FILES, secretSettings } from "../../src/features/setup/init-files.ts";
@@ -387,7 +388,7 @@ export class AgentInstance {
     const complaint = this.#room.complaint(config.limits.httpMaxConnsPerClient);
     const exposure = exposureWarning(agent.config, agent.encryption.enabled, config);
     const warnings = [...ofFiles, complaint, exposure, remoteExecWarning(agent.config)].filter((line) => line !== null);
-    warnings.push(...oldBunWarnings(config));
+    warnings.push(...oldBunWarnings(config), ...idleSettingWarnings(config));
     for (const warning of warnings) if (!this.#warnings.includes(warning)) agent.log.warn(warning);
     this.#warnings = warnings;
   }

@@ -12,6 +12,7 @@ import {
 import type { ConfigSource } from "../../src/config/merge.ts";
 import { defaultInterface, interfaceFlags } from "./default-route.ts";
 import { readableError } from "./file-error.ts";
+import { amongFiles } from "./image-variables.ts";
 
 /** Builds the configuration from the flags and the files they name. File errors are returned in `errors`. */
 export function readConfig(flags: AgentFlags, fromServers: readonly ConfigSource[] = []): ConfigResult {
@@ -23,7 +24,7 @@ export function readConfig(flags: AgentFlags, fromServers: readonly ConfigSource
   }
   const { sources, warnings } = files;
   const result = buildConfig({
-    sources: [...fromServers, ...sources],
+    sources: [...fromServers, ...amongFiles(sources, flags)],
     flags,
     ...machineInfo(),
   });

@@ -12,6 +12,7 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
 import { heapWatch } from "./heap-watch.ts";
+import { imageWarnings, withLocalConfig } from "./image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./invited-start.ts";
 import { print } from "./log-output.ts";
 import { selfCommand } from "./self-command.ts";
@@ -21,12 +22,13 @@ const HEAP_CHECK_MS = 1000;
 
 /** Runs the `agent` command until it ends, and returns the exit code. */
 export async function runAgent(args: readonly string[], runtime: Runtime, backupStore?: StateStore): Promise<number> {
-  const flags = parseAgentFlags(args);
-  if ("error" in flags) {
-    if (flags.help) console.log(agentUsage("proconsul"));
-    else console.error(`${flags.error}\n\n${agentUsage("proconsul")}`);
-    return flags.help ? 0 : 1;
+  const parsed = parseAgentFlags(args);
+  if ("error" in parsed) {
+    if (parsed.help) console.log(agentUsage("proconsul"));
+    else console.error(`${parsed.error}\n\n${agentUsage("proconsul")}`);
+    return parsed.help ? 0 : 1;
   }
+  const flags = backupStore === undefined ? withLocalConfig(parsed, process.env) : parsed;
   const invitation = takeInvitation();
   const read = readConfig(flags);
   if ("errors" in read) {
@@ -60,6 +62,7 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     const warn = (message: string): void => report({ type: "log", level: "warn", module: "agent", message });
     if (runtime.name !== "bun") setInterval(heapWatch(warn), HEAP_CHECK_MS).unref();
     const running = await instance.start();
+    if (!isAlone) for (const warning of imageWarnings(flags, process.env)) running.agent.log.warn(warning);
     stopHandling = handleSignals(instance, running, end);
     const mute = runtime.tellReady();
     if (mute !== null)

@@ -208,6 +208,8 @@ export interface AgentFlags {
   configFormat: ConfigFormat | null;
   /** The `-hcl` fragments. */
   hcl: readonly string[];
+  /** In the container image: `CONSUL_LOCAL_CONFIG`, and the folder in which it counts as `local.json`. */
+  localConfig?: { text: string; dir: string };
 }
 
 /** Parses the arguments after `agent`. `help` is true if the user only asked for help. */
