@@ -20,7 +20,7 @@ import type { History, UndoPreview } from "../../src/types/journal.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
-import type { XdsClient, XdsClientDetail, XdsServiceStatus } from "../../src/types/xds.ts";
+import type { XdsClient, XdsClientDetail, XdsServiceStatus, XdsUnobeyedLists } from "../../src/types/xds.ts";
 import type * as shown from "./reply-types.ts";
 
 /** A reply with one of these statuses. */
@@ -220,6 +220,7 @@ export interface Replies {
   "GET /v1/agent/xds/clients": XdsClient[];
   "GET /v1/agent/xds/client/{client}": XdsClientDetail;
   "GET /v1/xds/service/{service}": XdsServiceStatus;
+  "GET /v1/xds/unobeyed": XdsUnobeyedLists;
   "POST /v3/discovery:endpoints":
     | { version_info: string; type_url: string; resources: UserMap<unknown>[] }
     | Status<304, void>;

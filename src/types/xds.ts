@@ -47,6 +47,8 @@ export interface XdsClient extends XdsClientSummary {
   Resources: XdsSubscription[];
   /** The services whose discovery chains it follows, and whether it has accepted their current routes. */
   Chains: { Service: string; State: XdsState }[];
+  /** The services whose instances it follows. Earlier versions leave it out. */
+  InstancesOf?: string[];
   Problems: XdsProblem[];
 }
 
@@ -89,4 +91,20 @@ export interface XdsServiceStatus {
   Asked: number;
   /** How many agents were not asked, because the datacenter has too many. */
   NotAsked: number;
+}
+
+/** The reply of `/v1/xds/unobeyed`. */
+export interface XdsUnobeyedLists {
+  Entries: XdsUnobeyed[];
+  Proxies: XdsUnobeyed[];
+}
+
+/** A config entry, or a proxy of the agent, that sidecars do not obey as written. */
+export interface XdsUnobeyed {
+  /** The entry's kind, or "proxy". */
+  Kind: string;
+  /** The entry's name, or the proxy's ID. This and the messages are empty for an asker who may not read it. */
+  Name: string;
+  /** Those that deny traffic come first. */
+  Problems: XdsProblem[];
 }

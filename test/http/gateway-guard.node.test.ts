@@ -124,5 +124,6 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "virtual-ip.ensure",
     "virtual-ip.get",
     "xds.report",
+    "xds.unobeyed-entries",
   ]);
 });

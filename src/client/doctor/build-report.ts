@@ -3,6 +3,7 @@ import { agentToken, certificates, disk, dnsToken, heap, openFiles, ports } from
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
+import { meshRules } from "./mesh-checks.ts";
 
 /** The output of `doctor -format=json`. */
 export interface Report {
@@ -33,6 +34,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "open-files": ofAgent(openFiles),
   "server-count": serverCount,
   versions,
+  "mesh-rules": meshRules,
 };
 
 /** Runs every check. */

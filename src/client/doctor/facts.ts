@@ -1,6 +1,7 @@
 // What `doctor` knows before it judges.
 import type { Exposure } from "../../util/describe-exposure.ts";
 import type { BackupStatus } from "../../types/backup.ts";
+import type { XdsUnobeyedLists } from "../../types/xds.ts";
 
 /**
  * Whether one of the agent's own tokens does its job. `unused`: ACLs or DNS are off. `invalid`: it does not resolve.
@@ -81,4 +82,5 @@ export interface Facts {
   readonly members: MemberFacts | Unknown;
   /** Null if backups are off. */
   readonly backup: BackupStatus | null | Unknown;
+  readonly mesh?: XdsUnobeyedLists | Unknown;
 }

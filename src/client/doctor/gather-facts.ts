@@ -1,5 +1,6 @@
 // Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
 import type { BackupStatus } from "../../types/backup.ts";
+import type { XdsUnobeyedLists } from "../../types/xds.ts";
 import { parseJson } from "../json.ts";
 import { ClientError, type RequestOptions, type Transport } from "../transport.ts";
 import type { AgentMember } from "../types.ts";
@@ -74,10 +75,15 @@ export async function gather(
       () => readBackup(transport, options),
       (status) => status === null || typeof status.Healthy === "boolean",
     ),
+    ask(
+      "xds/unobeyed",
+      async () => (await transport.read<XdsUnobeyedLists>("xds/unobeyed", options)).value,
+      ({ Entries, Proxies }) => [...Entries, ...Proxies].every(({ Problems }) => Array.isArray(Problems)),
+    ),
   ]);
   if (silences.length === answers.length) return new Unknown(silences[0]!);
-  const [agent, group, members, backup] = answers;
-  return { agent, group, members, backup };
+  const [agent, group, members, backup, mesh] = answers;
+  return { agent, group, members, backup, mesh };
 }
 
 /** Some builds after 0.2.0 still had its number. Only their levels tell them apart. */

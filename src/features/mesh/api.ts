@@ -2,6 +2,7 @@
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Api } from "../../http/feature.ts";
 import { meshSettings } from "./actions/settings.ts";
+import { unobeyedEntries } from "./actions/unobeyed.ts";
 import { virtualIpEnsure } from "./actions/virtual-ips.ts";
 import { xdsAsk, xdsReport, xdsService } from "./actions/xds-status.ts";
 import * as chainsAndExports from "./endpoints/chains-and-exports.ts";
@@ -33,6 +34,7 @@ export const meshApi: Api = {
   endpoints: [
     ...endpointsIn(chainsAndExports, configEntry, gateways, intentionWrite, intention, peering, virtualIp),
     meshSettings,
+    unobeyedEntries,
     virtualIpEnsure,
     xdsReport,
     xdsService,

@@ -4,6 +4,7 @@ import type { AgentConfig } from "../../config/agent-config.ts";
 import type { Server } from "../../server/server.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { ConfigEntryInput } from "../../types/records.ts";
+import { logUnobeyed } from "./actions/unobeyed.ts";
 import { configEntrySet, judgedConfigEntry, readConfigEntry } from "./endpoints/config-entry.ts";
 
 /** These kinds are checked against the protocols, subsets and providers that other entries define. */
@@ -42,6 +43,7 @@ export async function writeBootstrapEntries(
   for (const entry of entries.toSorted((a, b) => rank(a) - rank(b))) {
     try {
       await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, asker: "", write: null });
+      await logUnobeyed(log, entry);
     } catch (error) {
       log.error("failed to bootstrap configuration entry", { kind: entry.Kind, name: entry.Name, error });
     }

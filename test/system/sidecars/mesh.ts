@@ -30,6 +30,8 @@ export class Site {
   readonly #grpcPort: number;
   readonly #stops: (() => unknown)[] = [];
   readonly envoys: Envoy[] = [];
+  /** More options for the sidecars that start from now on. */
+  envoyFlags: readonly string[] = [];
   agent!: AgentProcess;
 
   private constructor(runtime: RuntimeName, options: AgentProcessOptions, grpcPort: number) {
@@ -101,6 +103,7 @@ export class Site {
       ...ENVOY_FLAGS,
       "-l",
       "warn",
+      ...this.envoyFlags,
       "--file-flush-interval-msec",
       "50",
     ];

@@ -109,8 +109,15 @@ async function compare(site: Site, policy: string, seeds: readonly number[]): Pr
   );
   // These stay open, so a changed intention must also apply to connections that exist.
   const sockets = new Map<string, Socket>([...leaves].map(([name, leaf]) => [name, dial(overHttp.port, leaf)]));
-  const statusOf = async (caller: string, text: string): Promise<number> =>
-    statusIn(await exchange(sockets.get(caller)!, text));
+  const statusOf = async (caller: string, text: string): Promise<number> => {
+    const reply = await exchange(sockets.get(caller)!, text);
+    // After a deny, Envoy answers one more request on each old connection.
+    if (/^connection: close/im.test(reply)) {
+      sockets.get(caller)!.destroy();
+      sockets.set(caller, dial(overHttp.port, leaves.get(caller)));
+    }
+    return statusIn(reply);
+  };
   /** The first attempt is silent. The second one also passes the filter that waits for a byte. */
   const admits = async (caller: string): Promise<boolean> => {
     const socket = dial(overTcp.port, leaves.get(caller));

@@ -111,7 +111,7 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
 
   after(() => (greeter.forceShutdown(), site.stop()));
 
-  test("TCP: a denied client reads nothing, and a change spares the connections that it still allows", async () => {
+  test("TCP: a denied client reads nothing, and a deny leaves time to the open connections", async () => {
     assert.equal(await firstBytes(toDb), "");
     await site.write(intentions("db", { web: "allow" }));
     await eventually("web reaches db", async () => (await firstBytes(toDb)) === "db");
@@ -121,6 +121,7 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
     assert.equal(await firstBytes(dial(db.port, other)), "");
     await site.write(intentions("db", { web: "allow", other: "allow" }));
     await eventually("other reaches db", async () => (await firstBytes(dial(db.port, other))) === "db");
+    assert.equal(await db.stat("listener_manager.listener_modified"), 0);
     // A session from the time when it was allowed must not let it back in.
     const earlier = dial(db.port, other, { maxVersion: "TLSv1.2" }) as TLSSocket;
     await exchange(earlier);
@@ -130,7 +131,7 @@ describe("sidecars with the tokens of their service identities", { skip }, () =>
     await eventually("other is refused", async () => (await firstBytes(dial(db.port, other))) === "");
     assert.equal(await firstBytes(dial(db.port, other, resumed)), "");
     assert.equal(await firstBytes(open, "still here"), "still here");
-    assert.equal(await db.stat("listener_manager.listener_modified"), 0);
+    await db.until("listener_manager.listener_modified", (count) => count === 1);
   });
 
   test("a prepared query is an upstream", async () => {

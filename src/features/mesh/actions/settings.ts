@@ -1,6 +1,7 @@
 // The part of a server's configuration that intentions depend on. It is public, like the default ACL policy, which
 // every HTTP reply names in a header.
 import type { AgentAction } from "../../../agent/actions/action.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 
 /** The mesh settings of a datacenter. */
@@ -9,6 +10,8 @@ export interface MeshSettings {
   readonly isEnabled: boolean;
   /** Whether a connection is allowed if no intention matches. */
   readonly defaultAllow: boolean;
+  /** True if `default_intention_policy` says so. Earlier versions leave it out. */
+  readonly isExplicit?: boolean;
 }
 
 /** Reads a server's mesh settings. */
@@ -21,5 +24,15 @@ export const meshSettings: AgentAction<null, MeshSettings> = {
   run: ({ config: { connect, acl, defaultIntentionPolicy } }) => ({
     isEnabled: connect.enabled,
     defaultAllow: (defaultIntentionPolicy || (acl.enabled ? acl.defaultPolicy : "allow")) === "allow",
+    isExplicit: defaultIntentionPolicy !== "",
   }),
 };
+
+/**
+ * Whether this agent's sidecars allow a connection that no intention matches. Consul's go by their own agent's
+ * settings, even with ACLs off. Ours also obey the servers, whose `default_intention_policy` overrides any ACL default.
+ */
+export function sidecarsAllow({ acl, defaultIntentionPolicy }: AgentConfig, servers: MeshSettings): boolean {
+  const isOverridden = servers.isExplicit ?? acl.enabled;
+  return servers.defaultAllow && (defaultIntentionPolicy || (isOverridden ? "allow" : acl.defaultPolicy)) === "allow";
+}

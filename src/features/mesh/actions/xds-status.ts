@@ -24,13 +24,17 @@ const SURVEYS_MAX = 8;
 const maySee = (rights: Rights, { Service }: { Service: string }): boolean =>
   Service === "" || seesService(rights, Service);
 
+/** A service that the client serves or follows, and that the asker may not read. */
+const hiddenIn = (rights: Rights, { Service, Chains, InstancesOf = [] }: XdsClient): string | undefined =>
+  [Service, ...Chains.map((chain) => chain.Service), ...InstancesOf].find((name) => !maySee(rights, { Service: name }));
+
 /** Lists this agent's clients. Rejections and problems are also in its log, so they need the same right. */
 export const xdsClients: AgentAction<null, Listing<XdsClient>> = {
   ...LOCAL_READ,
   name: "xds.clients",
   needs: (_none, { config }) => [toRead("agent", config.nodeName)],
   visible({ rows }, rights) {
-    const seen = rows.filter((client) => [client, ...client.Chains].every((each) => maySee(rights, each)));
+    const seen = rows.filter((client) => hiddenIn(rights, client) === undefined);
     return { rows: seen, isFiltered: seen.length < rows.length };
   },
   run: async (agent) => ({ rows: (await runningStreams.get(agent)?.list()) ?? [] }),
@@ -42,8 +46,8 @@ export const xdsClient: AgentAction<string, XdsClientDetail> = {
   name: "xds.client",
   needs: (_id, { config }) => [toWrite("agent", config.nodeName)],
   visible(client, rights) {
-    const hidden = [client, ...client.Chains].find((each) => !maySee(rights, each));
-    if (hidden !== undefined) throw rights.refusal(toRead("service", hidden.Service));
+    const hidden = hiddenIn(rights, client);
+    if (hidden !== undefined) throw rights.refusal(toRead("service", hidden));
     return client;
   },
   run(agent, id) {

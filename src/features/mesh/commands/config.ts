@@ -1,10 +1,12 @@
 // `config`: configuration entries, read from HCL or JSON.
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { attempt, errorText, failed } from "../../../cli/error-text.ts";
+import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { readText } from "../../../cli/text-input.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { parseHcl } from "../../../config/syntax/hcl.ts";
 import { plainObject, type RawObject } from "../../../config/syntax/raw-value.ts";
+import type { ConfigEntryInput } from "../../../types/records.ts";
 import { stringifyJson } from "../../../util/json.ts";
 
 const casFlags: readonly FlagSpec[] = [
@@ -19,6 +21,7 @@ const write: Command = {
   synopsis: "Writes a configuration entry",
   operands: "[options] FILE",
   help: `Writes the entry that FILE holds, in HCL or JSON; "-" reads standard input.
+It warns of the fields that sidecars do not obey.
 
     $ proconsul config write web.hcl`,
   flags: casFlags,
@@ -32,9 +35,23 @@ const write: Command = {
     );
     if (!done) throw new CliError(`Error writing config entry ${kind}/${name}: CAS failed`);
     call.printRow(`Config entry written: ${kind}/${name}`);
+    await warnOfUnobeyed(call, entry);
     return 0;
   },
 };
+
+async function warnOfUnobeyed(call: Invocation, given: RawObject): Promise<void> {
+  const { readConfigEntry } = await import("../endpoints/config-entry.ts");
+  const { unobeyedInEntry } = await import("../xds/resources/unobeyed.ts");
+  let entry: ConfigEntryInput;
+  try {
+    entry = readConfigEntry(given);
+  } catch {
+    // The agent accepted it, so it is Consul or a later version, and knows better.
+    return;
+  }
+  for (const { message } of unobeyedInEntry(entry)) call.warn(`Warning: ${printableLine(message)}`);
+}
 
 const read: Command = {
   name: "config read",

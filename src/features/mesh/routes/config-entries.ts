@@ -8,6 +8,7 @@ import { OperationalError } from "../../../types/error.ts";
 import type { ConfigEntry, Uint64 } from "../../../types/records.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
+import { logUnobeyed } from "../actions/unobeyed.ts";
 import {
   configEntryDelete,
   configEntryGet,
@@ -47,7 +48,9 @@ export const configRoutes: readonly RouteRow[] = [
 
 async function apply(c: Context): Promise<Reply> {
   const entry = await c.json(readConfigEntry, "Request decoding failed");
-  return boolReply(await c.command(configEntrySet, { entry, cas: casOf(c) }));
+  const isWritten = await c.command(configEntrySet, { entry, cas: casOf(c) });
+  if (isWritten) await logUnobeyed(c.agent.log, entry);
+  return boolReply(isWritten);
 }
 
 /** The value of `?cas`, or null if it is absent or empty. */

@@ -271,6 +271,8 @@ async function authorizeConnection(c: Context, { defaultAllow }: MeshSettings): 
   // Always cached, as in Consul, so that a service stays open while no server answers.
   const { shared } = await c.ask(intentionAuthorize, pair, { ...c.queryOptions(), cache: ANY_AGE });
   const found = shared.read.value;
+  if (found === null && c.agent.config.defaultIntentionPolicy === "deny")
+    return c.reply({ Authorized: false, Reason: "Default intention policy" });
   if (found === null) return c.reply({ Authorized: defaultAllow, Reason: "Default behavior configured by ACLs" });
   const layer = found.Permissions === undefined ? "L4" : "L7";
   return c.reply({

@@ -12,6 +12,7 @@ import { invalid, OperationalError } from "../../../types/error.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { list, object, string } from "../../../util/decode-json.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
+import { unobeyedEntries, unobeyedProxies } from "../actions/unobeyed.ts";
 import { xdsClient, xdsClients, xdsService } from "../actions/xds-status.ts";
 import { assignmentOf } from "../xds/resources/endpoints.ts";
 import { type EnvoyJson, TYPE_URLS } from "../xds/resources/source.ts";
@@ -47,6 +48,14 @@ export const xdsRoutes: readonly RouteRow[] = [
     summary: "Lists a service's sidecars and the xDS clients that call it, at all agents; not in Consul",
     handle: (c) =>
       c.replyOf(xdsService, { service: c.requireTail("Missing service name"), node: c.query.get("node") ?? "" }),
+  },
+  {
+    method: "GET",
+    path: "/v1/xds/unobeyed",
+    params: [],
+    summary: "Lists the config entries, and this agent's proxies, that sidecars do not obey as written; not in Consul",
+    handle: async (c) =>
+      c.reply({ Proxies: await c.act(unobeyedProxies, null), Entries: await c.act(unobeyedEntries, null) }),
   },
   {
     method: "POST",

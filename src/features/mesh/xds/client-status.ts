@@ -114,6 +114,7 @@ function statusOf(agent: Agent, session: Session): XdsClient {
     State: worst([feed.proxy?.isCurrent === false ? "pending" : "accepted", ...Resources.map(({ State }) => State)]),
     Resources,
     Chains: [...chains.keys()].sort().map((Service) => ({ Service, State: chains.get(Service)! })),
+    InstancesOf: [...new Set(sources.flatMap(({ shown }) => shown))].sort(),
     Problems: [...new Map(problems.map(({ effect, message }) => [message, effect]))]
       .map(([Message, Effect]) => ({ Effect, Message }))
       .sort((a, b) => Number(b.Effect === "denied") - Number(a.Effect === "denied"))
@@ -134,7 +135,7 @@ function detailOf(agent: Agent, session: Session): XdsClientDetail {
 }
 
 function serviceClient(status: XdsClient, isIt: (service: string) => boolean, isLatest: boolean): XdsServiceClient {
-  const { Resources, Chains, Problems, ...client } = status;
+  const { Resources, Chains, InstancesOf: _instances, Problems, ...client } = status;
   const states = Chains.filter(({ Service }) => isIt(Service)).map(({ State }) => State);
   return {
     ...client,

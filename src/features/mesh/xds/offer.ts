@@ -44,6 +44,8 @@ export interface Offer {
   readonly lacking: readonly (Reference & { readonly why: "absent" | "broken" })[];
   /** Whether `items` answers a wildcard. With "missing", the client has no proxy, but may get one later. */
   readonly whole: "loading" | "known" | "missing";
+  /** Ends the version of the listeners, which the client hands to its next stream. See drain.ts. */
+  readonly listenerNote?: string;
 }
 
 /** The resources that a resource names. */

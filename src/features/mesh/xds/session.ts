@@ -3,6 +3,7 @@ import type { Timer } from "../../../host/timers.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { XdsClientSummary } from "../../../types/xds.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
+import { Drain } from "./drain.ts";
 import { ClientFeed } from "./feed/client-feed.ts";
 import { type Feed, LimitReached, type TokenFeed } from "./feed/feed.ts";
 import type { GRPC_STATUS, GrpcCall, GrpcHandler } from "./grpc-call.ts";
@@ -42,6 +43,8 @@ export class Session implements GrpcHandler {
   readonly #host: SessionHost;
   #early: Uint8Array[] | null = [];
   #timer: Timer | null = null;
+  /** Only for a sidecar that has asked for listeners. */
+  #drain: Drain | null = null;
 
   constructor(host: SessionHost, id: string, call: GrpcCall) {
     this.#host = host;
@@ -75,8 +78,14 @@ export class Session implements GrpcHandler {
         return this.end("invalidArgument", "The first request must have a node: set node.id in the bootstrap");
       this.client ??= this.#identify(wire.decodeNode(node!));
       const rejection = error?.slice(0, REASON_CHARS_MAX) ?? null;
+      if (kind === "listener" && this.client.Kind === "sidecar" && this.#drain === null) {
+        this.#drain = new Drain(version);
+        // An earlier offer lacks the count, and would drain the listener.
+        if (this.offer !== null) this.#makeOffer();
+      }
       // A client may ask for other types on the same stream, and copes without an answer.
       if (kind !== null) this.#step({ type: "request", kind, names, version, nonce, rejection });
+      if (this.#drain?.isDue === true) this.changed();
     });
   }
 
@@ -108,12 +117,16 @@ export class Session implements GrpcHandler {
   run(): void {
     if (this.#early !== null) return this.#takeEarly();
     if (this.client === null) return;
-    this.#guarded(() => {
-      const { feed } = this.client!;
-      this.offer = feed.offer(this.machine.subscriptions);
-      if (feed.proxy?.state === "denied") this.end("permissionDenied", feed.proxy.fault);
-      else this.#step({ type: "offer", offer: this.offer });
-    });
+    this.#guarded(() => this.#makeOffer());
+  }
+
+  #makeOffer(): void {
+    const [{ feed }, { subscriptions }] = [this.client!, this.machine];
+    const offer = feed.offer(subscriptions);
+    const encode: Feed["encode"] = (resource, last) => this.#host.feed.encode(resource, last);
+    this.offer = this.#drain?.apply(offer, feed.admitted, subscriptions, encode) ?? offer;
+    if (feed.proxy?.state === "denied") this.end("permissionDenied", feed.proxy.fault);
+    else this.#step({ type: "offer", offer: this.offer });
   }
 
   end(status: keyof typeof GRPC_STATUS, message: string): void {

@@ -115,7 +115,7 @@ export class StreamMachine {
     const isBusy = own.unanswered !== null && !(kind === "cluster" && this.#dropsColdCluster(items));
     if (isBusy && this.#isBefore(own.sentAtMs + CLIENT_PATIENCE_MS)) return;
     const changed = own.isWildcard ? items.filter((item) => own.lacks(item)) : [];
-    own.send(this.#nowMs, String(++this.#nonces), items);
+    own.send(this.#nowMs, String(++this.#nonces), items, this.#noteOf(kind));
     effects.push({ type: "send", kind, version: own.version, nonce: own.nonce, items });
     // A cluster that comes back before this is answered must get warm again.
     if (kind === "cluster") for (const name of own.accepted.keys()) if (!own.sent.has(name)) own.accepted.delete(name);
@@ -153,7 +153,11 @@ export class StreamMachine {
     const found = own.isWildcard ? this.#everything(kind) : this.#named(kind);
     if (found === null) return null;
     const isChanged = found.length !== own.sent.size || found.some((item) => own.lacks(item));
-    return isChanged || own.nonce === "" ? found : null;
+    return isChanged || own.nonce === "" || own.note !== this.#noteOf(kind) ? found : null;
+  }
+
+  #noteOf(kind: ResourceKind): string {
+    return (kind === "listener" && this.#offer.listenerNote) || "";
   }
 
   #everything(kind: ResourceKind): Item[] | null {

@@ -24,6 +24,8 @@ export class Subscription {
   /** Of the last response, or "". */
   nonce = "";
   version = "";
+  /** The end of `version`. */
+  note = "";
   sentAtMs = 0;
   /** Since when a change has been held back. */
   heldAtMs: number | null = null;
@@ -84,7 +86,7 @@ export class Subscription {
   }
 
   /** Records a response. */
-  send(nowMs: number, nonce: string, items: readonly Item[]): void {
+  send(nowMs: number, nonce: string, items: readonly Item[], note: string = ""): void {
     if (this.isWhole) this.unanswered = this.sent = new Map();
     const unanswered = (this.unanswered ??= new Map());
     for (const item of items) {
@@ -94,7 +96,8 @@ export class Subscription {
     // The version is that of the whole state, in any order, and not of this response.
     let sum = 0;
     for (const { hash } of this.sent.values()) sum = (sum + hash) % HASH_RANGE;
-    this.version = sum.toString(16).padStart(13, "0");
+    this.version = sum.toString(16).padStart(13, "0") + note;
+    this.note = note;
     this.nonce = nonce;
     this.sentAtMs = nowMs;
     this.due = null;

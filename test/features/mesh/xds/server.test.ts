@@ -150,6 +150,23 @@ test("a rejection is logged once, counted and shown, to those who may read it", 
     assert.equal((await manage(server, "GET", "agent/xds/client/app")).text.includes(ROOT), false);
   }));
 
+test("a client that follows only endpoints is hidden from a token that may not read them", () =>
+  withServer(async (server) => {
+    await register(server, "api", 1);
+    const client = new FakeClient(server.agent, { token: ROOT });
+    // It would drop endpoints that no cluster names, unless it rejects them.
+    client.rejects = "endpoints";
+    await server.settle();
+    client.ask("endpoints", ["api"]);
+    await until(server, () => client.received.includes("endpoints"));
+    const admin = READ_AGENT.replace("read", "write");
+    const [blind, seeing] = [await newToken(server, admin), await newToken(server, admin + reads("api"))];
+    assert.deepEqual(await clientsOf(server, blind.secret), []);
+    assert.equal(await statusOf(server, "agent/xds/client/app", blind.secret), 403);
+    assert.deepEqual((await clientsOf(server, seeing.secret))[0]!.InstancesOf, ["api"]);
+    assert.equal(await statusOf(server, "agent/xds/client/app", seeing.secret), 200);
+  }));
+
 test("a service's status is pending while the agent's own read lags, and covers a change of endpoints alone", () =>
   withServer(async (server) => {
     await register(server, "api", 1);

@@ -1,7 +1,7 @@
 // Finds the sources that one client needs, and joins their results into an offer.
 import { type ByKind, byKind, type Item, type Offer } from "../offer.ts";
 import { sourceOfName } from "../resources/proxyless.ts";
-import type { ResourceKind, Source } from "../resources/source.ts";
+import type { Admitted, ResourceKind, Source } from "../resources/source.ts";
 import { NOT_REGISTERED, proxySource } from "../resources/sources.ts";
 import type { Feed, TokenFeed } from "./feed.ts";
 import { LiveSource, type Watcher } from "./live-source.ts";
@@ -54,6 +54,12 @@ export class ClientFeed {
     if (this.isClosed) dropInbound(items.listener);
     this.#keep(sources);
     return { items, lacking, whole: this.#whole };
+  }
+
+  /** Who gets into a sidecar's service, or null while that is not known. */
+  get admitted(): Admitted | null {
+    for (const { result } of this.sources) if (result?.admitted !== undefined) return result.admitted;
+    return null;
   }
 
   stop(): void {

@@ -10,6 +10,8 @@ import type { Job } from "../../../../host/work-queue.ts";
 
 /** How long a source may wait for readings that disagree, before they are read again from the start. */
 const STALL_MS = 5000;
+/** How many new problems of one build are logged, and how much of its key. */
+const [LOGGED_MAX, KEY_CHARS_MAX] = [10, 200];
 const NONE: readonly never[] = [];
 
 /** A stream that uses a source. */
@@ -30,6 +32,8 @@ export class LiveSource implements Job, Reader, ReadingUser {
   items: readonly Item[] = NONE;
   /** The services whose chains it reads. */
   chains: readonly string[] = NONE;
+  /** The services whose instances it reads. */
+  shown: readonly string[] = NONE;
   readonly #watchers = new Set<Watcher>();
   readonly #source: Source;
   readonly #feed: Feed;
@@ -37,7 +41,7 @@ export class LiveSource implements Job, Reader, ReadingUser {
   #readings: readonly LiveReading<unknown>[] = NONE;
   #stall: Timer | null = null;
   /** What the current build has used. */
-  #using: { readings: Set<LiveReading<unknown>>; chains: Set<string> } | null = null;
+  #using: { readings: Set<LiveReading<unknown>>; chains: Set<string>; shown: Set<string> } | null = null;
 
   /** Finds or starts a source, and adds a watcher to it. @throws LimitReached */
   static watch(feed: Feed, token: TokenFeed, source: Source, watcher: Watcher): LiveSource {
@@ -97,9 +101,17 @@ export class LiveSource implements Job, Reader, ReadingUser {
     this.#using!.chains.add(service);
   }
 
+  shows(service: string): void {
+    this.#using!.shown.add(service);
+  }
+
   run(): void {
     const { state, fault, items, result } = this;
-    const using = (this.#using = { readings: new Set<LiveReading<unknown>>(), chains: new Set<string>() });
+    const using = (this.#using = {
+      readings: new Set<LiveReading<unknown>>(),
+      chains: new Set<string>(),
+      shown: new Set<string>(),
+    });
     this.#feed.agent.timers.cancel(this.#stall);
     let limit: LimitReached | null = null;
     try {
@@ -116,6 +128,7 @@ export class LiveSource implements Job, Reader, ReadingUser {
     // A build that stopped early will need the other readings again, and without servers their values would be lost.
     if (this.state !== "built") for (const reading of this.#readings) using.readings.add(reading);
     if (this.state === "built" || using.chains.size > this.chains.length) this.chains = [...using.chains];
+    this.shown = [...(this.state === "built" ? using.shown : new Set([...this.shown, ...using.shown]))];
     this.#keep(using.readings);
     if (limit !== null) for (const each of Array.from(this.#watchers)) each.end("resourceExhausted", limit.message);
     const [parts, before] = [this.result?.parts ?? NONE, result?.parts ?? NONE];
@@ -140,6 +153,12 @@ export class LiveSource implements Job, Reader, ReadingUser {
   #take({ resources, ...result }: Built): void {
     const known = new Map(this.items.map((item) => [`${item.kind} ${item.name}`, item]));
     this.items = resources.map((each) => this.#feed.encode(each, known.get(`${each.kind} ${each.name}`)));
+    const logged = new Set(this.result?.problems.map(({ message }) => message));
+    for (const { message } of result.problems.filter((each) => !logged.has(each.message)).slice(0, LOGGED_MAX))
+      this.#feed.log.warn("an xDS client has a problem", {
+        source: this.key.slice(0, KEY_CHARS_MAX),
+        problem: message,
+      });
     this.state = "built";
     this.fault = "";
     this.result = result;

@@ -17,13 +17,13 @@ import type { NodeService } from "../../../../types/records.ts";
 import { quote } from "../../../../util/quote.ts";
 import { caFirstTrustDomain, caLeaf, readRoots } from "../../../ca/actions.ts";
 import { caRoots } from "../../../ca/endpoints.ts";
-import { meshSettings } from "../../actions/settings.ts";
+import { meshSettings, sidecarsAllow } from "../../actions/settings.ts";
 import { proxyNames, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
 import { proxyDefaultsGet } from "../../endpoints/central-config.ts";
 import { discoveryChain } from "../../endpoints/chains-and-exports.ts";
 import { configEntryGet } from "../../endpoints/config-entry.ts";
 import { intentionMatch } from "../../endpoints/intention.ts";
-import type { Mesh, Reading } from "../resources/source.ts";
+import type { Mesh, PreparedInstances, Reading } from "../resources/source.ts";
 import { type Fetched, isUnresolved, type Question } from "./live-reading.ts";
 
 const SETTINGS_POLL_MS = 30_000;
@@ -34,6 +34,8 @@ export interface ReadingUser {
   /** Returns the reading with this key, and starts it if it is new. All tokens share a public one. */
   use<T>(key: string, question: () => Question<T>, isPublic?: boolean): Reading<T>;
   follows(service: string): void;
+  /** Its resources show the instances of this service. */
+  shows(service: string): void;
 }
 
 /** The service for which a registration speaks. */
@@ -99,7 +101,10 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
   const settings = (): Question<boolean> => ({
     about: "the default intention policy",
     pollMs: SETTINGS_POLL_MS,
-    fetch: async () => ({ value: (await route.act(newRequest(meshSettings, null, anybody))).defaultAllow, index: 1 }),
+    fetch: async () => ({
+      value: sidecarsAllow(config, await route.act(newRequest(meshSettings, null, anybody))),
+      index: 1,
+    }),
   });
 
   const datacenters = (): Question<readonly string[]> => ({
@@ -127,8 +132,9 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
         fetch: async (read) => fetchedOf(await route.query(newRequest(discoveryChain, args, local, read)), pick),
       }));
     },
-    instances: ({ service, datacenter, filter, connect }) =>
-      user.use(keyOf("instances", service, datacenter || home, filter, connect), () => ({
+    instances({ service, datacenter, filter, connect }) {
+      user.shows(service);
+      return user.use(keyOf("instances", service, datacenter || home, filter, connect), () => ({
         about: `the instances of ${quote(service)} in ${datacenter || home}`,
         isRemote: (datacenter || home) !== home,
         async fetch(read) {
@@ -146,9 +152,10 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
           const needs = `it needs service:read on ${connect ? "their sidecars" : "them"} and node:read on their nodes`;
           return { ...fetched, warning: `The token may not see some instances of ${quote(service)}: ${needs}` };
         },
-      })),
-    preparedQuery: (idOrName, datacenter) =>
-      user.use(keyOf("query", idOrName, datacenter || home), () => ({
+      }));
+    },
+    preparedQuery(idOrName, datacenter) {
+      const result = user.use<PreparedInstances>(keyOf("query", idOrName, datacenter || home), () => ({
         about: `the prepared query ${quote(idOrName)}`,
         isRemote: (datacenter || home) !== home,
         pollMs: QUERY_POLL_MS,
@@ -161,7 +168,10 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
             Nodes: found.nodes,
           }));
         },
-      })),
+      }));
+      if (result.state === "loaded") user.shows(result.value.Service);
+      return result;
+    },
     proxy(id) {
       const found = user.use<NodeService | null>(keyOf("proxy", id), () => ({
         about: `the proxy ${quote(id)}`,

@@ -91,12 +91,20 @@ export interface PreparedInstances {
   readonly Nodes: readonly InstanceHealth[];
 }
 
+/** Who gets into a service. A grant is all, nothing, or a text that stands for `Permissions`. */
+export interface Admitted {
+  readonly named: ReadonlyMap<string, boolean | string>;
+  readonly others: boolean | string;
+}
+
 /** What a source gives. */
 export interface Built {
   readonly resources: readonly Resource[];
   readonly problems: readonly Problem[];
   /** Sources that change by themselves, such as a cluster's endpoints. They give no clusters and no listeners. */
   readonly parts: readonly Source[];
+  /** Only for a sidecar's intentions. */
+  readonly admitted?: Admitted;
 }
 
 /** A pure recipe for resources. Streams with one token share the result of all sources with the same key. */

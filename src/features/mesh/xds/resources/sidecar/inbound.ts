@@ -37,7 +37,7 @@ export function addInbound(sidecar: Sidecar, isClosed: boolean): void {
     kind === "tcp"
       ? [guard, ...limits, sidecar.listeners.tcpProxy(PUBLIC, APP)]
       : [...limits, sidecar.listeners.httpProxy(PUBLIC, protocol, http, [guard])];
-  const parameters = tlsParameters(sidecar.meshEntry.TLS?.Incoming ?? {}, sidecar.meshReport.at("TLS.Incoming."));
+  const parameters = tlsParameters(sidecar.meshEntry.TLS, "Incoming", sidecar.meshReport);
   const alpn = isHttp2(protocol) ? ["h2", "http/1.1"] : kind === "http" ? ["http/1.1"] : [];
   const tls = { peers: CLIENTS[kind], stream, parameters, alpn };
   const transport_socket = tlsSocket("Downstream", tls, { require_client_certificate: true });

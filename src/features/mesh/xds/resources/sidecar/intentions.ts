@@ -1,5 +1,5 @@
-// A service's intentions as the configuration of Envoy's RBAC filters. It travels apart from the listener, so a change
-// drains no connection, and a listener that Envoy rejects cannot hold it up.
+// A service's intentions as the configuration of Envoy's RBAC filters. It travels apart from the listener, so a new
+// allow drains no connection, and a listener that Envoy rejects cannot hold a change up. See also ../../drain.ts.
 // https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/security/rbac_filter
 import type { Intention } from "../../../../../types/intention.ts";
 import { quote } from "../../../../../util/quote.ts";
@@ -98,7 +98,10 @@ export const intentionsSource = (destination: Destination): Source => ({
       filterOf("tcp", { stat_prefix: "connect_authz", rules: rulesOf(access, () => null) }),
       filterOf("http", { rules: rulesOf(access, ofRequests) }),
     ];
-    return { resources, problems: report.problems, parts: [] };
+    const grantOf = (verdict: Verdict): boolean | string =>
+      typeof verdict === "object" ? JSON.stringify([verdict.Permissions, access.byDefault]) : verdict;
+    const named = new Map([...access.named].map(([name, verdict]) => [name, grantOf(verdict)]));
+    return { resources, problems: report.problems, parts: [], admitted: { named, others: grantOf(access.others) } };
   },
 });
 

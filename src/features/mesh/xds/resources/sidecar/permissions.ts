@@ -5,6 +5,7 @@ import type { JwtRequirement } from "../../../config-entry/intention-rules.ts";
 import type { PatternCheck } from "../envoy-patterns.ts";
 import { isHeaderName } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
+import { itemPattern } from "./header-lists.ts";
 import type { Report } from "./settings.ts";
 
 /** One item of an intention's `Permissions`. */
@@ -24,6 +25,9 @@ interface Step {
 
 /** Says that a field cannot be enforced. */
 type Refuse = (field: string, why: string) => void;
+
+/** A longer value is looked for anywhere in its header, so that no pattern is too large for Envoy. */
+const PATTERN_CHARS_MAX = 4096;
 
 /** Matches everything, as a permission or as a principal. */
 export const ANY: EnvoyJson = { any: true };
@@ -118,20 +122,25 @@ function isEnforceable(header: Header, where: string, isUsable: PatternCheck, re
 function headerRule(header: Header, allows: boolean): EnvoyJson {
   const { Present, Exact, Prefix, Suffix, Contains, Regex, Invert = false, IgnoreCase = false } = header;
   const name = header.Name.toLowerCase();
-  const rule = (match: EnvoyJson): EnvoyJson => ({ header: { name, ...match, invert_match: Invert } });
-  if (Present) return rule({ present_match: true });
-  if (Regex) return rule({ string_match: { safe_regex: { regex: `${IgnoreCase ? "(?i)" : ""}${Regex}` } } });
-  const texts: EnvoyJson[] = [
-    Exact ? { exact: Exact } : Prefix ? { prefix: Prefix } : Suffix ? { suffix: Suffix } : { contains: Contains },
-  ];
-  // Clients and older Envoys join a repeated header with commas. A denied value must not hide in such a list.
-  if (!allows && !Invert && !name.startsWith(":")) {
-    if (Exact) texts.push({ prefix: `${Exact},` });
-    if (Suffix) texts.push({ contains: `${Suffix},` });
-    for (const comma of [",", ", "]) {
-      if (Exact) texts.push({ suffix: comma + Exact }, { contains: `${comma}${Exact},` });
-      if (Prefix) texts.push({ contains: comma + Prefix });
-    }
+  const rule = (match: EnvoyJson, invert_match: boolean): EnvoyJson => ({ header: { name, ...match, invert_match } });
+  const pattern = (regex: string): EnvoyJson => ({ safe_regex: { regex: `${IgnoreCase ? "(?i)" : ""}${regex}` } });
+  if (Present) return rule({ present_match: true }, Invert);
+  if (allows !== Invert || name.startsWith(":")) {
+    const text = Exact
+      ? { exact: Exact }
+      : Prefix
+        ? { prefix: Prefix }
+        : Suffix
+          ? { suffix: Suffix }
+          : { contains: Contains };
+    return rule({ string_match: Regex ? pattern(Regex) : { ...text, ignore_case: IgnoreCase } }, Invert);
   }
-  return anyOf(texts.map((text) => rule({ string_match: { ...text, ignore_case: IgnoreCase } })));
+  // This value keeps a request out. It must not hide in a list, or beside another header of the same name.
+  const text = Exact || Prefix || Suffix || Contains || "";
+  const isLong = text.length > PATTERN_CHARS_MAX;
+  const found = rule(
+    { string_match: isLong ? { contains: text, ignore_case: IgnoreCase } : pattern(itemPattern(header)) },
+    false,
+  );
+  return Invert ? allOf([rule({ present_match: true }, false), { not_rule: found }]) : found;
 }

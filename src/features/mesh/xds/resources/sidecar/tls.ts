@@ -29,21 +29,47 @@ function cipherOf(suite: string): string[] {
   return [`${key === undefined ? "" : `ECDHE_${key}_`}${cipher}`.replaceAll("_", "-")];
 }
 
-/** The versions and suites of one direction. */
+/** Services' certificates have elliptic keys. */
+const fitsLeaves = (cipher: string): boolean => cipher.includes("ECDSA");
+/** Those of Envoy's own suites that fit them. */
+const isDefault = (cipher: string): boolean => /GCM|CHACHA/.test(cipher);
+
+/** The versions and suites of one direction. Sidecars meet each other, so the opposite one matters too. */
 export function tlsParameters(
-  { TLSMinVersion, TLSMaxVersion, CipherSuites = [] }: TlsSettings,
-  report: Report,
+  both: { Incoming?: TlsSettings; Outgoing?: TlsSettings } | undefined,
+  direction: "Incoming" | "Outgoing",
+  meshReport: Report,
 ): EnvoyJson {
+  const { TLSMinVersion, TLSMaxVersion, CipherSuites = [] } = both?.[direction] ?? {};
+  const opposite = both?.[direction === "Incoming" ? "Outgoing" : "Incoming"] ?? {};
+  const report = meshReport.at(`TLS.${direction}.`);
   const version = (given: string = ""): string | undefined => /^TLSv1_[0-3]$/.exec(given)?.[0];
   const ciphers = CipherSuites.flatMap(cipherOf);
-  const most = version(TLSMaxVersion) ?? "TLSv1_3";
+  let most = version(TLSMaxVersion) ?? "TLSv1_3";
   let least = version(TLSMinVersion) ?? (most < "TLSv1_2" ? most : "TLSv1_2");
   for (const suite of CipherSuites)
     if (cipherOf(suite).length === 0) report.warn("CipherSuites", `names ${quote(suite)}, which Envoy does not have`);
+  const usable = ciphers.filter(fitsLeaves);
   // An empty list would bring back Envoy's own suites. TLS 1.3 does not use the list.
   if (ciphers.length === 0 && CipherSuites.length > 0) {
     least = "TLSv1_3";
     report.deny("CipherSuites", "has no suite that Envoy knows, so versions before TLS 1.3 are refused");
+  } else if (ciphers.length > 0 && usable.length === 0) {
+    report.deny("CipherSuites", "has no ECDSA suite, as services' certificates need, so only TLS 1.3 can work");
+  } else if (
+    ciphers.length > 0 &&
+    most === "TLSv1_3" &&
+    [TLSMinVersion, TLSMaxVersion, opposite.TLSMinVersion].includes(most)
+  ) {
+    report.warn("CipherSuites", "has no effect on TLS 1.3, which the entry asks for: remove TLSv1_3 to use the list");
+  } else if (ciphers.length > 0) {
+    if (most === "TLSv1_3") most = "TLSv1_2";
+    const theirs = opposite.CipherSuites?.flatMap(cipherOf) ?? [];
+    if (!usable.some((cipher) => (theirs.length > 0 ? theirs.includes(cipher) : isDefault(cipher))))
+      report.deny(
+        "CipherSuites",
+        "shares no suite with the other direction, so sidecars cannot connect: list one in both",
+      );
   }
   return { tls_minimum_protocol_version: least, tls_maximum_protocol_version: most, cipher_suites: ciphers };
 }

@@ -18,7 +18,7 @@ const SNI_BYTES_MAX = 255;
 
 /** Adds all upstreams. Returns false if one is still loading, because Envoy would close a listener that is left out. */
 export function addUpstreams(sidecar: Sidecar): boolean {
-  const parameters = tlsParameters(sidecar.meshEntry.TLS?.Outgoing ?? {}, sidecar.meshReport.at("TLS.Outgoing."));
+  const parameters = tlsParameters(sidecar.meshEntry.TLS, "Outgoing", sidecar.meshReport);
   // A transparent proxy has upstreams without an address.
   const listed = (sidecar.proxy.Upstreams ?? []).filter((each) => each.LocalBindPort || each.LocalBindSocketPath);
   return listed.map((upstream) => addUpstream(sidecar, upstream, parameters)).every(Boolean);

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { proxy } from "../../../../../../src/config/definitions/proxy-definition.ts";
 import type { Field, Fields } from "../../../../../../src/features/mesh/config-entry/field-types.ts";
 import * as kinds from "../../../../../../src/features/mesh/config-entry/service-fields.ts";
+import { unobeyedInEntry, unobeyedInProxy } from "../../../../../../src/features/mesh/xds/resources/unobeyed.ts";
 import { build, type Loose } from "./world.ts";
 
 /** They name or describe something, and ask nothing of a proxy. */
@@ -20,7 +21,7 @@ const VALUES: [RegExp, unknown][] = [
   [/\.Protocol$/, "http2"],
   [/Balance\w+$/, "exact_balance"],
   [/TLSM..Version$/, "TLSv1_1"],
-  [/CipherSuites/, "TLS_RSA_WITH_AES_128_CBC_SHA"],
+  [/CipherSuites/, "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"],
   [/AccessLogs\.Enabled$/, false],
   [/AccessLogs\.Type$/, "stderr"],
   [/JSONFormat$/, '{"a":"b"}'],
@@ -104,6 +105,18 @@ test("every field of the entries and of a proxy is obeyed or reported", () => {
     parent[steps.at(-1)!] = VALUES.find(([pattern]) => pattern.test(path))?.[1] ?? byType;
     const after = buildWorld(world);
     const field = REPORTED.exec(path)?.[0];
+    // `config write`, the log and `doctor` judge the entry or the registration alone.
+    const [Kind] = steps as [string];
+    const Proxy = { DestinationServiceName: "web", ...world.proxy };
+    const alone =
+      Kind === "proxy"
+        ? unobeyedInProxy({ Kind: "connect-proxy", Address: "", Port: 1, Proxy } as Loose)
+        : unobeyedInEntry({ Kind, ...world[Kind] });
+    const told = alone.map(({ message }) => message).join();
+    // An override for a peer's service matters only with such an upstream, which this world lacks.
+    const named = path.endsWith("Overrides.0.Peer") ? "Peer" : field;
+    if (named === undefined ? told !== "" : !plain(told).includes(plain(named)))
+      faults.push(`${path} alone gives: ${told}`);
     if (before.said !== "") faults.push(`${path} starts with ${before.said}`);
     else if (field !== undefined) {
       if (!plain(after.said).includes(plain(field))) faults.push(`${path} is not reported: ${after.said}`);

@@ -1,0 +1,37 @@
+// The check of config entries and proxies that sidecars do not obey as written.
+import type { XdsUnobeyed } from "../../types/xds.ts";
+import { type Facts, Unknown } from "./facts.ts";
+import { type Finding, forShell, type Verdict } from "./finding.ts";
+
+const FINDINGS_MAX = 10;
+
+const severityOf = (rows: readonly XdsUnobeyed[]): Finding["Severity"] =>
+  rows.some(({ Problems }) => Problems[0]?.Effect === "denied") ? "critical" : "warning";
+
+function findingOf(row: XdsUnobeyed): Finding {
+  const { Kind, Name, Problems } = row;
+  const isProxy = Kind === "proxy";
+  return {
+    Severity: severityOf([row]),
+    Problem: `${Kind}/${Name}: ${Problems.map(({ Message }) => Message).join(". ")}.`,
+    Remedy: `Do not rely on this. Enforce it elsewhere, and remove it from the ${isProxy ? "registration" : "entry"}.`,
+    Commands: isProxy ? [] : [`proconsul config read -kind ${forShell(Kind)} -name ${forShell(Name)}`],
+  };
+}
+
+/** One finding for each of the first that the token may read, and one for the rest. */
+export function meshRules({ mesh = new Unknown("Not asked") }: Facts): Verdict {
+  if (mesh instanceof Unknown) return [mesh];
+  const rows = [...mesh.Entries, ...mesh.Proxies];
+  const shown = rows.filter(({ Name }) => Name !== "").slice(0, FINDINGS_MAX);
+  const rest = rows.filter((row) => !shown.includes(row));
+  if (rest.length === 0) return shown.map(findingOf);
+  const kinds = [...new Set(rest.map(({ Kind }) => Kind))].join(", ");
+  const others: Finding = {
+    Severity: severityOf(rest),
+    Problem: `Sidecars do not obey all of ${rest.length} ${shown.length > 0 ? "more " : ""}of these: ${kinds}.`,
+    Remedy: "GET /v1/xds/unobeyed names them, for a token that may read them.",
+    Commands: [],
+  };
+  return [...shown.map(findingOf), others];
+}

@@ -1,0 +1,79 @@
+// Ends the connections that a sidecar accepted before its intentions took access away. Envoy decides a connection or a
+// request only at its start, but it drains a filter chain that is replaced. So the chain's name counts those changes.
+// https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/operations/draining
+import { utf8 } from "../../../util/bytes.ts";
+import { fnv1a64 } from "../../../util/fnv.ts";
+import type { ByKind, Item, Offer } from "./offer.ts";
+import type { Admitted, EnvoyJson, Resource } from "./resources/source.ts";
+import type { Subscription } from "./subscription.ts";
+
+const NOTE = /\.(\d{1,15})\.([\da-f]{0,16})$/;
+
+const digestOf = ({ named, others }: Admitted): string =>
+  fnv1a64(utf8(JSON.stringify([others, [...named].filter(([, grant]) => grant !== others).sort()]))).toString(16);
+
+/** True if some source may have lost something. Any change to `Permissions` counts. */
+function takesAway(before: Admitted, after: Admitted): boolean {
+  const loses = (was: Admitted["others"], is: Admitted["others"]): boolean =>
+    was !== is && was !== false && is !== true;
+  const sourceLoses = (name: string): boolean =>
+    loses(before.named.get(name) ?? before.others, after.named.get(name) ?? after.others);
+  return loses(before.others, after.others) || [...before.named.keys(), ...after.named.keys()].some(sourceLoses);
+}
+
+/**
+ * The count of one sidecar. Envoy keeps it in the version of its listeners, with a digest of the intentions. So a new
+ * stream drains only if they have changed in between, even after a restart of the agent.
+ */
+export class Drain {
+  /** True while a drain waits for Envoy to accept the new intentions. Until then, a denied client could come back. */
+  isDue = false;
+  #count: number;
+  #digest: string;
+  #admitted: Admitted | null = null;
+  #renamed: Item | undefined;
+
+  /** @param version that of the stream's first request for listeners. */
+  constructor(version: string) {
+    const [, count = "0", digest = ""] = NOTE.exec(version) ?? [];
+    this.#count = Number(count);
+    this.#digest = digest;
+  }
+
+  /** Returns the offer with the count in its public listener. */
+  apply(
+    offer: Offer,
+    admitted: Admitted | null,
+    subscriptions: ByKind<Subscription>,
+    encode: (resource: Resource, last: Item | undefined) => Item,
+  ): Offer {
+    const guarded = [...offer.items.listener.values()].find(({ uses }) =>
+      uses.some(({ kind }) => kind === "extension"),
+    );
+    if (admitted !== null && admitted !== this.#admitted) this.#take(admitted);
+    const isAnswered = ({ kind, name }: Item["uses"][number]): boolean => {
+      const [own, item] = [subscriptions[kind], offer.items[kind].get(name)];
+      return kind === "cluster" || item === undefined || own.has(item) || own.hasRejected(item);
+    };
+    if (this.isDue && admitted !== null && (guarded?.uses.every(isAnswered) ?? true)) {
+      this.isDue = false;
+      this.#count++;
+      this.#digest = digestOf(admitted);
+    }
+    const listenerNote = `.${this.#count}.${this.#digest}`;
+    if (guarded === undefined || this.#count === 0) return { ...offer, listenerNote };
+    const body = JSON.parse(guarded.json) as { filter_chains: EnvoyJson[] };
+    body.filter_chains = body.filter_chains.map((chain) => ({ ...chain, name: `after_deny_${this.#count}` }));
+    this.#renamed = encode({ kind: "listener", name: guarded.name, body }, this.#renamed);
+    const listener = new Map(offer.items.listener).set(guarded.name, this.#renamed);
+    return { ...offer, items: { ...offer.items, listener }, listenerNote };
+  }
+
+  #take(admitted: Admitted): void {
+    const [before, digest] = [this.#admitted, digestOf(admitted)];
+    this.isDue ||= before === null ? this.#digest !== "" && this.#digest !== digest : takesAway(before, admitted);
+    this.#admitted = admitted;
+    // If the stream breaks now, the old digest makes the next one drain.
+    if (!this.isDue) this.#digest = digest;
+  }
+}

@@ -1,0 +1,121 @@
+// What sidecars would not obey in one config entry or registration. It builds a sidecar from that alone, so it says
+// the same as `xds status` without a list of its own, and before any Envoy runs.
+import type { Intention } from "../../../../types/intention.ts";
+import type { ConfigEntry, ConfigEntryInput, NodeService } from "../../../../types/records.ts";
+import { stringifyJson } from "../../../../util/json.ts";
+import { compileChain } from "../../config-entry/chain-compiler.ts";
+import { upstreamOverrides, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
+import { items } from "../../config-entry/rule-helpers.ts";
+import type { Upstream } from "./sidecar/registration.ts";
+import { sidecarOf } from "./sidecar/sidecar.ts";
+import type { Mesh, Problem, Reading } from "./source.ts";
+
+const OVERRIDES_MAX = 200;
+const PROBLEMS_MAX = 20;
+const NO_GATEWAYS = "there are no gateways";
+/** Why nothing obeys the entries of these kinds. */
+const ONLY_STORED: ReadonlyMap<string, string> = new Map([
+  ...["ingress-gateway", "terminating-gateway", "api-gateway", "http-route", "tcp-route"].map(
+    (kind) => [kind, NO_GATEWAYS] as const,
+  ),
+  ["inline-certificate", NO_GATEWAYS],
+  ["file-system-certificate", NO_GATEWAYS],
+  ["exported-services", "there is no peering"],
+  ["jwt-provider", "sidecars check no JWT"],
+]);
+/** Two datacenters that need not exist. Some fields matter only for another one. */
+const [HERE, THERE] = ["here", "elsewhere"];
+/** Where a sidecar's report says that a field is, which the caller knows already. */
+const PLACE = /^(?:Proxy\.|mesh entry: |service-\w+ "(?:[^"\\]|\\.)*"[:,] )+/;
+
+const loaded = <T>(value: T): Reading<T> => ({ state: "loaded", value });
+const LOADING = { state: "loading" } as const;
+
+/** The problems of a valid entry in its stored form. Each message starts with the field. */
+export function unobeyedInEntry(entry: ConfigEntryInput): Problem[] {
+  const { Kind, Name } = entry;
+  const why = ONLY_STORED.get(Kind);
+  if (why !== undefined) return [{ effect: "warning", message: `The entry is stored, but no proxy obeys it: ${why}` }];
+  const service = Kind.startsWith("service-") ? Name : "*";
+  const isOwn = Kind === "service-defaults";
+  const Upstreams = upstreamsFor(service, entry).map((each, at) => ({ ...each, LocalBindPort: 1000 + at }));
+  const Config = Kind === "service-intentions" ? { protocol: "http" } : {};
+  const Proxy = { DestinationServiceName: service, LocalServicePort: 2, Upstreams, Config };
+  const instance = { Kind: "connect-proxy", Address: "", Port: 1, Proxy } as unknown as NodeService;
+  const defaults = { global: Kind === "proxy-defaults" ? entry : null, own: isOwn ? entry : null, protocols: [] };
+  return problemsOf(() => withProxyDefaults(instance, defaults), entry);
+}
+
+/** The problems of a registered proxy or gateway, without its central defaults. */
+export const unobeyedInProxy = (instance: NodeService): Problem[] => problemsOf(() => instance, null);
+
+/** Upstreams that bring all of an entry's fields into play. */
+function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
+  const unlike = new Map(upstreamOverrides(entry).map((each) => [stringifyJson({ ...each, Name: "" }), each]));
+  const overrides = [...unlike.values()].slice(0, OVERRIDES_MAX);
+  return [{ Name: service, Peer: "" }, ...overrides].map(({ Name, Peer }) => ({
+    DestinationName: String(Name),
+    DestinationPeer: String(Peer ?? ""),
+    Datacenter: THERE,
+  }));
+}
+
+function problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null): Problem[] {
+  const mesh = meshWith(entry);
+  let problems: Problem[];
+  try {
+    const whole = sidecarOf(mesh, instance())!;
+    problems = [...whole.problems, ...whole.parts.flatMap((part) => part.build(mesh)?.problems ?? [])];
+  } catch (error) {
+    problems = [{ effect: "warning", message: `No sidecar can be built from it: ${(error as Error).message}` }];
+  }
+  const plain = (message: string): string => message.replace(PLACE, "").replace(`?dc=${THERE}"`, '"');
+  return [...new Map(problems.map(({ effect, message }) => [plain(message), effect]))]
+    .map(([message, effect]) => ({ effect, message }))
+    .sort((a, b) => Number(b.effect === "denied") - Number(a.effect === "denied"))
+    .slice(0, PROBLEMS_MAX);
+}
+
+/** A mesh that has only this entry, and what the entry relies on. */
+function meshWith(given: ConfigEntryInput | null): Mesh {
+  const stored = given && ({ ...given, CreateIndex: 1, ModifyIndex: 1 } as ConfigEntry);
+  const entry = (kind: string, name: string): ConfigEntry | null =>
+    stored?.Kind === kind && (!kind.startsWith("service-") || stored.Name === name) ? stored : null;
+  const named = [...stringifyJson(given).matchAll(/"ServiceSubset":("(?:[^"\\]|\\.)+")/g)];
+  const Subsets = Object.fromEntries(named.map(([, name]) => [JSON.parse(name!) as string, {}]));
+  // A failover shows what `proxy-defaults` says about failovers.
+  const Failover = given?.Kind === "proxy-defaults" ? { "*": { Datacenters: [HERE] } } : {};
+  const assumed = (Kind: string, Name: string): ConfigEntry | null => {
+    const fields =
+      Kind === "service-resolver"
+        ? { Subsets, Failover }
+        : Kind === "proxy-defaults" && { Config: { protocol: "http" } };
+    return fields ? { Kind, Name, CreateIndex: 1, ModifyIndex: 1, ...fields } : null;
+  };
+  const intentions = (
+    stored?.Kind === "service-intentions" ? items<Record<string, unknown>>(stored, "Sources") : []
+  ).map(
+    ({ Name, Peer, ...rest }) =>
+      ({ ...rest, DestinationName: stored!.Name, SourceName: Name, SourcePeer: Peer, ModifyIndex: 1 }) as Intention,
+  );
+  return {
+    datacenter: HERE,
+    allowsByDefault: () => loaded(false),
+    chain: (service, datacenter = HERE, overrides = {}) =>
+      loaded(
+        compileChain(
+          { service, datacenter, overrides, trustDomain: "consul" },
+          (kind, name) => entry(kind, name) ?? assumed(kind, name),
+        ),
+      ),
+    intentions: () =>
+      loaded(intentions.toSorted((a, b) => Number(a.SourceName === "*") - Number(b.SourceName === "*"))),
+    entry: (kind, name) => loaded(entry(kind, name)),
+    instances: () => loaded([]),
+    preparedQuery: () => LOADING,
+    proxy: () => LOADING,
+    datacenters: () => LOADING,
+    roots: () => LOADING,
+    leaf: () => LOADING,
+  };
+}
