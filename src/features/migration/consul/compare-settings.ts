@@ -86,6 +86,8 @@ const FIELDS: Readonly<Record<string, string>> = {
   translate_wan_addrs: "TranslateWANAddrs",
 };
 
+/** Its value is what happens to a connection that no intention matches. */
+export const INTENTIONS = "default_intention_policy";
 const NO_BUILD = { version: "", versionPrerelease: "", versionMetadata: "", revision: "", buildDate: "" };
 const LIMIT_MODES = ["disabled", "permissive", "enforcing"];
 
@@ -98,6 +100,8 @@ export function settingsIn(debugConfig: unknown): Map<string, unknown> {
     if (values.get(name) !== undefined) values.set(name, as(values.get(name)));
   };
   spell("primary_datacenter", (name) => name || all["Datacenter"]);
+  // Sidecars go by the ACLs' default if this is not set, even with ACLs off. So the outcome is compared.
+  values.set(INTENTIONS, values.get(INTENTIONS) || values.get("acl.default_policy"));
   spell("session_ttl_min", (ttl) => (ttl === "0s" ? "10s" : ttl));
   spell("connect.ca_provider", (provider) => provider || "consul");
   spell("limits.request_limits.mode", (mode) => LIMIT_MODES[mode as number] ?? mode);
@@ -111,8 +115,10 @@ export function settingDifferences(consul: ReadonlyMap<string, unknown>, config:
   const ours = settingsIn(sanitise(config, NO_BUILD));
   return [...consul].flatMap(([Name, Consul]) => {
     const Proconsul = ours.get(Name);
-    const master = `${Name.split(".")[0]}.enabled`;
-    if (Name !== master && consul.get(master) === false) return [];
+    const master = Name === INTENTIONS ? "connect.enabled" : `${Name.split(".")[0]}.enabled`;
+    // A Consul client agent may have sidecars, and not know that its servers have `connect.enabled`.
+    const isOff = consul.get(master) === false && !(Name === INTENTIONS && config.connect.enabled);
+    if (Name !== master && isOff) return [];
     const isSame = Consul === undefined || sameData(Consul, Proconsul) || (isEmpty(Consul) && isEmpty(Proconsul));
     return isSame ? [] : [{ Name, Consul, Proconsul }];
   });
@@ -120,7 +126,7 @@ export function settingDifferences(consul: ReadonlyMap<string, unknown>, config:
 
 /** One difference in words. */
 export const differenceText = ({ Name, Consul, Proconsul }: SettingDifference): string =>
-  `${Name} is ${stringifyJson(Proconsul)} here and ${stringifyJson(Consul)} in Consul`;
+  `${Name} is ${stringifyJson(Proconsul)} here and ${stringifyJson(Consul)} in Consul${Name === INTENTIONS ? " (acl.default_policy stands in where it is not set)" : ""}`;
 
 /** True if these rows need `connect.enabled`. A Consul client agent may not know that setting of its servers. */
 export function usesMesh(rows: RowSet): boolean {

@@ -9,7 +9,7 @@ import { leftOutLines } from "../../../util/print-left-out.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
 import { migrationRestoring } from "../actions.ts";
 import { writeConsulSnapshotFile } from "../consul-snapshot.ts";
-import { differenceText, type SettingDifference, usesMesh } from "../consul/compare-settings.ts";
+import { differenceText, INTENTIONS, type SettingDifference, usesMesh } from "../consul/compare-settings.ts";
 import type { StepArgs } from "../agent-migration.ts";
 import type { AclCopy } from "./acl-copy.ts";
 import { copyAutopilot } from "./autopilot.ts";
@@ -160,9 +160,7 @@ export class Step {
   /** With other settings, intentions would stop working or would allow more. */
   #meshSettings({ state }: Survey): Obstacle[] {
     if (!usesMesh(state.rows)) return [];
-    const reasons = this.#settings
-      .filter(({ Name, Consul }) => Name === "default_intention_policy" && Consul !== "")
-      .map(differenceText);
+    const reasons = this.#settings.filter(({ Name }) => Name === INTENTIONS).map(differenceText);
     if (!this.#task.agent.config.connect.enabled)
       reasons.push("Consul has intentions or mesh services, but connect.enabled is false here");
     return reasons.map((reason) => ["settings", reason]);

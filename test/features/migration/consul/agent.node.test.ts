@@ -118,6 +118,7 @@ test("`migrate check` reports settings that differ from Consul's and would chang
     "acl.enabled",
     "acl.default_policy",
     "connect.enabled",
+    "default_intention_policy",
     "dns_config.only_passing",
     "limits.kv_max_value_size",
   ]);
@@ -125,6 +126,21 @@ test("`migrate check` reports settings that differ from Consul's and would chang
     dns_config { only_passing = true } limits { kv_max_value_size = 1000000 }`;
   const same = await run("migrate check -config=new.hcl", routes, (io) => void io.files.set("new.hcl", utf8(own)));
   assert.match(same.out, /are the same in the files in -config\.\n$/);
+  // Consul's sidecars deny here, although ACLs are off.
+  DebugConfig.ACLResolverSettings.ACLsEnabled = false;
+  const differsWith = async (more: string): Promise<boolean> => {
+    const text = utf8(`connect { enabled = true } ${more}`);
+    const result = await run(
+      "migrate check -format=json -config=a.hcl",
+      routes,
+      (io) => void io.files.set("a.hcl", text),
+    );
+    return names(result.out).includes("default_intention_policy");
+  };
+  assert.equal(await differsWith(""), true);
+  assert.equal(await differsWith('acl { default_policy = "deny" } default_intention_policy = "allow"'), true);
+  assert.equal(await differsWith('acl { default_policy = "deny" }'), false);
+  assert.equal(await differsWith('default_intention_policy = "deny"'), false);
   const file = await run("migrate check -file=c.snap", {}, withFile);
   assert.match(file.out, /connect\.enabled is false here.*Not checked: Consul's settings/s);
   const denied = await run("migrate check", { ...routes, "GET /v1/agent/self": { status: 403, body: "denied" } });
