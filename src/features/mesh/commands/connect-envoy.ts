@@ -11,6 +11,7 @@ import { joinHostPort } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";
 import { envoyBootstrap, ipAndPort } from "../xds/resources/envoy-bootstrap.ts";
 import { agentForEnvoy, prometheusOf } from "./envoy-connection.ts";
+import { warnOfToken } from "./token-warnings.ts";
 
 const flag = (name: string, usage: string, type: FlagType = "string"): FlagSpec => ({ name, type, usage });
 const NO_EFFECT = "No effect. It is accepted for compatibility.";
@@ -98,6 +99,7 @@ Install Envoy yourself. Options after -- go to it.
       env: io.env,
       prometheus,
     });
+    await warnOfToken(call, connection.token, String(proxy.Proxy?.DestinationServiceName));
     for (const warning of warnings) call.warn(`Warning: ${warning}`);
     const text = JSON.stringify(bootstrap, null, 2);
     if (!flags.bool("bootstrap")) return runEnvoy(call, text, step);

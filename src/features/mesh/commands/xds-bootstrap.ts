@@ -3,6 +3,7 @@
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import { joinHostPort, parseIp } from "../../../util/ip-address.ts";
 import { type AgentPlace, findGrpc, grpcFlags, httpPlace } from "./grpc-address.ts";
+import { warnOfToken } from "./token-warnings.ts";
 
 const TYPES = "type.googleapis.com/envoy.extensions";
 const HTTP_OPTIONS = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions";
@@ -38,6 +39,13 @@ listeners. For a sidecar, use "proconsul connect envoy" instead.
     if (call.args.includes("")) throw new UsageError("A SERVICE must not be empty");
     const id = call.flags.string("id") || (isEnvoy ? "envoy" : "grpc");
     const place = await (polls ? httpPlace(call) : findGrpc(call));
+    const { flags, io } = call;
+    // With only a gRPC address, nothing says that the default HTTP address is this datacenter's.
+    const isGrpcOnly =
+      !polls &&
+      (flags.string("grpc-addr") || io.env.CONSUL_GRPC_ADDR) &&
+      !(flags.string("http-addr") || io.env.CONSUL_HTTP_ADDR);
+    await warnOfToken(call, place.token, "<service>", !isGrpcOnly);
     call.print(JSON.stringify(isEnvoy ? await forEnvoy(call, id, place, polls) : forGrpc(id, place), null, 2));
     return 0;
   },
