@@ -75,6 +75,8 @@ export class AntiEntropy {
   #nodeVersion = 0;
   /** An early retry has been asked for since the last sync that worked. */
   #hasHurried = false;
+  /** Why the servers refused each record's last update. A record that is removed or replaced takes its entry along. */
+  readonly #refusals = new WeakMap<object, string>();
 
   constructor(options: AntiEntropyOptions) {
     this.#options = options;
@@ -106,6 +108,11 @@ export class AntiEntropy {
   async leave(): Promise<void> {
     this.stop();
     await Promise.race([this.#current, this.#options.timers.sleep(LEAVE_WAIT_MS)]);
+  }
+
+  /** Why the catalog lags behind a local service or check, if the servers have refused its update. */
+  refusalOf(record: object): string | undefined {
+    return this.#refusals.get(record);
   }
 
   /** Called when the node's address or metadata has changed. */
@@ -180,6 +187,8 @@ export class AntiEntropy {
     this.#nodeInSync = found.nodeInSync;
     for (const [id, record] of local.services) record.inSync = found.services.has(id);
     for (const [id, record] of local.checks) record.inSync = found.checks.has(id);
+    for (const records of [local.services, local.checks])
+      for (const record of records.values()) if (record.inSync) this.#refusals.delete(record);
     for (const [id, changes] of found.adopted) local.adopt(id, changes);
     for (const id of found.extraServices) {
       const checkIds = remoteChecks.flatMap(({ ServiceID, CheckID }) => (ServiceID === id ? [CheckID] : []));
@@ -218,13 +227,19 @@ export class AntiEntropy {
     const what = key.kind === "node" ? "Node info" : key.kind === "service" ? "Service" : "Check";
     const fields = key.kind === "node" ? undefined : { [key.kind]: key.id };
     const nodeVersion = this.#nodeVersion;
+    const records = [
+      ...[...services.keys()].map((id) => local.services.get(id)),
+      ...[...checks.keys()].map((id) => local.checks.get(id)),
+    ].filter((record) => record !== undefined);
     let blocked = false;
     try {
       if (isRemoval) await catalog.deregister(request, token);
       else await catalog.register(request, token);
+      for (const record of records) this.#refusals.delete(record);
     } catch (error) {
       if (!(error instanceof OperationalError)) throw error;
       blocked = error.code === "permission-denied";
+      if (blocked || error.code === "refused") for (const record of records) this.#refusals.set(record, error.message);
       if (!blocked) {
         const doing = isRemoval ? `Deregistering ${what.toLowerCase()}` : `Syncing ${what.toLowerCase()}`;
         logger.warn(`${doing} failed.`, { ...fields, error });

@@ -143,6 +143,11 @@ export class LocalAgent {
     };
   }
 
+  /** Why the servers refused the last update of a local service or check, if they did. */
+  refusalOf(record: object): string | undefined {
+    return this.#antiEntropy?.refusalOf(record);
+  }
+
   /** Called when a server becomes reachable. Schedules a full sync soon. */
   serverUp(): void {
     this.#antiEntropy?.serverUp();

@@ -1,7 +1,7 @@
 // The checks of the agent that was asked, and of its machine.
 import { describeExposure } from "../../util/describe-exposure.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, type Verdict } from "./finding.ts";
+import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
 
 const CERTIFICATE_DAYS = 30;
 /** A managed certificate is renewed when 15 days are left. */
@@ -53,6 +53,26 @@ export const agentToken = ({ Tokens, Node, Datacenter }: AgentFacts): Verdict =>
 /** The token with which the agent answers DNS questions. */
 export const dnsToken = ({ Tokens }: AgentFacts): Verdict =>
   token("dns", Tokens.DNS, "DNS finds no services", "-templated-policy=builtin/dns");
+
+/** Services and checks whose changes do not reach the catalog. */
+export function registrations({ Unsynced }: AgentFacts): Verdict {
+  if (Unsynced === undefined) return [new Unknown("This version of the agent does not report refused registrations")];
+  const [first] = Unsynced;
+  if (first === undefined) return [];
+  const names = some(Unsynced.map(({ Kind, ID }) => `${Kind} ${ID}`));
+  return [
+    {
+      Severity: "critical",
+      Problem: `The agent cannot update the catalog for ${names}, so DNS keeps the last health that it knew. For ${first.ID}: ${first.Reason}`,
+      Remedy:
+        "A registration keeps the token that made it. Register it again with a token of its own, or change the token in its file and reload.",
+      Commands: [
+        "proconsul acl token create -service-identity=<service>",
+        "proconsul services register -token=<SecretID> <file>",
+      ],
+    },
+  ];
+}
 
 /** Certificates and authorities near their end. */
 export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter, Domain }: AgentFacts): Verdict {

@@ -1,5 +1,5 @@
 // From facts to a report. It is a pure function, which the command `doctor` and the web page share.
-import { agentToken, certificates, disk, dnsToken, heap, openFiles, ports } from "./agent-checks.ts";
+import { agentToken, certificates, disk, dnsToken, heap, openFiles, ports, registrations } from "./agent-checks.ts";
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
@@ -29,6 +29,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "failure-tolerance": failureTolerance,
   "agent-token": ofAgent(agentToken),
   "dns-token": ofAgent(dnsToken),
+  registrations: ofAgent(registrations),
   backup: backups,
   clocks,
   "open-files": ofAgent(openFiles),

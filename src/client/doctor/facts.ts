@@ -41,6 +41,8 @@ export interface AgentFacts {
   OnWorkers: boolean;
   Exposure: Exposure | null;
   Tokens: { Agent: TokenState; DNS: TokenState };
+  /** The first 100 services and checks that the agent cannot update in the catalog. Older agents do not say. */
+  Unsynced?: { Kind: "service" | "check"; ID: string; Reason: string }[];
   /** `File` is empty for a certificate that renews itself. */
   Certificates: { Kind: "cert" | "ca"; File: string; ExpiresMs: number }[];
   Clocks: ServerClock[];

@@ -125,7 +125,7 @@ test('`doctor` reports "could not check" for every check if the token has no per
   assert.equal(code, 1);
   assert.match(
     out,
-    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: 13\. Passed: 0\./,
+    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: 14\. Passed: 0\./,
   );
 });
 
@@ -215,7 +215,7 @@ test("`doctor` passes three servers with a backup, and reports a failed server o
   const options = { config: { backup: BACKUP }, archiveOf: () => storage.place(() => START_MS) };
   const { cluster, leader, report } = await several(t, 3, options);
   await cluster.advance(6000);
-  const well = { code: 0, out: "All is well: 13 checks passed.\n", err: "" };
+  const well = { code: 0, out: "All is well: 14 checks passed.\n", err: "" };
   assert.deepEqual(await cluster.run(cli(leader.running!, "doctor")), well);
   const [one, other] = cluster.nodes.filter((node) => node !== leader);
   await one!.crash();
@@ -272,7 +272,7 @@ test("`doctor` adapts its server count checks to a witness, an `init` setup and 
   assert.match(Remedy, /without a vote so far: b\. /);
   const worker = judge(await factsOf(t, { OnWorkers: true, Exposure: null }, { group }));
   assert.deepEqual(worker.Findings, []);
-  assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "clocks"]);
+  assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "registrations", "clocks"]);
 });
 
 test("`doctor` reports mixed versions among live members, even if the agent lacks the doctor route", async () => {
@@ -313,7 +313,7 @@ test("`doctor` exits with 1 if it cannot reach a working agent or the flags are 
   io.advance(20_000);
   assert.deepEqual([await ended, io.err], [1, "Error asking the agent: No answer in 20 s\n"]);
   for (const body of ["<html>", "{}", "[]"])
-    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 13\./);
+    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 14\./);
   for (const flag of ["-format=yaml", "-datacenter=dc2"]) {
     const { code, lines } = await run(`doctor ${flag}`);
     assert.deepEqual([code, lines], [1, []]);

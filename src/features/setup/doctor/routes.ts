@@ -2,6 +2,7 @@
 import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
+import { tokenFor } from "../../../agent/local/catalog-diff.ts";
 import type { AgentFacts, ServerClock, TokenState } from "../../../client/doctor/facts.ts";
 import { exposureOf } from "../../../config/exposed-ports.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -9,6 +10,9 @@ import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 
+const UNSYNCED_MAX = 100;
+/** Each may be a call to a server. The others show once an update has been refused. */
+const TOKENS_TRIED_MAX = 256;
 const DNS_NEEDS = (["node", "service"] as const).map((resource): Need => ({ ...toRead(resource), scope: "any" }));
 
 /** A server's wall clock. */
@@ -57,6 +61,24 @@ async function stateOf({ resolver }: Agent, secret: string, needs: readonly Need
   }
 }
 
+/** A dead token shows in the catalog only at the next change, which is too late, so each token is also tried now. */
+async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynced"]>> {
+  const { local, tokens } = agent;
+  const all = [
+    ...Array.from(local.state.services, ([ID, record]) => ({ Kind: "service" as const, ID, record })),
+    ...Array.from(local.state.checks, ([ID, record]) => ({ Kind: "check" as const, ID, record })),
+  ];
+  const secrets = [...new Set(all.map(({ record }) => tokenFor(record, tokens)))].slice(0, TOKENS_TRIED_MAX);
+  const states = await Promise.all(secrets.map((secret) => stateOf(agent, secret, [toRead("node")])));
+  const dead = new Set(secrets.filter((_, at) => states[at] === "invalid"));
+  return all
+    .flatMap(({ Kind, ID, record }) => {
+      const Reason = dead.has(tokenFor(record, tokens)) ? "its token no longer resolves" : local.refusalOf(record);
+      return Reason === undefined ? [] : [{ Kind, ID, Reason }];
+    })
+    .slice(0, UNSYNCED_MAX);
+}
+
 const agentFacts: AgentAction<null, AgentFacts> = {
   ...LOCAL_READ,
   name: "agent.doctor",
@@ -66,9 +88,10 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Clocks, usage] = await Promise.all([
+    const [own, dns, Unsynced, Clocks, usage] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
+      unsyncedOf(agent),
       clocksOf(agent, asker),
       host?.usage?.(config.dataDir),
     ]);
@@ -83,6 +106,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       OnWorkers: isWorker || config.anchor !== "",
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
       Tokens: { Agent: own, DNS: dns },
+      Unsynced,
       Certificates: (platform.tls?.expiries() ?? []).map(({ kind, file, expiresAtMs }) => ({
         Kind: kind,
         File: file,
