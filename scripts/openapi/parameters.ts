@@ -1,6 +1,7 @@
 // The type and meaning of each parameter. The routes say which ones they take.
 import { POLICY_TEMPLATES } from "../../src/acl/templates.ts";
 import { CONFIG_ENTRY_KINDS } from "../../src/types/config-entry-kinds.ts";
+import { ACCESS_MODES } from "../../src/types/restore-access.ts";
 import { BOOLEAN, type Components, DURATION_TEXT, listOf, type Schema, STRING, UINT64, wordsOf } from "./schema.ts";
 
 type Parameter = readonly [schema: Schema, description: string, required?: "required"];
@@ -12,6 +13,7 @@ const STRINGS = listOf(STRING);
 
 /** Query parameters that mean the same on most routes that take them. */
 const QUERY: Record<string, Parameter> = {
+  access: [wordsOf(...ACCESS_MODES), "What the restore does to tokens and policies. Default: the datacenter's."],
   accessor: [STRING, "The token to explain. Default: the request's token."],
   acquire: [STRING, "Locks the key for this session."],
   address: [STRING, "The server's address and port. Give this or `id`."],
@@ -25,6 +27,7 @@ const QUERY: Record<string, Parameter> = {
   consistent: [FLAG, "Makes the leader confirm that it still leads. Excludes `stale` and `cached`."],
   dc: [STRING, "The datacenter. Default: the agent's. Routes about the agent itself ignore it."],
   destination: [STRING, "The destination service.", "required"],
+  "dry-run": [FLAG, "Only reports what would happen."],
   enable: [BOOLEAN, "Turns maintenance mode on or off.", "required"],
   expanded: [FLAG, "Includes the token's policies and roles."],
   filter: [STRING, "Only rows that match this filter expression."],

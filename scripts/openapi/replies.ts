@@ -17,6 +17,7 @@ import type { AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
 import type { Availability } from "../../src/types/availability.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
+import type { Restored } from "../../src/types/restore-access.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
@@ -129,6 +130,7 @@ export interface Replies {
   "GET /v1/status/peers": string[];
   "GET /v1/snapshot": Media<"application/x-gzip">;
   "PUT /v1/snapshot": void | { LeftOut: LeftOut[] };
+  "PUT /v1/snapshot/restore": Restored;
   "GET /v1/operator/raft/configuration": api.RaftConfiguration;
   "DELETE /v1/operator/raft/peer": void;
   "POST /v1/operator/raft/transfer-leader": { Success: boolean };

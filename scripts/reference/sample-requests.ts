@@ -165,7 +165,7 @@ const VARIANTS: Record<string, Variant[]> = {
 
 /** The requests that show a route's permissions. */
 export function samplesOf({ method, path, tail: kind = "" }: RouteRow, { ids, snapshot }: Fixtures): Sample[] {
-  if (method === "PUT" && path === "/v1/snapshot") return [{ target: path, body: snapshot }];
+  if (method === "PUT" && path.startsWith("/v1/snapshot")) return [{ target: path, body: snapshot }];
   const variants = VARIANTS[`${method} ${path}`] ?? VARIANTS[path] ?? [{}];
   const argument = path.endsWith("/name/*") ? "web" : (ids[kind] ?? "web");
   return variants.map(({ tail = argument, suffix = "", body = {}, ...rest }) => ({

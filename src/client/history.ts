@@ -1,4 +1,5 @@
 // The history of a datacenter (docs/history.md). To read an earlier state, pass `at` to any read.
+import type { AccessMode } from "../types/restore-access.ts";
 import type { History, JournalKind } from "../types/journal.ts";
 import type { Uint64 } from "../types/records.ts";
 import { serializable } from "./json.ts";
@@ -36,7 +37,10 @@ export interface HistoryArea {
    */
   undo(key: string, options: Recursive<RequestOptions> & { to: string | number; cas: Uint64 }): Promise<boolean>;
   /** Undoes the restore at an index. Returns false if a key or a configuration entry has changed after `cas`. */
-  undoRestore(index: number, options: RequestOptions & { cas: Uint64 }): Promise<boolean>;
+  undoRestore(
+    index: number,
+    options: RequestOptions & { cas: Uint64; access?: AccessMode | undefined },
+  ): Promise<boolean>;
   /** Forgets the old values of keys. This cannot be undone. */
   forget(key: string, options?: Recursive<RequestOptions>): Promise<void>;
 }
@@ -59,7 +63,8 @@ export function historyArea(transport: Transport): HistoryArea {
     session: (id, options) => read(`/session/${segment(id)}`, options),
     undo: (key, { recurse, to, cas, ...options }) =>
       transport.write("PUT", `history/undo/kv/${segments(key)}`, options, { recurse, to, cas }),
-    undoRestore: (of, { cas, ...options }) => transport.write("PUT", "history/undo/restore", options, { of, cas }),
+    undoRestore: (of, { cas, access, ...options }) =>
+      transport.write("PUT", "history/undo/restore", options, { of, cas, access }),
     async forget(key, { recurse, ...options } = {}) {
       await transport.write("DELETE", `history/kv/${segments(key)}`, options, { recurse });
     },

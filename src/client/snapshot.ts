@@ -1,5 +1,6 @@
 // Snapshots of all replicated state, as streams: https://developer.hashicorp.com/consul/api-docs/snapshot
 import type { LeftOut } from "../types/left-out.ts";
+import type { AccessMode, Restored } from "../types/restore-access.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { readMeta } from "./transport.ts";
 
@@ -8,6 +9,11 @@ export interface SnapshotArea {
   save(options?: ReadOptions): Promise<Read<ReadableStream<Uint8Array>>>;
   /** Replaces everything the cluster holds. For a snapshot of Consul, returns what could not be restored. */
   restore(archive: Uint8Array | ReadableStream<Uint8Array>, options?: RequestOptions): Promise<LeftOut[]>;
+  /** Like `restore`, but chooses and reports what happens to tokens. `Access` is null where none is in force. */
+  restoreWith(
+    archive: Uint8Array | ReadableStream<Uint8Array>,
+    options?: RequestOptions & { access?: AccessMode | undefined; dryRun?: boolean | undefined },
+  ): Promise<Restored>;
 }
 
 export function snapshotArea(transport: Transport): SnapshotArea {
@@ -20,6 +26,11 @@ export function snapshotArea(transport: Transport): SnapshotArea {
       const response = await transport.send({ method: "PUT", path: "snapshot", options, body: archive });
       const report = await response.text();
       return report.startsWith("{") ? ((JSON.parse(report) as { LeftOut?: LeftOut[] }).LeftOut ?? []) : [];
+    },
+    async restoreWith(archive, { access, dryRun, ...options } = {}) {
+      const query = { access, "dry-run": dryRun };
+      const response = await transport.send({ method: "PUT", path: "snapshot/restore", query, options, body: archive });
+      return JSON.parse(await response.text()) as Restored;
     },
   };
 }

@@ -1,14 +1,22 @@
 // /v1/snapshot: https://developer.hashicorp.com/consul/api-docs/snapshot. The body is a gzipped tar, in the format
 // of util/snapshot-tar.ts.
 import { snapshotUpload, type UploadStep } from "../agent/actions/snapshot-upload.ts";
-import { snapshotMayRestore, snapshotRestore, snapshotSave } from "../agent/actions/snapshots.ts";
+import {
+  snapshotMayRestore,
+  snapshotRestore,
+  snapshotRestoreAccess,
+  snapshotSave,
+} from "../agent/actions/snapshots.ts";
 import { ownTurn } from "../host/async-turns.ts";
+import { isUnknownEndpoint } from "../rpc/forward-request.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { checkConsulSize } from "../server/snapshots/restore-into-tables.ts";
 import { openSnapshotFile } from "../server/snapshots/pack-snapshot-file.ts";
-import { OperationalError } from "../types/error.ts";
+import { invalid, OperationalError } from "../types/error.ts";
+import { ACCESS_MODES, type AccessMode, type AccessReport } from "../types/restore-access.ts";
 import { concat, hex } from "../util/bytes.ts";
 import type { Chunks } from "../util/chunks.ts";
+import { explainOldServer } from "./error-replies.ts";
 import type { Context } from "./handler-context.ts";
 import { emptyReply, readable, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
@@ -26,7 +34,14 @@ export const snapshotRoutes: readonly RouteRow[] = [
     path: "/v1/snapshot",
     params: [],
     summary: "Replaces the whole state with the contents of an archive, ours or Consul's",
-    handle: restore,
+    handle: (c) => restore(c, null),
+  },
+  {
+    method: "PUT",
+    path: "/v1/snapshot/restore",
+    params: ["access", "dry-run"],
+    summary: "Restores an archive, chooses what happens to tokens and reports it; not in Consul",
+    handle: (c) => restore(c, { access: accessIn(c), isDryRun: c.query.has("dry-run") }),
   },
 ];
 
@@ -55,14 +70,41 @@ async function save(c: Context): Promise<Reply> {
   return reply(200, headers, tar);
 }
 
-async function restore(c: Context): Promise<Reply> {
+/** A caller's say in access. It has its own route, because an older agent would ignore `dry-run`, and restore. */
+interface Choice {
+  readonly access: AccessMode | "";
+  readonly isDryRun: boolean;
+}
+
+/** The parameter `access`, or "" for the datacenter's default. @throws OperationalError */
+export function accessIn(c: Context): AccessMode | "" {
+  const given = c.query.get("access") ?? "";
+  const mode = given === "" ? "" : ACCESS_MODES.find((each) => each === given);
+  if (mode === undefined) throw invalid('access must be "keep", "merge" or "replace"');
+  return mode;
+}
+
+const inOneCall = async (c: Context, state: Chunks, choice: Choice | null): Promise<object | void> =>
+  choice === null ? c.act(snapshotRestore, state) : withChoice(c, state, choice);
+
+async function withChoice(c: Context, state: Chunks, choice: Choice): Promise<object> {
+  try {
+    return await c.act(snapshotRestoreAccess, { state, ...choice });
+  } catch (error) {
+    throw isUnknownEndpoint(error, snapshotRestoreAccess.name)
+      ? explainOldServer(error, "this kind of restore")
+      : error;
+  }
+}
+
+async function restore(c: Context, choice: Choice | null): Promise<Reply> {
   if (c.query.has("stale")) throw new OperationalError("refused", "stale not allowed for restore");
   await checkMayRestore(c);
   const restoreFile = async (file: Chunks): Promise<Reply> => {
     try {
       const report = await (c.agent.platform.tables === undefined
-        ? restoreOnMachine(c, file)
-        : c.act(snapshotRestore, await stateForTables(c, file)));
+        ? restoreOnMachine(c, file, choice)
+        : inOneCall(c, await stateForTables(c, file), choice));
       return report ? c.reply(report) : emptyReply();
     } catch (error) {
       if (!(error instanceof OperationalError) || error.code !== "invalid-request") throw error;
@@ -102,18 +144,19 @@ async function stateForTables(c: Context, file: Chunks): Promise<Chunks> {
 const isHere = (c: Context): boolean => c.datacenter === "" || c.datacenter === c.agent.datacenter;
 
 /** Sends a large state to the leader in parts, if it is ours and the leader takes them. */
-async function restoreOnMachine(c: Context, file: Chunks): Promise<object | void> {
+async function restoreOnMachine(c: Context, file: Chunks, choice: Choice | null): Promise<object | void> {
   const { size, isConsul, state, whole } = await openSnapshotFile(file, () => ownTurn(c.agent.timers));
-  const inOneCall = async (): Promise<object | void> => c.act(snapshotRestore, (await whole()).state);
+  const atOnce = async (): Promise<object | void> => inOneCall(c, (await whole()).state, choice);
   // Another datacenter's gateway may lead each part to a server of another version.
-  if (size <= PART_BYTES || isConsul || !isHere(c)) return inOneCall();
+  if (size <= PART_BYTES || isConsul || !isHere(c)) return atOnce();
   const id = hex(c.agent.platform.random(16));
   let offset = 0;
-  const send = async (step: UploadStep["step"]): Promise<void> => c.act(snapshotUpload, { id, offset, step });
+  const send = async (step: UploadStep["step"]): Promise<AccessReport | null | void> =>
+    c.act(snapshotUpload, { id, offset, step, ...choice });
   try {
     await send("start");
   } catch (error) {
-    if ((error as OperationalError).code === "unsupported") return inOneCall();
+    if ((error as OperationalError).code === "unsupported") return atOnce();
     throw error;
   }
   try {
@@ -130,7 +173,8 @@ async function restoreOnMachine(c: Context, file: Chunks): Promise<object | void
     throw error;
   }
   // The checksums were right, or the stream would have thrown.
-  return send("restore");
+  if (choice === null) return void (await send("restore"));
+  return { LeftOut: [], Access: await send("restore-access") };
 }
 
 /** Refuses an asker before its file is read and unpacked. The restore itself is authorized again. */

@@ -11,6 +11,7 @@ import type { CommandValue } from "../state/command.ts";
 import type { StateStore } from "../state/store.ts";
 import { Watches } from "../state/topic-waiters.ts";
 import { Random, seedOf } from "../util/random.ts";
+import { AccessHold } from "./acl/access-hold.ts";
 import { AclDuties } from "./acl/initialize-and-reap-tokens.ts";
 import { AclRequests } from "./acl/acl-requests.ts";
 import { mayRevoke } from "./acl/pending-revocations.ts";
@@ -51,6 +52,7 @@ export class Server implements Authority {
   readonly federation: Federation;
   readonly acl: AclRequests;
   readonly aclDuties: AclDuties;
+  readonly accessHold: AccessHold = new AccessHold();
   readonly duties: LeaderDuties;
   readonly requests: ServerRequests;
   readonly reads: Reads;
@@ -98,7 +100,7 @@ export class Server implements Authority {
       guard: (from) => group.recovery.guard(from),
     });
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
-    this.writes = new Writes({ ...host, store, group, federation, acl, duties });
+    this.writes = new Writes({ ...host, store, group, federation, acl, duties, accessHold: this.accessHold });
     const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
     for (const part of [this.#transport, duties, this.aclDuties, group, federation, snapshots]) this.add(part);
     // Readers come last, so that they wake to a server whose other parts know of the change.

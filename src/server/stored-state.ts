@@ -10,6 +10,7 @@ import { StateRestorer, StateStore } from "../state/store.ts";
 import type { StagedTables, StateStorage, StoredTable, TableStorage } from "../state/stored-tables.ts";
 import { assert } from "../util/assert.ts";
 import type { Chunks } from "../util/chunks.ts";
+import type { AccessRewrite } from "./acl/rewrite-restored-access.ts";
 import { type StreamedStore, streamIntoTables } from "./snapshots/restore-into-tables.ts";
 import { loadSnapshot, sizeOf } from "./snapshots/snapshot-store.ts";
 
@@ -96,11 +97,16 @@ export class StoredState {
    * Streams a snapshot into staged tables, and calls `restore` with its level. Whatever has not been taken by then is
    * deleted. @throws OperationalError if the snapshot cannot be restored.
    */
-  async stage(timers: Timers, snapshot: Chunks, restore: (level: number) => Promise<void>): Promise<void> {
+  async stage(
+    timers: Timers,
+    snapshot: Chunks,
+    restore: (level: number) => Promise<void>,
+    rewrite?: AccessRewrite,
+  ): Promise<void> {
     assert(this.#tables.stage !== undefined, "the caller has checked canStage");
     const tables = this.#tables.stage();
     try {
-      const streamed = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode });
+      const streamed = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode }, rewrite);
       this.#staged = { ...streamed, tables };
       await restore(streamed.mark.level ?? 1);
     } finally {

@@ -16,6 +16,7 @@ import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import { uuid } from "../util/bytes.ts";
 import type { Sample } from "../util/metric-instruments.ts";
+import { type AccessHold, changesAccess } from "./acl/access-hold.ts";
 import type { AppliedStore, OwnWrite } from "./applied-store.ts";
 import type { Consensus } from "./consensus/consensus.ts";
 import { PendingWrite } from "./consensus/pending-write.ts";
@@ -36,6 +37,7 @@ export interface WritesHost extends Pick<
   readonly group: RaftMembers;
   readonly federation: Federation;
   readonly acl: AclView;
+  readonly accessHold: AccessHold;
   readonly duties: LeaderDuties;
   readonly instruments: ServerInstruments;
   consensus(): Consensus;
@@ -119,6 +121,16 @@ export class Writes {
     by?: Author,
     startedMs: number = this.#host.platform.now(),
     sample: Sample | null = null,
+  ): CommandResult | Promise<CommandResult> {
+    if (!changesAccess(command.type)) return this.#propose(command, by, startedMs, sample);
+    return this.#host.accessHold.admit(() => this.#propose(command, by, startedMs, sample));
+  }
+
+  #propose(
+    command: LoggedCommand,
+    by: Author | undefined,
+    startedMs: number,
+    sample: Sample | null,
   ): CommandResult | Promise<CommandResult> {
     const { store, instruments, consensus } = this.#host;
     const { state } = store;

@@ -134,6 +134,7 @@ const ARGS: Record<string, unknown> = {
   "operator.raft-configuration": null,
   "txn.read": [{ kind: "kv", verb: "get-tree", key: "" }],
   "snapshot.restore": new Uint8Array(1),
+  "snapshot.restore-access": { state: new Uint8Array(1), access: "", isDryRun: true },
 };
 
 /** Matches the protected records, and the agent's own node. */

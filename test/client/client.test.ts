@@ -274,6 +274,13 @@ const rows: Record<string, Row> = {
     body: "archive",
     answer: {},
   },
+  "snapshot.restoreWith": {
+    call: (c) => c.snapshot.restoreWith(new TextEncoder().encode("archive"), { access: "keep", dryRun: true }),
+    line: "PUT /v1/snapshot/restore?access=keep&dry-run=",
+    body: "archive",
+    answer: { body: { LeftOut: [], Access: null } },
+    result: { LeftOut: [], Access: null },
+  },
   "status.leader": {
     call: (c) => c.status.leader(),
     line: "GET /v1/status/leader",

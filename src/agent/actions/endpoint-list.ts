@@ -19,7 +19,7 @@ import { eventFire } from "./events.ts";
 import { nodeMaintenance } from "./remote-maintenance.ts";
 import { rightsCheck, rightsExplain, tokenRules } from "./token-permissions.ts";
 import { snapshotUpload } from "./snapshot-upload.ts";
-import { snapshotMayRestore, snapshotRestore, snapshotSave } from "./snapshots.ts";
+import { snapshotMayRestore, snapshotRestore, snapshotRestoreAccess, snapshotSave } from "./snapshots.ts";
 
 const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   autopilotAllow,
@@ -33,6 +33,7 @@ const FORWARDED_ACTIONS: readonly AnyEndpoint[] = [
   rightsExplain,
   snapshotMayRestore,
   snapshotRestore,
+  snapshotRestoreAccess,
   snapshotSave,
   snapshotUpload,
   tokenResolve,

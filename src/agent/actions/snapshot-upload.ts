@@ -7,14 +7,18 @@ import { unknownEndpoint } from "../../rpc/forward-request.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { STAGED_PREFIX } from "../../server/snapshots/staged-snapshot.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
 import type { AgentAction } from "./action.ts";
-import { RESTORE_TIMEOUT_MS } from "./snapshots.ts";
+import { modeIn, RESTORE_TIMEOUT_MS } from "./snapshots.ts";
 
 /** One step of an upload, with the number of bytes that came before. The uploader chooses a random id. */
 export interface UploadStep {
   readonly id: string;
   readonly offset: number;
-  readonly step: "start" | Uint8Array | "restore" | "cancel";
+  readonly step: "start" | Uint8Array | "restore" | "restore-access" | "cancel";
+  /** For "restore-access", which an older leader refuses instead of ignoring them. */
+  readonly access?: AccessMode | "";
+  readonly isDryRun?: boolean;
 }
 
 interface Upload {
@@ -28,14 +32,14 @@ interface Upload {
 const uploads = new WeakMap<object, Upload>();
 
 /** A Worker refuses it like a released version, and then gets the snapshot in one call. */
-export const snapshotUpload: AgentAction<UploadStep, void> = {
+export const snapshotUpload: AgentAction<UploadStep, AccessReport | null | void> = {
   kind: "action",
   at: "leader",
   isWrite: true,
   name: "snapshot.upload",
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
-  async run(agent, { id, offset, step }, origin) {
+  async run(agent, { id, offset, step, access = "", isDryRun }, origin) {
     const { serverRole, timers, platform } = agent;
     const { blobs } = platform;
     if (platform.tables !== undefined) throw unknownEndpoint(snapshotUpload.name);
@@ -67,7 +71,7 @@ export const snapshotUpload: AgentAction<UploadStep, void> = {
       upload.length += step.length;
       return await upload.file.write(step);
     }
-    if (step !== "restore") throw malformedCall();
+    if (step !== "restore" && step !== "restore-access") throw malformedCall();
     take();
     const state = {
       length: offset,
@@ -77,7 +81,7 @@ export const snapshotUpload: AgentAction<UploadStep, void> = {
     };
     try {
       await upload.file.commit();
-      await serverRole.restore(state, origin);
+      return await serverRole.restore(state, origin, { mode: modeIn(access), isDryRun: isDryRun === true });
     } finally {
       // What stays is deleted at the next start.
       await blobs.delete(name).catch(() => {});

@@ -3,6 +3,13 @@
 import { toWrite } from "../../acl/rights.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import type { LeftOut } from "../../types/left-out.ts";
+import {
+  ACCESS_MODES,
+  type AccessMode,
+  type AccessReport,
+  type Restored,
+  type RestoreOptions,
+} from "../../types/restore-access.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import {
   DOWNLOAD_TIMEOUT_MS,
@@ -10,10 +17,19 @@ import {
   type SnapshotDownload,
   pulledSnapshot,
 } from "../serving/snapshot-downloads.ts";
+import type { Agent } from "../agent.ts";
+import type { Origin } from "../../rpc/request.ts";
 import type { AgentAction } from "./action.ts";
 
 /** How long a forwarded restore may take. */
 export const RESTORE_TIMEOUT_MS: number = 10 * 60_000;
+
+/** A mode as calls carry it, where "" is the datacenter's default. @throws OperationalError */
+export function modeIn(access: unknown): AccessMode | undefined {
+  const mode = ACCESS_MODES.find((each) => each === access);
+  if (mode === undefined && access !== "") throw malformedCall();
+  return mode;
+}
 
 /** Stages a snapshot on a server. With `stale`, that server's store need not be current. */
 export const snapshotSave: AgentAction<{ stale: boolean }, SnapshotDownload> = {
@@ -43,12 +59,42 @@ export const snapshotRestore: AgentAction<Chunks, { LeftOut: LeftOut[] } | void>
   needs: () => [toWrite("acl")],
   timeoutMs: RESTORE_TIMEOUT_MS,
   async run(agent, snapshot, origin) {
-    const { serverRole } = agent;
-    const isWhole = snapshot instanceof Uint8Array;
-    if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
-    return (isWhole ? serverRole.restoreForeign?.(snapshot, origin) : null) ?? serverRole.restore(snapshot, origin);
+    const { LeftOut } = await restoreAny(agent, snapshot, origin, {});
+    return LeftOut === null ? undefined : { LeftOut };
   },
 };
+
+/** Like `snapshotRestore`, with a say in access. It has its own name, so that an older leader refuses it. */
+export const snapshotRestoreAccess: AgentAction<
+  { state: Chunks; access: AccessMode | ""; isDryRun: boolean },
+  Restored
+> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "snapshot.restore-access",
+  needs: () => [toWrite("acl")],
+  timeoutMs: RESTORE_TIMEOUT_MS,
+  async run(agent, args, origin) {
+    if (typeof args?.isDryRun !== "boolean") throw malformedCall();
+    const options = { mode: modeIn(args.access), isDryRun: args.isDryRun };
+    const { LeftOut, Access } = await restoreAny(agent, args.state, origin, options);
+    return { LeftOut: LeftOut ?? [], Access };
+  },
+};
+
+/** `LeftOut` is null for a snapshot in our own format. */
+async function restoreAny(
+  { serverRole }: Agent,
+  snapshot: Chunks,
+  origin: Origin,
+  options: RestoreOptions,
+): Promise<{ LeftOut: LeftOut[] | null; Access: AccessReport | null }> {
+  const isWhole = snapshot instanceof Uint8Array;
+  if (!isWhole && snapshot?.[Symbol.asyncIterator] === undefined) throw malformedCall();
+  const foreign = isWhole ? serverRole.restoreForeign?.(snapshot, origin, options) : null;
+  return foreign ?? { LeftOut: null, Access: await serverRole.restore(snapshot, origin, options) };
+}
 
 /** Only checks the permission for a restore. */
 export const snapshotMayRestore: AgentAction<null, void> = {

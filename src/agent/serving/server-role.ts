@@ -11,7 +11,9 @@ import type { ServerPart } from "../../server/server-part.ts";
 import type { ServerOptions } from "../../server/server-options.ts";
 import { Server } from "../../server/server.ts";
 import { discardStagedSnapshots } from "../../server/snapshots/staged-snapshot.ts";
-import type { LeftOut } from "../../types/left-out.ts";
+import type { AccessReport, Restored, RestoreOptions } from "../../types/restore-access.ts";
+import type { AccessRequest } from "../../state/acl/access-after-restore.ts";
+import { AccessRewrite, previewAccess } from "../../server/acl/rewrite-restored-access.ts";
 import type { UserMap } from "../../types/records.ts";
 import type { Chunks } from "../../util/chunks.ts";
 import type { Random } from "../../util/random.ts";
@@ -63,7 +65,11 @@ export class ServerRole implements Role {
   readonly downloads: SnapshotDownloads;
   readonly failover: Failover;
   /** Set by a feature. Restores a snapshot in another format, and says what was left out. Null if it is not one. */
-  restoreForeign: ((snapshot: Uint8Array, origin: Origin) => Promise<{ LeftOut: LeftOut[] }> | null) | null = null;
+  restoreForeign:
+    | ((snapshot: Uint8Array, origin: Origin, options?: RestoreOptions) => Promise<Restored> | null)
+    | null = null;
+  /** Set by a feature in a datacenter from `init`, whose restores keep its access. */
+  isFromInit: AccessRequest["isFromInit"] = null;
   readonly #agent: ServingAgent;
   readonly #logger: Logger;
   readonly #reconciler: MemberReconciler;
@@ -188,17 +194,43 @@ export class ServerRole implements Role {
     if (this.server.leading && member.status === "left") this.server.group.left();
   }
 
-  /** Replaces the store with a snapshot, on the leader. @throws OperationalError if the snapshot is damaged. */
-  async restore(snapshot: Chunks, { asker, source }: Origin): Promise<void> {
-    const { gate, config } = this.#agent;
+  /**
+   * Replaces the store with a snapshot, on the leader. Returns what that did to access, or null if there was none to
+   * protect. @throws OperationalError if the snapshot is damaged.
+   */
+  async restore(
+    snapshot: Chunks,
+    { asker, source }: Origin,
+    options: RestoreOptions = {},
+  ): Promise<AccessReport | null> {
+    const { gate, config, timers } = this.#agent;
+    const rewrite = this.#rewriteFor(asker, options);
+    if (options.isDryRun === true) return rewrite === undefined ? null : previewAccess(timers, snapshot, rewrite);
     const by = [
       gate.peek(asker)?.accessorId ?? "",
       source?.remoteAddress ?? "",
       source?.agentName ?? config.nodeName,
     ] as const;
     const { restores, parts } = this.server;
-    await restores.write(snapshot, (level) => this.forming.reachLevel(level, "restoring this snapshot"), by);
+    await restores.write(snapshot, (level) => this.forming.reachLevel(level, "restoring this snapshot"), by, rewrite);
     for (const part of parts) part.restoreDone?.();
+    if (rewrite?.report)
+      this.#logger.info("restored a snapshot", {
+        access: rewrite.report.Mode,
+        tokensAdded: rewrite.report.Added,
+        tokensRemoved: rewrite.report.Removed,
+        tokensLeftOut: rewrite.report.LeftOut,
+      });
+    return rewrite?.report ?? null;
+  }
+
+  #rewriteFor(owner: string, { mode, undoes }: RestoreOptions): AccessRewrite | undefined {
+    const { server, isFromInit } = this;
+    const { config, tokens } = this.#agent;
+    if (mode === undefined && !(config.acl.enabled && server.state.aclResetIndex() > 0)) return undefined;
+    const ownSecrets = [tokens.agent, tokens.dns, tokens.replication];
+    const request = { mode, undoes, owner, ownSecrets, isPrimary: server.federation.isPrimary, isFromInit };
+    return new AccessRewrite(server, request, server.store.stored?.canStage === true);
   }
 
   /** Called on the leader when a frozen store takes writes again. */

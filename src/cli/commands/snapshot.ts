@@ -3,9 +3,11 @@ import type { Client } from "../../client/client.ts";
 import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";
+import { accessFlag } from "../access-flag.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
 import { errorText } from "../error-text.ts";
+import { accessText, previewAccess, protectionOf, restoreFile } from "../restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../restore-warning.ts";
 import { openSnapshot, recordsOf, restoreErrorText, verifying, warnLeftOut } from "../snapshot-file.ts";
 import { isPlace, localPath, writePlace } from "../snapshot-url.ts";
@@ -94,19 +96,32 @@ command then lists anything that it could not restore.
     $ proconsul snapshot restore backup.snap
 
 Data that is replicated from another datacenter comes back from there. The
-command says which, and what to do. -dry-run shows that beforehand.`,
-  flags: [{ name: "dry-run", type: "bool", usage: "Only says what replication would undo. Nothing is restored." }],
+command says which, and what to do. With ACLs, it also says which tokens
+start and end. -dry-run shows both beforehand.`,
+  flags: [
+    accessFlag,
+    {
+      name: "dry-run",
+      type: "bool",
+      usage: "Only says what would happen to access, and what replication would undo. Nothing is restored.",
+    },
+  ],
   http: true,
   async run(call) {
     const bytes = await openSnapshot(call, call.operand("FILE"));
     const client = await call.client();
     const shared = await warnOfReplication(call, client);
-    if (call.flags.bool("dry-run")) {
-      call.print("This was a dry run: nothing was changed.");
-      return 0;
-    }
+    const protection = await protectionOf(call, client);
     try {
-      warnLeftOut(call, await client.snapshot.restore(bytes));
+      if (call.flags.bool("dry-run")) {
+        await previewAccess(call, client, protection, bytes);
+        call.print("This was a dry run: nothing was changed.");
+        return 0;
+      }
+      const { LeftOut, Access } = await restoreFile(call, client, protection, bytes);
+      warnLeftOut(call, LeftOut);
+      // Standard output stays as Consul's.
+      if (Access !== null) call.warn(accessText(Access));
     } catch (error) {
       throw new CliError(`Error restoring snapshot: ${restoreErrorText(error)}`, { cause: error });
     }

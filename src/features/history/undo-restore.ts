@@ -1,9 +1,10 @@
 // The action behind `undo restore`.
 import { toWrite } from "../../acl/rights.ts";
 import type { AgentAction } from "../../agent/actions/action.ts";
-import { RESTORE_TIMEOUT_MS } from "../../agent/actions/snapshots.ts";
+import { modeIn, RESTORE_TIMEOUT_MS } from "../../agent/actions/snapshots.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { CONFIG_TOPIC } from "../../state/tables/config.ts";
+import type { AccessMode } from "../../types/restore-access.ts";
 import type { Journal } from "./journal/journal.ts";
 import { notKept } from "./journal/rows.ts";
 
@@ -11,7 +12,7 @@ import { notKept } from "./journal/rows.ts";
  * Restores the store that the restore at index `of` replaced. Returns false if a key or a configuration entry has
  * changed after the index `cas`. The catalog is not compared, because agents change it all the time.
  */
-export const restoreUndo: AgentAction<{ of: number; cas: number }, boolean> = {
+export const restoreUndo: AgentAction<{ of: number; cas: number; access?: AccessMode | "" }, boolean> = {
   kind: "action",
   at: "leader",
   isWrite: true,
@@ -29,7 +30,7 @@ export const restoreUndo: AgentAction<{ of: number; cas: number }, boolean> = {
       );
     const { state } = server;
     if (Math.max(state.kvTouched(""), state.topicIndex(CONFIG_TOPIC)) > args.cas) return false;
-    await serverRole.restore(snapshot, origin);
+    await serverRole.restore(snapshot, origin, { mode: modeIn(args.access ?? ""), undoes: args.of });
     return true;
   },
 };

@@ -25,8 +25,8 @@ export const migration: Feature<MigrationOptions> = {
     migrations.set(agent, link);
     if (link.isSupported) agent.route.detour = link;
     if (agent.config.server)
-      agent.serverRole.restoreForeign = (state, origin) =>
-        isConsulState(state) ? loadRestore().then((code) => code.restoreConsulState(agent, state, origin)) : null;
+      agent.serverRole.restoreForeign = (state, origin, how) =>
+        isConsulState(state) ? loadRestore().then((code) => code.restoreConsulState(agent, state, origin, how)) : null;
     return { start: () => link.start(), stop: () => link.stop(), wrap: (row) => relaying(agent, row) };
   },
 };

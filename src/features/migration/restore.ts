@@ -3,7 +3,7 @@ import { commonLevel } from "../../agent/actions/autopilot-level.ts";
 import type { Agent } from "../../agent/agent.ts";
 import type { Origin } from "../../rpc/request.ts";
 import { checkConsulSize } from "../../server/snapshots/restore-into-tables.ts";
-import type { LeftOut } from "../../types/left-out.ts";
+import type { Restored, RestoreOptions } from "../../types/restore-access.ts";
 import { convertConsulState } from "./consul-snapshot.ts";
 
 /** Runs on the leader. @throws OperationalError if the snapshot is malformed or too large. */
@@ -11,13 +11,14 @@ export async function restoreConsulState(
   agent: Agent,
   state: Uint8Array,
   origin: Origin,
-): Promise<{ LeftOut: LeftOut[] }> {
+  options: RestoreOptions = {},
+): Promise<Restored> {
   const { serverRole, log, platform, timers } = agent;
   if (platform.tables !== undefined) checkConsulSize(state.length);
   const { snapshot, leftOut } = await convertConsulState(timers, state, commonLevel(agent));
-  await serverRole.restore(snapshot, origin);
+  const Access = await serverRole.restore(snapshot, origin, options);
   // Consul's own command line ignores the reply.
-  for (const { What, Count } of leftOut)
+  for (const { What, Count } of options.isDryRun === true ? [] : leftOut)
     log.warn("left out of the restored Consul snapshot", { what: What, count: Count });
-  return { LeftOut: leftOut };
+  return { LeftOut: leftOut, Access };
 }

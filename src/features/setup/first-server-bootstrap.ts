@@ -4,32 +4,35 @@ import { ACL_LEVEL } from "../../acl/rights.ts";
 import type { Agent } from "../../agent/agent.ts";
 import { serverAddress } from "../../agent/pool/member-address.ts";
 import type { ServerPart } from "../../server/server-part.ts";
+import { text } from "../../util/bytes.ts";
 import { FILES } from "./init-files.ts";
 import { newToken } from "./machine-tokens.ts";
 
 const RETRY_MS = 1000;
 
 /** The part for a server that has the permission. */
-export function founding(agent: Agent): ServerPart {
+export async function founding(agent: Agent): Promise<ServerPart> {
   const { config, platform, server, timers, log, datacenter } = agent;
   const { aclDuties } = server;
   const { tokens } = config.acl;
   const holder = { node: config.nodeName, datacenter, origin: "init" };
   aclDuties.firstTokens = (["agent", "dns"] as const).map((kind) => newToken(kind, holder, platform, tokens[kind]));
+  const file = await platform.blobs.read(FILES.managementToken);
+  // A secret from the operator's own configuration is treated as in Consul.
+  aclDuties.createsManagementOnce = file !== null && text(file).trim() === tokens.initialManagement;
   let isBusy = false;
   const finish = async (): Promise<void> => {
     // The caller may be in the middle of applying an entry.
     await Promise.resolve();
     await aclDuties.settingUp;
     // Without the file, the next start would create none of them.
-    const secrets = [tokens.agent, tokens.dns, tokens.initialManagement].filter((secret) => secret !== "");
-    if (secrets.some((secret) => server.state.aclTokenBySecret(secret).value === null))
-      throw new Error("its tokens are not stored yet");
+    if (!aclDuties.isSetUp) throw new Error("its tokens are not stored yet");
     aclDuties.firstTokens = [];
     await platform.blobs.delete(FILES.mayFound);
   };
   const step = (): void => {
-    if (isBusy || !server.leading || server.state.level < ACL_LEVEL) return;
+    // A first server that was killed before it deleted the file may never lead again.
+    if (isBusy || server.state.level < ACL_LEVEL || !(server.leading || aclDuties.isSetUp)) return;
     isBusy = true;
     finish().catch(async (error: unknown) => {
       log.warn("failed to finish the new datacenter, will retry", { error });

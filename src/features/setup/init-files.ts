@@ -57,7 +57,7 @@ export async function secretSettings(blobs: Blobs): Promise<ConfigSource[]> {
   const sources: ConfigSource[] = [
     { name: FILES.settings, format: "json", text: await readOwn(blobs, FILES.settings) },
   ];
-  // Later starts leave it out, so that the token stays deleted once the operator has replaced it.
+  // Only the founding needs it. As a setting, it would let a deleted token use a server that has not caught up.
   const token = (await blobs.read(FILES.mayFound)) && (await blobs.read(FILES.managementToken));
   if (token === null) return sources;
   const settings = { acl: { tokens: { initial_management: text(token).trim() } } };

@@ -50,7 +50,7 @@ type Described = Pick<AclToken, "Description" | "Local"> & {
   readonly NodeIdentities?: readonly AclNodeIdentity[] | null | undefined;
 };
 
-const DESCRIBED = /^(Agent|DNS) token of node "([^"\\]+)", from (?:init|invitation [\da-f-]{36})$/;
+const DESCRIBED = /^(Agent|DNS) token of node "([^"\\]+)", from (?:init|invitation [\da-f-]{36})(?:; node gone: .*)?$/;
 
 /**
  * The node, in lower case, for which `init` or an invitation made a token, or null. Only the description says so: an
@@ -64,6 +64,10 @@ export function machineOf({ Description, Local, NodeIdentities }: Described, dat
     each.NodeName.toLowerCase() === node && each.Datacenter === datacenter;
   return kind === "DNS" || NodeIdentities?.some(isOwn) === true ? node : null;
 }
+
+/** True for a token of any kind that `init` or an invitation made, in any datacenter. */
+export const isFromInit = ({ Description }: Described): boolean =>
+  DESCRIBED.test(Description) || /^Replication token of datacenter "[^"]+", from invitation /.test(Description);
 
 /** Picks the agent and DNS tokens that `init` or invitations made for a node, from the tokens of its datacenter. */
 export function machineTokensOf<T extends Described>(tokens: readonly T[], node: string, datacenter: string): T[] {

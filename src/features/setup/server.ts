@@ -6,6 +6,8 @@ import { AgentAuthority } from "./agent-ca.ts";
 import { callIn } from "./join-and-renew-calls.ts";
 import { inviters } from "./endpoints.ts";
 import { FILES, readOwn } from "./init-files.ts";
+import { endingTokens } from "./end-removed-nodes-tokens.ts";
+import { isFromInit } from "./machine-tokens.ts";
 import { founding } from "./first-server-bootstrap.ts";
 import { ServerInviter } from "./issue-invitations.ts";
 import { Reception } from "./answer-join-and-renew.ts";
@@ -23,6 +25,8 @@ export async function attachServer(agent: Agent): Promise<Part> {
     const call = callIn(bytes);
     return call === null ? (other?.(bytes, from) ?? null) : reception.answer(call, from);
   });
-  if ((await platform.blobs.read(FILES.mayFound)) !== null) server.add(founding(agent));
+  agent.serverRole.isFromInit = isFromInit;
+  server.add(endingTokens(agent));
+  if ((await platform.blobs.read(FILES.mayFound)) !== null) server.add(await founding(agent));
   return renewing(agent, await authority.forServer(config), () => authority.forServer(config));
 }

@@ -32,6 +32,8 @@ interface AclDutiesHost extends Pick<ServerOptions, "acl" | "platform" | "timers
 export class AclDuties implements ServerPart {
   /** More tokens that must exist before a new leader answers requests. */
   firstTokens: readonly Unindexed<AclToken>[] = [];
+  /** The initial management token is created only with the built-in records, so that a deletion is for good. */
+  createsManagementOnce = false;
   readonly #host: AclDutiesHost;
   #isActive = false;
   #isSetUpDue = false;
@@ -52,7 +54,7 @@ export class AclDuties implements ServerPart {
     const { acl, timers, server } = this.#host;
     if (!acl.enabled || server.state.isFrozen) return;
     this.#isActive = true;
-    this.#isSetUpDue = !this.#isSetUp;
+    this.#isSetUpDue = !this.isSetUp;
     if (this.#isSetUpDue && this.#hold === null) {
       let release = (): void => {};
       const done = new Promise<void>((resolve) => (release = resolve));
@@ -83,19 +85,41 @@ export class AclDuties implements ServerPart {
   }
 
   changed(changes: readonly Change[]): void {
-    if (this.#isActive && changes.some(({ table }) => table === "aclTokens")) this.#next();
+    if (!changes.some(({ table }) => table === "aclTokens")) return;
+    if (this.#isActive) this.#next();
+    const { server, log } = this.#host;
+    const secret = this.#managementSecret;
+    const isIt = (change: Change): boolean =>
+      change.table === "aclTokens" && change.after === null && change.before?.SecretID === secret;
+    if (this.#isActive && server.federation.isPrimary && secret !== "" && changes.some(isIt))
+      log(
+        "warn",
+        "the initial management token was deleted, but returns with the next election or restore: remove acl.tokens.initial_management from every server, restart them, and delete it again",
+      );
   }
 
-  get #isSetUp(): boolean {
+  /** True if the store has every record that a leader creates. */
+  get isSetUp(): boolean {
     const { state, federation } = this.#host.server;
     if (state.level < ACL_LEVEL || this.#missingToken !== undefined) return false;
-    const secrets = [ANONYMOUS_SECRET_ID, this.#host.acl.tokens.initialManagement];
+    const secrets = [ANONYMOUS_SECRET_ID, this.#managementSecret];
     return (
       !federation.isPrimary || secrets.every((secret) => secret === "" || state.aclTokenBySecret(secret).value !== null)
     );
   }
 
+  /** The built-in records come last, so a missing first token has been deleted. A secondary copies them at any time. */
+  get #isFounded(): boolean {
+    const { state, federation } = this.#host.server;
+    return federation.isPrimary && state.aclTokenBySecret(ANONYMOUS_SECRET_ID).value !== null;
+  }
+
+  get #managementSecret(): string {
+    return this.createsManagementOnce && this.#isFounded ? "" : this.#host.acl.tokens.initialManagement;
+  }
+
   get #missingToken(): Unindexed<AclToken> | undefined {
+    if (this.#isFounded) return undefined;
     return this.firstTokens.find(({ SecretID }) => this.#host.server.state.aclTokenBySecret(SecretID).value === null);
   }
 
@@ -111,7 +135,7 @@ export class AclDuties implements ServerPart {
     if (!this.#isActive || this.#isWriting || server.state.level < ACL_LEVEL) return;
     timers.cancel(this.#timer);
     const nowMs = platform.wall();
-    this.#isSetUpDue &&= !this.#isSetUp;
+    this.#isSetUpDue &&= !this.isSetUp;
     if (!this.#isSetUpDue) this.#release();
     const waitMs = (server.state.aclNextExpiry() ?? Infinity) - nowMs;
     if (waitMs <= 0) void this.#write({ type: "acl.token-reap", nowMs, limit: REAPED_AT_ONCE });
@@ -138,10 +162,10 @@ export class AclDuties implements ServerPart {
   }
 
   #initialize(CreateTime: number): Command {
-    const { acl, platform } = this.#host;
+    const { platform } = this.#host;
     const token = this.#missingToken;
     if (token !== undefined) return { type: "acl.token-set", token, isNew: true };
-    const SecretID = acl.tokens.initialManagement;
+    const SecretID = this.#managementSecret;
     const fields = {
       AccessorID: uuid(platform.random(16)),
       SecretID,

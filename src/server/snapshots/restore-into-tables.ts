@@ -9,6 +9,7 @@ import type { StateMark } from "../../state/store-metadata.ts";
 import type { StateStorage } from "../../state/stored-tables.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Chunks, slicesOf } from "../../util/chunks.ts";
+import type { AccessRewrite } from "../acl/rewrite-restored-access.ts";
 import { SnapshotDecoder } from "./snapshot-store.ts";
 
 const MIB = 1024 * 1024;
@@ -55,6 +56,7 @@ export async function streamIntoTables(
   timers: Timers,
   snapshot: Chunks,
   storage: StateStorage,
+  rewrite?: AccessRewrite,
 ): Promise<StreamedStore> {
   let loadedBytes = 0;
   let frameBytes = 0;
@@ -68,6 +70,7 @@ export async function streamIntoTables(
         "Worker has for them. Restore it to servers on machines.",
     );
   }, storage);
+  if (rewrite !== undefined) decoder.rewrite = (record) => rewrite.take(record);
   for await (const slice of unlessSilent(timers, slicesOf(snapshot, TURN_BYTES))) {
     if ((frameBytes += slice.length) > FRAME_BYTES_MAX)
       throw tooLarge(
@@ -79,7 +82,10 @@ export async function streamIntoTables(
     turnBytes = 0;
     await timers.sleep(0);
   }
-  return { mark: decoder.finish().store.mark(), fitsRecorder: loadedBytes <= RECORDED_BYTES_MAX };
+  return {
+    mark: decoder.finish(await rewrite?.finish()).store.mark(),
+    fitsRecorder: loadedBytes <= RECORDED_BYTES_MAX,
+  };
 }
 
 /** An estimate of the memory that a record takes once its table is in use. */

@@ -7,7 +7,9 @@ import type { Entry } from "../../raft/types.ts";
 import type { Author, Command } from "../../state/command.ts";
 import type { StateStore } from "../../state/store.ts";
 import { OperationalError } from "../../types/error.ts";
+import { concat } from "../../util/bytes.ts";
 import { type Chunks, gathered, slicesOf } from "../../util/chunks.ts";
+import { type AccessRewrite, rewritten } from "../acl/rewrite-restored-access.ts";
 import type { StoredState } from "../stored-state.ts";
 import { decodeInSlices, SnapshotDecoder } from "./snapshot-store.ts";
 
@@ -77,6 +79,28 @@ export class RestoreReader {
 /** Bytes that can be read more than once: in memory, or in a file. */
 type Sized = Chunks & { readonly length: number };
 
+/** @throws OperationalError if the bytes end early. */
+async function* whole(snapshot: Sized): AsyncGenerator<Uint8Array> {
+  let length = 0;
+  for await (const slice of slicesOf(snapshot, PART_BYTES)) {
+    length += slice.length;
+    yield slice;
+  }
+  if (length !== snapshot.length) throw new OperationalError("storage-failed", "the uploaded snapshot is gone");
+}
+
+/** Full parts, because each takes a round of Raft, and then the last one. */
+async function* partsOf(snapshot: Chunks): AsyncGenerator<[data: Uint8Array, isLast: boolean]> {
+  let rest: Uint8Array = new Uint8Array(0);
+  for await (const slice of slicesOf(snapshot, PART_BYTES)) {
+    rest = concat([rest, slice]);
+    if (rest.length <= PART_BYTES) continue;
+    yield [rest.subarray(0, PART_BYTES), false];
+    rest = rest.subarray(PART_BYTES);
+  }
+  yield [rest, true];
+}
+
 /** What `RestoreWriter` needs from the leader. */
 export interface RestoreHost {
   readonly timers: Timers;
@@ -103,9 +127,15 @@ export class RestoreWriter {
    * Replaces the store on every server with the state in a snapshot file.
    * @param snapshot a stream is gathered in memory, unless it has a `length` and can be read twice.
    * @param reachLevel raises the group's level if the snapshot needs that.
+   * @param rewrite changes the snapshot's tokens and other access on the way.
    * @throws OperationalError if the file is damaged (nothing is written then) or the restore does not complete.
    */
-  async write(snapshot: Chunks, reachLevel?: (level: number) => Promise<void>, by?: Author): Promise<void> {
+  async write(
+    snapshot: Chunks,
+    reachLevel?: (level: number) => Promise<void>,
+    by?: Author,
+    rewrite?: AccessRewrite,
+  ): Promise<void> {
     if (this.#isBusy) throw new OperationalError("refused", "another snapshot is being restored: wait for it");
     this.#isBusy = true;
     try {
@@ -115,13 +145,19 @@ export class RestoreWriter {
         const bytes = "length" in snapshot ? (snapshot as Sized) : await gathered(snapshot);
         // Only the level is kept, so that this copy of the store is freed before the next is built.
         await this.#needLevel((await decodeInSlices(timers, bytes)).store.level, reachLevel);
-        await this.#writeParts(bytes, by);
+        await this.#writeParts(rewrite ? rewritten(timers, whole(bytes), rewrite) : whole(bytes), by, rewrite);
       } else
-        await stored.stage(timers, snapshot, async (level) => {
-          await this.#needLevel(level, reachLevel);
-          await this.#writePart(0, true, new Uint8Array(0), by);
-        });
+        await stored.stage(
+          timers,
+          snapshot,
+          async (level) => {
+            await this.#needLevel(level, reachLevel);
+            await this.#writePart(0, true, new Uint8Array(0), by);
+          },
+          rewrite,
+        );
     } finally {
+      rewrite?.end();
       this.#isBusy = false;
     }
   }
@@ -141,16 +177,16 @@ export class RestoreWriter {
     if (isTaken !== true) throw new OperationalError("refused", "the restore was interrupted: try again");
   }
 
-  async #writeParts(snapshot: Sized, by: Author | undefined): Promise<void> {
+  async #writeParts(snapshot: Chunks, by: Author | undefined, rewrite: AccessRewrite | undefined): Promise<void> {
     const restore = Symbol();
     this.#open = restore;
     try {
       let offset = 0;
-      for await (const data of slicesOf(snapshot, PART_BYTES)) {
-        await this.#writePart(offset, offset + data.length === snapshot.length, data, by);
+      for await (const [data, isLast] of partsOf(snapshot)) {
+        rewrite?.check();
+        await this.#writePart(offset, isLast, data, by);
         offset += data.length;
       }
-      if (offset !== snapshot.length) throw new OperationalError("storage-failed", "the uploaded snapshot is gone");
       this.#open = null;
     } catch (error) {
       void this.#callOff(restore);

@@ -108,6 +108,8 @@ export async function decodeInSlices(timers: Timers, snapshot: Chunks): Promise<
 
 /** Decodes a snapshot incrementally. Its methods throw OperationalError if it is damaged or incomplete. */
 export class SnapshotDecoder {
+  /** Replaces each checked record. Null leaves it out. */
+  rewrite: ((record: SnapshotRecord) => SnapshotRecord | null) | null = null;
   readonly #reader: FrameReader;
   readonly #restorer: StateRestorer;
   readonly #check: ((record: SnapshotRecord) => void) | undefined;
@@ -131,13 +133,16 @@ export class SnapshotDecoder {
       for (let at = from; at < batch.length; at++) {
         const record = batch[at] as SnapshotRecord;
         this.#check?.(record);
-        this.#restorer.add(record);
+        const kept = this.rewrite === null ? record : this.rewrite(record);
+        if (kept !== null) this.#restorer.add(kept);
       }
     }
   }
 
-  finish(): LoadedSnapshot {
+  /** @param last the records that `rewrite` has kept for the end. */
+  finish(last: readonly SnapshotRecord[] = []): LoadedSnapshot {
     this.#reader.finish();
+    for (const record of last) this.#restorer.add(record);
     if (this.#point === null) throw new OperationalError("invalid-request", "the snapshot is empty");
     return { point: this.#point, store: this.#restorer.finish() };
   }

@@ -123,7 +123,7 @@ test("a snapshot can be restored between datacenters with and without ACLs", asy
   const withTokens = await guarded.cluster.beside(send(guarded, "GET snapshot"));
 
   assert.equal((await guarded.cluster.beside(send(guarded, "PUT snapshot", without.bytes))).status, 200);
-  assert.equal((await ok(guarded, "GET acl/tokens")).length, 2);
+  assert.equal((await ok(guarded, "GET acl/tokens")).length, 3);
   assert.match(await said(guarded, "PUT acl/bootstrap"), /^403/);
 
   const restored = await plain.cluster.beside(send(plain, "PUT snapshot", withTokens.bytes));

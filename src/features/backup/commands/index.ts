@@ -1,4 +1,5 @@
 // `backup`: the commands that read the archive of continuous backups. Their code is loaded when they run.
+import { accessFlag } from "../../../cli/access-flag.ts";
 import type { Command } from "../../../cli/command.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { archiveFlags } from "./archive-flags.ts";
@@ -65,6 +66,7 @@ ${WHERE}`,
     flags: [
       ...archiveFlags,
       at,
+      accessFlag,
       { name: "show", type: "bool", usage: "Lists what the restore changes, by name." },
       { name: "yes", type: "bool", usage: "Restores without asking." },
     ],

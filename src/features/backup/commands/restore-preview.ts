@@ -2,26 +2,38 @@
 import type { Invocation } from "../../../cli/command.ts";
 import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/client.ts";
+import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import { StateHash } from "../../../state/state-hash.ts";
+import type { AccessReport } from "../../../types/restore-access.ts";
 import { quote } from "../../../util/quote.ts";
 import { counted } from "./replay.ts";
 
 type Named = readonly [kind: string, name: string];
 
-/** Prints how many records are removed, reverted and brought back. With `-show` it also names them. */
-export async function printChanges(call: Invocation, client: Client, backup: StateSnapshot): Promise<void> {
+/**
+ * Prints how many records are removed, reverted and brought back. With `-show` it also names them. Tokens and policies
+ * are left to `access`, unless the backup's simply replace them.
+ */
+export async function printChanges(
+  call: Invocation,
+  client: Client,
+  backup: StateSnapshot,
+  access: AccessReport | null,
+): Promise<void> {
+  const isPlain = access === null || (access.Mode === "replace" && access.Stayed === 0);
+  const shownName = (row: SnapshotRecord): Named | null => (isPlain || !isAccessRecord(row) ? nameOf(row) : null);
   const unmatched = new Map<string, SnapshotRecord>();
   for (const record of backup.records()) {
-    const named = nameOf(record);
+    const named = shownName(record);
     if (named !== null) unmatched.set(named.join(), record);
   }
   const removed: Named[] = [];
   const reverted: Named[] = [];
   const { state } = await unpackSnapshotFile(await fetchSnapshot(call, client));
   for (const record of recordsOf(state)) {
-    const named = nameOf(record);
+    const named = shownName(record);
     if (named === null) continue;
     const old = unmatched.get(named.join());
     unmatched.delete(named.join());

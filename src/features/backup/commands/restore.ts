@@ -2,11 +2,14 @@
 import { CliError, type Invocation } from "../../../cli/command.ts";
 import { errorText } from "../../../cli/error-text.ts";
 import { localTime } from "../../../cli/moment.ts";
+import { previewAccess, protectionOf, restoreFile } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
 import { fetchSnapshot, recordsOf, restoreErrorText } from "../../../cli/snapshot-file.ts";
 import type { Client } from "../../../client/client.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
+import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
+import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";
 import type { Claim } from "../archive/chain-runs.ts";
 import { indexAfterRestore, stateToRestore } from "../archive/state-for-restore.ts";
 import { openArchive } from "./archive-flags.ts";
@@ -28,17 +31,28 @@ export async function restoreBackup(call: Invocation): Promise<number> {
   const reached = `index ${replayed.store.lastIndex} of timeline ${replayed.timeline}, written ${localTime(replayed.atMs)}`;
   const view = replayed.store.snapshot();
   await confirmHash(call, replayed);
-  await printChanges(call, client, view);
+  const protection = await protectionOf(call, client);
+  const access =
+    protection === "protected" ? await previewAccess(call, client, protection, await accessIn(view)) : null;
+  await printChanges(call, client, view, access);
   const shared = await warnOfReplication(call, client);
   if (!call.flags.bool("yes") && !(await call.io.confirm?.(`Replace the state of ${archive.datacenter}?`)))
     throw new CliError("Nothing was restored. Pass -yes to restore without being asked.");
 
   const index = await indexAfterRestore(archive, replayed.survey, view.index);
   const file = await packSnapshotFile(stateToRestore(view, index), index, call.io.wall());
-  await send(call, client, file);
+  await send(call, () => restoreFile(call, client, protection, file));
   call.print(`Restored ${archive.datacenter} to ${reached}. New writes get indexes above ${index}.`);
   await adviseAfterRestore(call, client, shared);
   return 0;
+}
+
+/** A file with only the tokens and other access, which is enough for a preview. */
+function accessIn(view: StateSnapshot): Promise<Uint8Array> {
+  function* records(): Generator<SnapshotRecord> {
+    for (const record of view.records()) if (isAccessRecord(record) || record.table === "end") yield record;
+  }
+  return packSnapshotFile(stateToRestore({ ...view, records }, view.index), view.index, 0);
 }
 
 /** The datacenter's timeline, for a token that may not read the status, or a leader whose backups are off. */
@@ -49,10 +63,10 @@ async function claimInState(call: Invocation, client: Client): Promise<Claim | u
 }
 
 /** An election interrupts a restore before it has any effect. Sending it again saves a second replay. */
-async function send(call: Invocation, client: Client, file: Uint8Array): Promise<void> {
+async function send(call: Invocation, restore: () => Promise<unknown>): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
-      await client.snapshot.restore(file);
+      await restore();
       return;
     } catch (error) {
       if (attempt === ATTEMPTS || !errorText(error).includes("the restore was interrupted"))

@@ -1,4 +1,5 @@
 // The commands that look at the past: `history`, `history forget`, `diff` and `undo`.
+import { accessFlag } from "../../../cli/access-flag.ts";
 import type { Command } from "../../../cli/command.ts";
 import { yesFlag } from "../../../cli/confirm.ts";
 import { formatFlag } from "../../../cli/format-flag.ts";
@@ -93,6 +94,7 @@ ${MOMENTS}
     $ proconsul undo restore`,
     flags: [
       momentFlag("at", "The moment to go back to. The default is just before the last change."),
+      accessFlag,
       recurseFlag,
       yesFlag,
     ],

@@ -3,6 +3,8 @@ import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
 import { confirm } from "../../../cli/confirm.ts";
 import { localTime } from "../../../cli/moment.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
+import { accessOf } from "../../../cli/access-flag.ts";
+import { protectionOf } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
 import type { Client } from "../../../client/client.ts";
 import { decodeBase64 } from "../../../client/json.ts";
@@ -31,6 +33,7 @@ interface Plan {
 /** Runs the command. */
 export async function undoChange(call: Invocation): Promise<number> {
   const subject = subjectOf(call, Object.keys(PLANNERS));
+  if (subject.area !== "restore" && call.flags.has("access")) throw new UsageError("-access is only for undo restore");
   const client = await call.client();
   const plan = await PLANNERS[subject.area]!(call, client, subject);
   if (plan.changes.length === 0) {
@@ -139,7 +142,8 @@ async function planEntry(call: Invocation, client: Client, subject: Subject): Pr
   };
 }
 
-async function planRestore(call: Invocation, { history }: Client, { name }: Subject): Promise<Plan> {
+async function planRestore(call: Invocation, client: Client, { name }: Subject): Promise<Plan> {
+  const { history } = client;
   if (name !== "" || call.flags.has("at"))
     throw new UsageError("Only the last restore can be undone, so give neither a name nor -at");
   const [restore] = (await history.all({ kinds: ["restore"], limit: 1 })).value.Rows;
@@ -147,13 +151,21 @@ async function planRestore(call: Invocation, { history }: Client, { name }: Subj
   const { value: lost, index: cas } = await history.all({ since: restore.Index, limit: LOST_ROWS_SHOWN });
   const more =
     lost.Next === null ? [] : [`For the rest, run: proconsul history -since=${restore.Index} -until=${lost.Next}`];
+  const protection = await protectionOf(call, client);
+  const access = accessOf(call);
+  const tokens =
+    protection !== "protected"
+      ? ""
+      : access !== undefined
+        ? ` Tokens follow -access=${access}.`
+        : " Your token and those of agents stay. In a datacenter from init, so do all that the restore did not add, and none returns.";
   return {
-    title: `The whole datacenter, including its tokens, will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.`,
+    title: `The whole datacenter, including its tokens, will be as it was until the restore at ${localTime(Date.parse(restore.Time))}.${tokens}`,
     changes:
       lost.Rows.length === 0
         ? ["The journal shows no change since then."]
         : ["These later changes will be lost:", rowsTable(lost.Rows, call.io.wall(), true), ...more],
-    write: () => history.undoRestore(restore.Index, { cas }),
+    write: () => history.undoRestore(restore.Index, { cas, access }),
   };
 }
 

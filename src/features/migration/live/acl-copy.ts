@@ -2,6 +2,7 @@
 // a snapshot takes grows with the number of keys. See DESIGN.md.
 import type { CopiedRow } from "../../../state/source-of-truth-fence.ts";
 import type { StateStore } from "../../../state/store.ts";
+import type { AclToken } from "../../../types/acl.ts";
 import { decodeBase64 } from "../../../util/base64.ts";
 import { decode, type Decoder } from "../../../util/decode-json.ts";
 import { policyRow, roleRow, tokenRow } from "../consul/acl-rows.ts";
@@ -100,7 +101,10 @@ export class AclCopy {
   async #compare({ table, list, item, row, ours }: Kind, changes: CopiedRow[]): Promise<void> {
     const { consul, agent } = this.#task;
     const reply = await consul.send({ method: "GET", target: `/v1/acl/${list}?consistent` });
-    const known = new Map(ours(agent.server.state).map((one) => [idOf(one), one]));
+    // Consul does not know the tokens of machines from `init`.
+    const isOwn = (one: Listed): boolean =>
+      table === "aclTokens" && agent.serverRole.isFromInit?.(one as AclToken) === true;
+    const known = new Map(ours(agent.server.state).flatMap((one) => (isOwn(one) ? [] : [[idOf(one), one] as const])));
     if ([...known.values()].some(({ ModifyIndex }) => ModifyIndex > indexOf(reply)))
       throw refusal(`Consul's index of ${list} went back`);
     const changed = (jsonOf<Listed[] | null>(reply) ?? []).filter((theirs) => {

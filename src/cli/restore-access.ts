@@ -1,0 +1,85 @@
+// What the commands that restore say about tokens.
+import type { Client } from "../client/client.ts";
+import { ClientError } from "../client/transport.ts";
+import { FrameWriter } from "../codec/snapshot-frame.ts";
+import { packSnapshotFile } from "../server/snapshots/pack-snapshot-file.ts";
+import type { AccessReport, Restored } from "../types/restore-access.ts";
+import { accessOf } from "./access-flag.ts";
+import { CliError, type Invocation } from "./command.ts";
+import { errorText } from "./error-text.ts";
+import { printableLine } from "./escape-control-characters.ts";
+
+/** `open`: there is no access to protect. Otherwise, why the datacenter could not say. */
+export type Protection = "protected" | "open" | ClientError;
+
+/**
+ * Asks with an empty snapshot, so that no large file goes to a version that cannot answer.
+ * @throws CliError if `-access` is set, and would be ignored.
+ */
+export async function protectionOf(call: Invocation, { snapshot }: Client): Promise<Protection> {
+  const access = accessOf(call);
+  const empty = await packSnapshotFile(new FrameWriter().finish(), 1, 0);
+  try {
+    return (await snapshot.restoreWith(empty, { access, dryRun: true })).Access === null ? "open" : "protected";
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    if (access !== undefined) throw new CliError(`Cannot use -access: ${whyUnknown(error)}`, { cause: error });
+    return error;
+  }
+}
+
+const whyUnknown = (error: ClientError): string =>
+  error.status === 404 || error.status === 501
+    ? "the agent or its leader is Consul or an older version, whose restores replace all tokens. Upgrade it first"
+    : errorText(error);
+
+/** Prints what a restore of the file would do to access, and returns that. @throws ClientError */
+export async function previewAccess(
+  call: Invocation,
+  { snapshot }: Client,
+  protection: Protection,
+  file: Uint8Array,
+): Promise<AccessReport | null> {
+  if (protection === "open")
+    call.print("Access: no token is in force here. The snapshot's will count once ACLs are on.");
+  else if (protection !== "protected") call.warn(`Could not check what happens to access: ${whyUnknown(protection)}`);
+  if (protection !== "protected") return null;
+  const { Access } = await snapshot.restoreWith(file, { access: accessOf(call), dryRun: true });
+  if (Access !== null) call.print(accessText(Access));
+  return Access;
+}
+
+/** Restores a file by the route that the datacenter has. @throws ClientError */
+export async function restoreFile(
+  call: Invocation,
+  { snapshot }: Client,
+  protection: Protection,
+  file: Uint8Array,
+): Promise<Restored> {
+  return protection === "protected"
+    ? snapshot.restoreWith(file, { access: accessOf(call) })
+    : { LeftOut: await snapshot.restore(file), Access: null };
+}
+
+const SUMMARIES: Readonly<Record<AccessReport["Mode"], string>> = {
+  keep: "the datacenter's tokens, policies and roles stay as they are.",
+  merge: "the datacenter's tokens, policies and roles stay, and the snapshot's are added.",
+  replace: "the snapshot's tokens, policies and roles replace the datacenter's.",
+  undo: "the tokens, policies and roles that the restore added are removed.",
+};
+
+/** A report in words. */
+export function accessText({ Mode, Added, LeftOut, Removed, Stayed, Anonymous, Clashes }: AccessReport): string {
+  const lines = [
+    Added > 0 &&
+      `Tokens that become valid: ${Added}.${Mode === "replace" ? " Any that were deleted since are among them." : ""}`,
+    LeftOut > 0 &&
+      `Tokens of the snapshot that stay invalid: ${LeftOut}. To bring them back, restore with -access=merge.`,
+    Removed > 0 && `Tokens that end: ${Removed}. To spare them, restore with -access=keep or -access=merge.`,
+    Mode === "replace" && Stayed > 0 && `Tokens that stay, because they are yours or an agent's: ${Stayed}.`,
+    Anonymous === "snapshot" && "The anonymous token gets the rights that it has in the snapshot.",
+    Anonymous === "datacenter" && "The anonymous token keeps its rights, which differ from those in the snapshot.",
+    ...Clashes.map((clash) => `A name is taken, so ${printableLine(clash)}.`),
+  ];
+  return [`Access: ${SUMMARIES[Mode]}`, ...lines.filter((line) => line !== false)].join("\n  ");
+}

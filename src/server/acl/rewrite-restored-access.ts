@@ -1,0 +1,186 @@
+// Rewrites a snapshot on its way into a restore, so that it has the access that the datacenter is to have afterwards.
+// Only the leader does this. The log gets an ordinary snapshot, which servers of every version apply alike, and there
+// is no moment at which the snapshot's own access counts.
+import { ANONYMOUS_ACCESSOR_ID } from "../../acl/builtin.ts";
+import { FrameReader, FrameWriter } from "../../codec/snapshot-frame.ts";
+import { decode, encode } from "../../codec/value.ts";
+import { pacer, STEP_BYTES } from "../../host/async-turns.ts";
+import type { Timers } from "../../host/timers.ts";
+import {
+  ACCESS_TABLES,
+  accessAfterRestore,
+  type AccessRequest,
+  type AccessRows,
+  accessRows,
+  type AccessTable,
+  lastingTokens,
+  type PassedTokens,
+  replaces,
+} from "../../state/acl/access-after-restore.ts";
+import { sameData } from "../../state/deep-equal.ts";
+import { checkSnapshotRecord } from "../../state/record-form.ts";
+import { TABLE_BY_NAME } from "../../state/schema.ts";
+import type { SnapshotRecord } from "../../state/snapshot.ts";
+import { StateHash } from "../../state/state-hash.ts";
+import type { StateStore } from "../../state/store.ts";
+import type { AclToken } from "../../types/acl.ts";
+import { OperationalError } from "../../types/error.ts";
+import type { AccessReport } from "../../types/restore-access.ts";
+import { type Chunks, slicesOf } from "../../util/chunks.ts";
+import type { AccessHold } from "./access-hold.ts";
+
+/** The records in one frame of the rewritten end. */
+const FRAME_RECORDS = 256;
+
+type Header = Extract<SnapshotRecord, { table: "header" }>;
+type End = Extract<SnapshotRecord, { table: "end" }>;
+
+/** The leader that restores. */
+export interface RewriteHost {
+  readonly state: StateStore;
+  readonly leading: boolean;
+  readonly raft: { readonly term: number };
+  readonly accessHold: AccessHold;
+}
+
+/** True for a row of one of the tables that decide who gets in. */
+export const isAccessRecord = (record: SnapshotRecord): record is Extract<SnapshotRecord, { table: AccessTable }> =>
+  (ACCESS_TABLES as readonly string[]).includes(record?.table);
+
+const interrupted = (): OperationalError => new OperationalError("refused", "the restore was interrupted: try again");
+
+/** Takes the records of one snapshot in order. */
+export class AccessRewrite {
+  /** Set by `finish`. */
+  report: AccessReport | null = null;
+  readonly #host: RewriteHost;
+  readonly #request: AccessRequest;
+  readonly #theirs: AccessRows = accessRows();
+  readonly #passed: PassedTokens | null;
+  readonly #term: number;
+  #header: Header | null = null;
+  #end: End | null = null;
+
+  /** @param savesMemory lets most tokens pass at once, for a server that could not hold them all. */
+  constructor(host: RewriteHost, request: AccessRequest, savesMemory: boolean) {
+    this.#host = host;
+    this.#request = request;
+    this.#term = host.raft.term;
+    this.#passed =
+      savesMemory && replaces(request) ? { known: 0, unknown: 0, lasting: lastingTokens(host.state, request) } : null;
+  }
+
+  /** Returns what takes the place of a valid record, or null if that is decided at the end. */
+  take(record: SnapshotRecord): SnapshotRecord | null {
+    // The loader then reports the damage.
+    if (this.#end !== null) return record;
+    if (record.table === "header")
+      return (this.#header = { ...record, version: Math.max(record.version, this.#host.state.level) });
+    if (record.table === "end") this.#end = record;
+    else if (!isAccessRecord(record) || (record.table === "aclTokens" && this.#passes(record.record))) return record;
+    else {
+      const rows: Map<string, object> = this.#theirs[record.table];
+      rows.set(TABLE_BY_NAME.get(record.table)!.key(record.record), record.record);
+    }
+    return null;
+  }
+
+  /** What the restore would do now. */
+  preview(): AccessReport {
+    return accessAfterRestore(this.#host.state, this.#theirs, this.#request, this.#passed).report;
+  }
+
+  /** The last records. From here on, changes to access wait until `end`. */
+  async finish(): Promise<SnapshotRecord[]> {
+    const [header, end] = [this.#header, this.#end];
+    if (header === null || end === null) return [];
+    await this.#host.accessHold.begin();
+    this.check();
+    const { state } = this.#host;
+    if (state.level > header.version) throw interrupted();
+    const { rows, report } = accessAfterRestore(state, this.#theirs, this.#request, this.#passed);
+    this.report = report;
+    const records: SnapshotRecord[] = [];
+    const topics = new Set<string>();
+    const hash = new StateHash();
+    hash.load(end.hash);
+    let count = end.records;
+    for (const name of ACCESS_TABLES) {
+      const table = TABLE_BY_NAME.get(name)!;
+      for (const key of new Set([...this.#theirs[name].keys(), ...rows[name].keys()])) {
+        const [before = null, after = null] = [this.#theirs[name].get(key), rows[name].get(key)];
+        if (after !== null) records.push({ table: name, record: after } as SnapshotRecord);
+        if (sameData(before, after)) continue;
+        if (before !== null) hash.subtract(name, key, before, table.hash);
+        if (after !== null) hash.add(name, key, after, table.hash);
+        count += Number(after !== null) - Number(before !== null);
+        for (const topic of table.topics({ key, before, after })) topics.add(topic);
+      }
+    }
+    // A later record of a topic replaces the earlier one.
+    const index = Math.max(header.index, state.lastIndex);
+    for (const topic of topics) records.push({ table: "topics", topic, index });
+    records.push({ table: "end", records: count + topics.size, hash: hash.toString() });
+    return records;
+  }
+
+  /** Called when the restore is over, whatever its outcome. */
+  end(): void {
+    this.#host.accessHold.end();
+  }
+
+  /** @throws OperationalError if another leader may have changed access since this rewrite began. */
+  check(): void {
+    if (!this.#host.leading || this.#host.raft.term !== this.#term) throw interrupted();
+  }
+
+  #passes({ AccessorID, SecretID }: AclToken): boolean {
+    const passed = this.#passed;
+    if (passed === null || AccessorID === ANONYMOUS_ACCESSOR_ID) return false;
+    const { state } = this.#host;
+    const twin = state.aclTokenBySecret(SecretID).value;
+    if ([AccessorID, twin?.AccessorID ?? ""].some((id) => passed.lasting.has(id.toLowerCase()))) return false;
+    passed[twin === null ? "unknown" : "known"]++;
+    return true;
+  }
+}
+
+/** The decoded frames of a snapshot. The first item of the first one is the log position, and not a record. */
+async function* batchesOf(timers: Timers, snapshot: Chunks): AsyncGenerator<[Uint8Array, SnapshotRecord[], number]> {
+  const reader = new FrameReader();
+  const pace = pacer(timers);
+  let from = 1;
+  for await (const slice of slicesOf(snapshot, STEP_BYTES)) {
+    for (const frame of reader.push(slice)) {
+      const batch = decode(frame);
+      if (!Array.isArray(batch)) throw new OperationalError("invalid-request", "the snapshot is damaged");
+      yield [frame, batch as SnapshotRecord[], from];
+      from = 0;
+    }
+    await pace(slice.length);
+  }
+  reader.finish();
+}
+
+/** The bytes of a snapshot that has been validated, rewritten. */
+export async function* rewritten(timers: Timers, snapshot: Chunks, rewrite: AccessRewrite): AsyncGenerator<Uint8Array> {
+  const writer = new FrameWriter();
+  for await (const [frame, batch, from] of batchesOf(timers, snapshot)) {
+    const kept = batch.map((record, at) => (at < from ? record : rewrite.take(record)));
+    if (kept.every((record, at) => record === batch[at])) yield writer.push(frame);
+    else if (kept.some((record) => record !== null)) yield writer.push(encode(kept.filter((each) => each !== null)));
+  }
+  const last = await rewrite.finish();
+  for (let at = 0; at < last.length; at += FRAME_RECORDS) yield writer.push(encode(last.slice(at, at + FRAME_RECORDS)));
+  yield writer.finish();
+}
+
+/** Says what a restore of the snapshot would do to access. @throws OperationalError if it is damaged. */
+export async function previewAccess(timers: Timers, snapshot: Chunks, rewrite: AccessRewrite): Promise<AccessReport> {
+  for await (const [, batch, from] of batchesOf(timers, snapshot))
+    for (const record of batch.slice(from).filter(isAccessRecord)) {
+      checkSnapshotRecord(record);
+      rewrite.take(record);
+    }
+  return rewrite.preview();
+}

@@ -1,0 +1,287 @@
+// Decides which tokens, policies, roles, auth methods, binding rules and invitations a datacenter has after a restore.
+// docs/operating/restoring-access.md states the rules.
+
+import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../acl/builtin.ts";
+import { policyHash, roleHash } from "../../acl/hash.ts";
+import type { AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
+import type { AccessMode, AccessReport } from "../../types/restore-access.ts";
+import { quote } from "../../util/quote.ts";
+import { sameData } from "../deep-equal.ts";
+import { fold } from "../row-key.ts";
+import type { RowOf } from "../schema.ts";
+import type { StateStore } from "../store.ts";
+
+const GRANTING = ["aclPolicies", "aclRoles", "aclAuthMethods", "aclBindingRules", "aclTokens"] as const;
+/** The tables that decide who gets in. */
+export const ACCESS_TABLES: readonly AccessTable[] = [...GRANTING, "aclBootstrap", "invitations"];
+/** One of those tables. */
+export type AccessTable = (typeof GRANTING)[number] | "aclBootstrap" | "invitations";
+/** Their rows, by key. */
+export type AccessRows = { readonly [T in AccessTable]: Map<string, RowOf<T>> };
+
+const CLASHES_MAX = 20;
+const POLICY_NAME_MAX = 128;
+
+/** What the leader knows of a restore, besides the two states. */
+export interface AccessRequest {
+  /** Without it, the datacenter's default applies. */
+  readonly mode?: AccessMode | undefined;
+  /** The index of the restore that this one undoes. */
+  readonly undoes?: number | undefined;
+  /** The secret of the token that restores. */
+  readonly owner: string;
+  /** The secrets with which the leader itself works. */
+  readonly ownSecrets: readonly string[];
+  readonly isPrimary: boolean;
+  /** Recognises the tokens that `init` and invitations make. Null if `init` did not set this datacenter up. */
+  readonly isFromInit: ((token: AclToken) => boolean) | null;
+}
+
+/** Empty tables, or a copy of a store's. */
+export function accessRows(state?: StateStore, tables: readonly AccessTable[] = ACCESS_TABLES): AccessRows {
+  const rowsOf = (table: AccessTable): Map<string, object> =>
+    new Map(tables.includes(table) ? (state?.rowsOf(table) ?? []) : []);
+  return Object.fromEntries(ACCESS_TABLES.map((table) => [table, rowsOf(table)])) as AccessRows;
+}
+
+/** True if the snapshot's tokens replace the datacenter's, provided that it has any. */
+export const replaces = ({ mode, isFromInit }: AccessRequest): boolean =>
+  mode === undefined ? isFromInit === null : mode === "replace";
+
+/** The tokens that outlast `replace`: the one that restores, and those with which agents work. By key. */
+export function lastingTokens(state: StateStore, { owner, ownSecrets }: AccessRequest): Set<string> {
+  const keys = new Set(state.invitations().value.flatMap(({ UsedBy }) => UsedBy.flatMap(({ Tokens }) => Tokens)));
+  for (const [key, row] of state.rowsOf("aclTokens")) {
+    const { SecretID, NodeIdentities = [], TemplatedPolicies = [] } = row as AclToken;
+    const isOfAgent =
+      NodeIdentities.length > 0 ||
+      TemplatedPolicies.some(({ TemplateName }) => TemplateName === "builtin/dns" || TemplateName === "builtin/node");
+    if (isOfAgent || SecretID === owner || ownSecrets.includes(SecretID)) keys.add(key);
+  }
+  keys.delete(ANONYMOUS_ACCESSOR_ID);
+  return keys;
+}
+
+/** Tokens of the snapshot that `replace` has let through already, so that they need no memory. */
+export interface PassedTokens {
+  /** How many the datacenter has too, and how many it lacks. */
+  known: number;
+  unknown: number;
+  /** None of them shares an accessor or a secret with these. */
+  readonly lasting: ReadonlySet<string>;
+}
+
+/** The rows that the restored store gets in place of `theirs`, which are the snapshot's. */
+export function accessAfterRestore(
+  state: StateStore,
+  theirs: AccessRows,
+  request: AccessRequest,
+  passed: PassedTokens | null = null,
+): { rows: AccessRows; report: AccessReport } {
+  const tokens = [...theirs.aclTokens.values()].filter(isNamed);
+  const [passedKnown, passedUnknown] = [passed?.known ?? 0, passed?.unknown ?? 0];
+  const isFirst = isFirstImport(state, theirs, request);
+  const Mode = modeOf(request, tokens.length + passedKnown + passedUnknown > 0, isFirst);
+  const clashes: string[] = [];
+  const rows =
+    Mode === "replace"
+      ? replaced(state, theirs, request, passed?.lasting ?? lastingTokens(state, request), clashes)
+      : accessRows(state);
+  if (Mode === "merge") merge(rows, theirs, request, isFirst, clashes);
+  if (Mode === "undo") takeBack(rows, theirs, request.undoes!, state.aclTokenBySecret(request.owner).value);
+
+  const after = new Set(Array.from(rows.aclTokens.values(), ({ SecretID }) => SecretID));
+  const before = new Set(tokens.map(({ SecretID }) => SecretID));
+  const unknown = tokens.filter(({ SecretID }) => state.aclTokenBySecret(SecretID).value === null);
+  const added = unknown.filter(({ SecretID }) => after.has(SecretID)).length;
+  const Stayed = [...rows.aclTokens.values()].filter((token) => isNamed(token) && !before.has(token.SecretID)).length;
+  const anonymous = state.aclToken(ANONYMOUS_ACCESSOR_ID).value;
+  const onlyOurs =
+    state.aclTokenCount() - (anonymous === null ? 0 : 1) - (tokens.length - unknown.length) - passedKnown;
+  const theirAnonymous = theirs.aclTokens.get(ANONYMOUS_ACCESSOR_ID);
+  const isSame = theirAnonymous === undefined || sameData(linksOf(theirAnonymous), linksOf(anonymous));
+  const isTaken = rows.aclTokens.get(ANONYMOUS_ACCESSOR_ID) === theirAnonymous;
+  markBootstrap(state, rows, theirs, request.isFromInit !== null && (Mode === "replace" || added > 0));
+  return {
+    rows,
+    report: {
+      Mode,
+      Added: added + passedUnknown,
+      LeftOut: unknown.length - added,
+      Removed: onlyOurs - Stayed,
+      Stayed,
+      Anonymous: isSame ? "" : isTaken ? "snapshot" : "datacenter",
+      Clashes: clashes.slice(0, CLASHES_MAX),
+    },
+  };
+}
+
+const isNamed = ({ AccessorID }: AclToken): boolean => AccessorID !== ANONYMOUS_ACCESSOR_ID;
+
+const linksOf = (token: AclToken | null): unknown[] => [
+  [token?.Policies, token?.Roles].map((links = []) => links.map(({ ID }) => ID)),
+  [token?.ServiceIdentities ?? [], token?.NodeIdentities ?? [], token?.TemplatedPolicies ?? []],
+];
+
+function modeOf(request: AccessRequest, hasTokens: boolean, isFirst: boolean): AccessReport["Mode"] {
+  // A snapshot from a datacenter without ACLs would otherwise end every token.
+  if (replaces(request)) return hasTokens ? "replace" : "keep";
+  return request.mode ?? (request.undoes === undefined ? (isFirst && hasTokens ? "merge" : "keep") : "undo");
+}
+
+/**
+ * True if no token of the snapshot can have been deleted here. Deletions leave no trace, so that is sure only if the
+ * snapshot is from another datacenter, and this one has never taken tokens from a snapshot.
+ */
+function isFirstImport(state: StateStore, theirs: AccessRows, { isPrimary }: AccessRequest): boolean {
+  const mark = accessRows(state, ["aclBootstrap"]).aclBootstrap.get("");
+  if (mark?.CreateIndex !== mark?.ModifyIndex) return false;
+  const own = [...theirs.aclTokens.values()].filter((token) => isNamed(token) && (isPrimary || token.Local));
+  if (own.some(({ AccessorID }) => state.aclToken(AccessorID).value !== null)) return false;
+  const foundedMs = state.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime;
+  if (theirs.aclTokens.get(ANONYMOUS_ACCESSOR_ID)?.CreateTime !== foundedMs) return true;
+  // A secondary that was built again has the primary's anonymous token, like the one before it.
+  const isOtherLog =
+    theirs.aclBootstrap.get("")?.CreateIndex !== mark?.CreateIndex ||
+    own.some(({ ModifyIndex }) => ModifyIndex > state.lastIndex);
+  return !isPrimary && isOtherLog;
+}
+
+/** A bootstrap is never forgotten. A changed ModifyIndex tells `isFirstImport` of this import. */
+function markBootstrap(state: StateStore, rows: AccessRows, theirs: AccessRows, isImport: boolean): void {
+  const ours = accessRows(state, ["aclBootstrap"]).aclBootstrap.get("");
+  const mark = rows.aclBootstrap.get("") ?? ours ?? (rows.aclTokens.size > 1 ? theirs.aclBootstrap.get("") : undefined);
+  if (mark === undefined) return;
+  const ModifyIndex = isImport ? Math.max(mark.ModifyIndex, mark.CreateIndex + 1) : mark.ModifyIndex;
+  rows.aclBootstrap.set("", { ...mark, ModifyIndex });
+}
+
+function replaced(
+  state: StateStore,
+  theirs: AccessRows,
+  request: AccessRequest,
+  lasting: ReadonlySet<string>,
+  clashes: string[],
+): AccessRows {
+  // An invitation of the snapshot may have been spent or deleted since.
+  const rows = accessRows(state, ["invitations"]);
+  for (const table of [...GRANTING, "aclBootstrap"] as const)
+    for (const [key, row] of theirs[table]) (rows[table] as Map<string, object>).set(key, row);
+  const bySecret = new Map(Array.from(theirs.aclTokens.values(), (token) => [token.SecretID, token]));
+  const names = new Names(rows, clashes, "datacenter");
+  for (const key of lasting) {
+    const token = state.aclToken(key).value;
+    if (token === null) continue;
+    const twin = bySecret.get(token.SecretID);
+    const isOwner = token.SecretID === request.owner;
+    if (twin !== undefined && (!isOwner || isManagement(twin))) continue;
+    if (twin !== undefined) rows.aclTokens.delete(fold(twin.AccessorID));
+    rows.aclTokens.set(key, token);
+    // The owner's rights must not shrink, so its roles and policies stay as they are. Others only get what is missing.
+    const roles = (token.Roles ?? []).flatMap(({ ID }) => state.aclRole(ID).value ?? []);
+    for (const role of roles) if (isOwner || !rows.aclRoles.has(fold(role.ID))) names.putRole(role);
+    for (const { ID } of [token, ...roles].flatMap(({ Policies = [] }) => Policies)) {
+      const policy = state.aclPolicy(ID).value;
+      const isPinned = isOwner && ID !== GLOBAL_MANAGEMENT_ID;
+      if (policy !== null && (isPinned || !rows.aclPolicies.has(fold(ID)))) names.putPolicy(policy);
+    }
+  }
+  return rows;
+}
+
+const isManagement = ({ Policies = [], ExpirationTime }: AclToken): boolean =>
+  ExpirationTime === undefined && Policies.some(({ ID }) => ID === GLOBAL_MANAGEMENT_ID);
+
+function merge(
+  rows: AccessRows,
+  theirs: AccessRows,
+  request: AccessRequest,
+  isFirst: boolean,
+  clashes: string[],
+): void {
+  const { isPrimary, isFromInit } = request;
+  const names = new Names(rows, clashes, "snapshot");
+  // A secondary gets everything global from the primary, which may have deleted it.
+  for (const [key, row] of theirs.aclPolicies) if (isPrimary && !rows.aclPolicies.has(key)) names.putPolicy(row);
+  for (const [key, row] of theirs.aclRoles) if (isPrimary && !rows.aclRoles.has(key)) names.putRole(row);
+  const foreign = new Set<string>();
+  for (const [key, method] of theirs.aclAuthMethods) {
+    const ours = rows.aclAuthMethods.get(key);
+    if (ours === undefined) rows.aclAuthMethods.set(key, method);
+    else if (ours.Type !== method.Type || !sameData(ours.Config, method.Config)) {
+      // Its rules were written for another issuer's claims.
+      foreign.add(key);
+      clashes.push(`the snapshot's auth method ${quote(method.Name)} and its binding rules are left out`);
+    }
+  }
+  for (const [key, rule] of theirs.aclBindingRules)
+    if (!rows.aclBindingRules.has(key) && !foreign.has(fold(rule.AuthMethod))) rows.aclBindingRules.set(key, rule);
+  // Accessors are public, so none may equal a secret.
+  const used = new Set([...rows.aclTokens].flatMap(([key, { SecretID }]) => [key, SecretID]));
+  for (const [key, token] of theirs.aclTokens)
+    if ((isPrimary || token.Local) && !used.has(key) && !used.has(token.SecretID)) rows.aclTokens.set(key, token);
+
+  // Only a datacenter that denied by default has given its anonymous token no more than strangers may have.
+  const [ours, anonymous] = [rows, theirs].map(({ aclTokens }) => aclTokens.get(ANONYMOUS_ACCESSOR_ID));
+  const wasSecure = isFromInit !== null && [...theirs.aclTokens.values()].some(isFromInit);
+  if (isFirst && isPrimary && wasSecure && anonymous !== undefined && ours?.CreateIndex === ours?.ModifyIndex)
+    rows.aclTokens.set(ANONYMOUS_ACCESSOR_ID, anonymous);
+}
+
+/** Removes what the restore at `index` brought. Nothing returns, because it may have been deleted since. */
+function takeBack(rows: AccessRows, earlier: AccessRows, index: number, owner: AclToken | null): void {
+  const roles = (owner?.Roles ?? []).flatMap(({ ID }) => rows.aclRoles.get(fold(ID)) ?? []);
+  const policies = [owner, ...roles].flatMap((each) => each?.Policies ?? []);
+  const needed = new Set([owner?.AccessorID ?? "", ...[...roles, ...policies].map(({ ID }) => ID)].map(fold));
+  for (const table of GRANTING)
+    for (const [key, { CreateIndex }] of rows[table])
+      if (CreateIndex <= index && !earlier[table].has(key) && !needed.has(key) && key !== ANONYMOUS_ACCESSOR_ID)
+        rows[table].delete(key);
+  const anonymous = earlier.aclTokens.get(ANONYMOUS_ACCESSOR_ID);
+  const present = rows.aclTokens.get(ANONYMOUS_ACCESSOR_ID);
+  // Only another datacenter's is taken back. Rights that were taken from this one's own stay away.
+  const isForeign = present !== undefined && present.CreateTime !== anonymous?.CreateTime;
+  if (anonymous !== undefined && isForeign && present.ModifyIndex <= index)
+    rows.aclTokens.set(ANONYMOUS_ACCESSOR_ID, anonymous);
+}
+
+/** Adds policies and roles. One whose name is taken gets another, which is harmless because links go by ID. */
+class Names {
+  readonly #rows: AccessRows;
+  readonly #clashes: string[];
+  readonly #side: string;
+  /** The key of the row that has each name. */
+  readonly #holders = new Map<string, string>();
+
+  constructor(rows: AccessRows, clashes: string[], side: "snapshot" | "datacenter") {
+    this.#rows = rows;
+    this.#clashes = clashes;
+    this.#side = side;
+    for (const [key, { Name }] of rows.aclPolicies) this.#holders.set(`policy ${fold(Name)}`, key);
+    for (const [key, { Name }] of rows.aclRoles) this.#holders.set(`role ${fold(Name)}`, key);
+  }
+
+  putPolicy(policy: AclPolicy): void {
+    const named = { ...policy, Name: this.#free("policy", policy) };
+    this.#rows.aclPolicies.set(
+      fold(policy.ID),
+      named.Name === policy.Name ? policy : { ...named, Hash: policyHash(named) },
+    );
+  }
+
+  putRole(role: AclRole): void {
+    const named = { ...role, Name: this.#free("role", role) };
+    this.#rows.aclRoles.set(fold(role.ID), named.Name === role.Name ? role : { ...named, Hash: roleHash(named) });
+  }
+
+  #free(kind: string, { ID, Name }: AclPolicy | AclRole): string {
+    const key = fold(ID);
+    let name = Name;
+    for (let count = 2; (this.#holders.get(`${kind} ${fold(name)}`) ?? key) !== key; count++)
+      name = `${Name.slice(0, POLICY_NAME_MAX - `-${count}`.length)}-${count}`;
+    const isNew = !this.#holders.has(`${kind} ${fold(name)}`);
+    this.#holders.set(`${kind} ${fold(name)}`, key);
+    if (isNew && name !== Name) this.#clashes.push(`the ${this.#side}'s ${kind} ${quote(Name)} becomes ${quote(name)}`);
+    return name;
+  }
+}
