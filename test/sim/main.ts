@@ -32,6 +32,7 @@ const USAGE = `npm run sim -- [options]
   --wide              long lists are read during writes, in tiny turns and pages
   --read-replicas     one to three more servers are read replicas, and servers change their roles
   --setup             init and invitations set the machines up, and certificates are renewed
+  --restores          like --setup, while the owner deletes tokens and restores snapshots
   --seconds S         how long faults happen in each run
   --ops N             operations a second
   --jobs N            so many processes at once
@@ -74,6 +75,7 @@ const { values: flags } = parseArgs({
     wide: { type: "boolean" },
     "read-replicas": { type: "boolean" },
     setup: { type: "boolean" },
+    restores: { type: "boolean" },
     seconds: { type: "string" },
     ops: { type: "string" },
     jobs: { type: "string" },
@@ -213,7 +215,8 @@ function wishesOf(): ScenarioWishes {
   if (flags.alerts === true) wishes.alerts = true;
   if (flags.wide === true) wishes.wide = true;
   if (flags["read-replicas"] === true) wishes.readReplicas = true;
-  if (flags.setup === true) wishes.setup = true;
+  if (flags.setup === true || flags.restores === true) wishes.setup = true;
+  if (flags.restores === true) wishes.restores = true;
   if (seconds !== undefined) wishes.chaosMs = seconds * SECOND_MS;
   if (ops !== undefined) wishes.opsPerSecond = ops;
   const names = flags.faults?.split(",").filter((name) => name !== "") ?? [];

@@ -60,6 +60,8 @@ export interface Scenario {
   acl?: AclSettings;
   /** `init` and invitations set the machines up, and agents renew their certificates. */
   setup?: true;
+  /** With `setup`: the owner deletes tokens and restores snapshots. */
+  restores?: true;
   /** Absent: no alerts. */
   alerts?: AlertTimes;
   /** Absent: no backups. */
@@ -96,6 +98,8 @@ export interface ScenarioWishes {
   wide?: true;
   /** `init` and invitations set the machines up. */
   setup?: true;
+  /** With `setup`: the owner deletes tokens and restores snapshots. */
+  restores?: true;
   servers?: number;
   clients?: number;
   chaosMs?: number;
@@ -224,6 +228,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),
     ...(setup === true ? { setup } : {}),
+    ...(setup === true && wishes.restores === true ? { restores: true } : {}),
     ...(readReplicas === true ? { readReplicas: pick(streams.of("read replicas"), READ_REPLICAS) } : {}),
     ...(wishes.wide === true ? { turnRows: pick(streams.of("turns"), TURN_ROWS) } : {}),
     servers: wishes.witness === true ? 2 : (wishes.servers ?? (federation === null ? servers : SERVERS[0]!)),

@@ -27,6 +27,8 @@ export interface Bug {
   readonly backup?: true;
   /** It shows only on machines that `init` set up. */
   readonly setup?: true;
+  /** With `setup`: it shows only when snapshots are restored or tokens deleted. */
+  readonly restores?: true;
   /** It shows only with read replicas. */
   readonly readReplicas?: true;
 }

@@ -36,6 +36,7 @@ const QUICK: readonly [string, string, RegExp][] = [
   ["backlog-skipped", "5", /backups restore what was committed/],
   ["past-takes-back-once", "1", /the past does not change/],
   ["repeat-spends-a-use", "1", /no use is spent twice/],
+  ["import-not-remembered", "1", /what was closed stays closed/],
   ["id-for-each-attempt", "1", /a repeat has the same id/],
   ["read-replica-promoted", "2", /a read replica never votes or leads/],
   ["vote-not-durable", "1", /before it is durable/],

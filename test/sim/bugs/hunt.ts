@@ -78,6 +78,7 @@ for (let round = 1; found === null && hasTime(); round += 1) {
       ...(bug?.upgrade === true ? { upgrade: true } : {}),
       ...(bug?.acl === true ? { acl: true } : {}),
       ...(bug?.alerts === true ? { alerts: true, opsPerSecond: 10 } : {}),
+      ...(bug?.restores === true ? { restores: true } : {}),
       ...(bug?.backup === true ? { backup: true } : {}),
       ...(bug?.setup === true ? { setup: true, opsPerSecond: 10 } : {}),
       ...(bug?.readReplicas === true ? { readReplicas: true } : {}),

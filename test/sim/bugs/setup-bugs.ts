@@ -11,6 +11,8 @@ const bug = (name: string, what: string, file: string, find: string, replace: st
   edits: [{ file, find, replace }],
 });
 
+const door = (...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), restores: true });
+
 /** Bugs of src/features/setup and of its commands in the store. */
 export const SETUP_BUGS: readonly Bug[] = [
   bug(
@@ -85,5 +87,33 @@ export const SETUP_BUGS: readonly Bug[] = [
     `${FEATURE}/answer-join-and-renew.ts`,
     "    const { route, resolver } = this.#agent;",
     "    if (token) return this.#sign(csr, from);\n    const { route, resolver } = this.#agent;",
+  ),
+  door(
+    "restore-replaces-access",
+    "a restore takes the snapshot's tokens, or its lack of them, as it did before",
+    "src/agent/serving/server-role.ts",
+    "!(config.acl.enabled && server.state.aclResetIndex() > 0)",
+    "true",
+  ),
+  door(
+    "import-not-remembered",
+    "another datacenter's tokens come in with every restore, also after they were deleted",
+    "src/state/acl/access-after-restore.ts",
+    "if (mark?.CreateIndex !== mark?.ModifyIndex) return false;",
+    "",
+  ),
+  door(
+    "deletion-overtaken-by-restore",
+    "a token that is deleted while a restore is written comes back",
+    "src/server/acl/rewrite-restored-access.ts",
+    "await this.#host.accessHold.begin();",
+    "",
+  ),
+  door(
+    "first-token-returns",
+    "the first server creates the token from init again when it leads",
+    "src/server/acl/initialize-and-reap-tokens.ts",
+    "this.createsManagementOnce && this.#isFounded",
+    "false",
   ),
 ];

@@ -21,6 +21,9 @@ const CONFIG_DIR = "/etc";
 const DATA_DIR = "/data";
 const HANDSHAKE_MS = 10_000;
 
+/** With `--restores`, the token from `init`. The owner makes the usual one with it, and can then delete it. */
+export const FIRST_TOKEN = "eeeeeeee-2222-3333-4444-555555555555";
+
 /** How one `init` ended. */
 export type Ending = "done" | "killed" | OperationalError;
 
@@ -67,8 +70,9 @@ export class Machine {
     const run = async (): Promise<Ending> => {
       const parsed = invitation === null ? null : parseInvitation(invitation);
       const { join } = await initialize({ ...request, invitation: parsed }, this.#installer(blobs, welcomed), clock);
-      // The simulated clients know this one.
-      if (parsed === null) await blobs.write(FILES.managementToken, utf8(MANAGEMENT_TOKEN));
+      // The simulated clients know these.
+      const known = world.scenario.restores === true ? FIRST_TOKEN : MANAGEMENT_TOKEN;
+      if (parsed === null) await blobs.write(FILES.managementToken, utf8(known));
       this.#join = join;
       this.isSetUp = true;
       return "done";

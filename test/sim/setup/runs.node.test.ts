@@ -14,3 +14,14 @@ test("simulator: machines join and renew certificates under faults, and runs are
     assert.ok(fired.has(event), `no run came to ${event}`);
   assert.equal((await run(3)).hash, outcomes[2].hash);
 });
+
+test("simulator: after restores, elections, restarts and deletions, strangers and deleted tokens get 403", async () => {
+  const wishes = { setup: true, restores: true, servers: 3, chaosMs: 40_000 } as const;
+  const outcomes = [
+    await passes(makeScenario(1, faultKinds, wishes)),
+    await passes(makeScenario(2, faultKinds, wishes)),
+  ];
+  const fired = new Set(outcomes.flatMap((outcome) => [...outcome.fired.keys()]));
+  for (const event of ["restore-keep", "restore-merge", "restore-left-tokens-out", "first-token-deleted"])
+    assert.ok(fired.has(event), `no run came to ${event}`);
+});

@@ -3,6 +3,7 @@ import type { Parties } from "../simulate.ts";
 import { createSuite, type SuiteOptions } from "../suite.ts";
 import type { World } from "../world.ts";
 import { Certificates } from "./certificates.ts";
+import { Doors } from "./doors.ts";
 import { Races } from "./races.ts";
 import type { SecureSite } from "./site.ts";
 
@@ -10,10 +11,13 @@ import type { SecureSite } from "./site.ts";
 const RACES_END_MS = 300_000;
 
 export function createSetupSuite(world: World, site: SecureSite, options: SuiteOptions): Parties {
-  const suite = createSuite({ workloads: ["register"], ...options });
+  const hasRestores = world.scenario.restores === true;
+  // A restore takes keys back, which no register may do.
+  const suite = createSuite({ workloads: hasRestores ? [] : ["register"], ...options });
   site.ledger.follow(suite.reference);
   const races = new Races(world, site);
   const certificates = new Certificates(world, site, suite.reference);
+  const doors = hasRestores ? [new Doors(world, site, suite.reference)] : [];
   const racesEnd = {
     checker: "progress",
     withinMs: RACES_END_MS,
@@ -21,13 +25,13 @@ export function createSetupSuite(world: World, site: SecureSite, options: SuiteO
     problem: () => (races.settled() ? null : "init is still running"),
   };
   return {
-    workloads: [...suite.workloads, races],
+    workloads: [...suite.workloads, races, ...doors],
     checkers: [...suite.checkers, site.ledger],
-    operations: () => suite.operations() + races.answered,
+    operations: () => suite.operations() + races.answered + (doors[0]?.answered ?? 0),
     demands: {
       healed: [certificates.ofServers],
       writable: [racesEnd, certificates.ofAll],
-      converged: certificates.nextRenewal,
+      converged: [...doors.map(({ refusals }) => refusals), ...certificates.nextRenewal],
     },
   };
 }
