@@ -133,11 +133,26 @@ export interface AgentTls {
    * @throws OperationalError if a root is invalid.
    */
   setRoots(roots: readonly string[]): void;
+  /** Corrects `ca_file` after a lock-out. It also applies to the next call on an open connection. */
+  setTrust?(trust: AgentTrust): void;
+  /** True if `ca_file` still has an authority that `setTrust` has retired. */
+  hasRetiredRoot?(): boolean;
   /** The certificates in use, and the configured roots that signed them. */
   expiries(): readonly CertificateExpiry[];
   /** Like `fetch`, but presents the agent's certificate and also trusts the servers of `datacenter`. */
   fetchGateway(request: Request, datacenter: string): Promise<Response>;
 }
+
+/** Whom an agent trusts after a lock-out. */
+export interface AgentTrust {
+  /** They count like those in `ca_file`. */
+  readonly authorities: readonly string[];
+  /** They do not count, even if they are in `ca_file`. */
+  readonly retired: readonly string[];
+  /** A client agent's certificate from `authorities` must name at least this generation. */
+  readonly generation: number;
+}
+
 /** When a certificate expires, in epoch milliseconds. */
 export interface CertificateExpiry {
   readonly kind: "cert" | "ca";

@@ -85,7 +85,11 @@ function refuseWithoutSettings(config: AgentConfig): void {
 async function refuseOtherAuthority(given: string, caFile: string, dataDir: string): Promise<void> {
   const { isOfAuthority, parseInvitation } = await import("../../src/features/setup/invitation-text.ts");
   // The agent reports a missing file itself.
-  if (!existsSync(caFile) || isOfAuthority(named(parseInvitation, given), readFileSync(caFile, "utf8"))) return;
+  if (!existsSync(caFile)) return;
+  // The authority may have been replaced since. That file is JSON, and names the earlier ones.
+  const files = [caFile, `${dataDir}/${FILES.rotation}`].filter((file) => existsSync(file));
+  const known = files.map((file) => readFileSync(file, "utf8").replaceAll("\\n", "\n")).join("");
+  if (isOfAuthority(named(parseInvitation, given), known)) return;
   throw refused(
     `${VARIABLE} is for another datacenter than the one that ${dataDir} belongs to. ` +
       "To join it, use an empty data directory. To stay, unset the variable",

@@ -15,6 +15,7 @@ import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/
 import type { Intention } from "../../src/types/intention.ts";
 import type { AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
+import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
 import type { Restored } from "../../src/types/restore-access.ts";
@@ -50,6 +51,7 @@ export interface Replies {
   >;
   "GET /v1/agent/host": shown.HostInfo;
   "GET /v1/agent/doctor": AgentFacts;
+  "GET /v1/agent/authority": { Certificate: string };
   "GET /v1/agent/monitor": Text;
   "GET /v1/agent/metrics": MetricsSummary | Text;
   "GET /v1/agent/metrics/stream": MetricsSummary;
@@ -153,6 +155,7 @@ export interface Replies {
   "PUT /v1/operator/invitation": ShownInvitation & Record<"Invitation", string>;
   "GET /v1/operator/invitations": ShownInvitation[];
   "DELETE /v1/operator/invitation/{invitation}": true;
+  "PUT /v1/operator/lock-out": LockOutReport;
   "GET /v1/operator/backup": Status<200 | 429, ResultOf<typeof backupStatus>>;
   "GET /v1/operator/migration": MigrationStatus;
   "PUT /v1/operator/migration/copy": MigrationOutcome;

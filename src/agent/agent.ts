@@ -69,6 +69,8 @@ export class Agent implements Topology {
   readonly events: Events = new Events();
   /** What other agents may call on a server, by name. It is filled before the start. */
   readonly endpoints: Map<string, AnyEndpoint> = new Map();
+  /** Member tags beside the configured ones. Features add them before the start. */
+  readonly moreTags: Map<string, string> = new Map();
   /** Loads the routes and endpoints that a lean agent started without. Null once they are there. */
   loadRest: (() => Promise<void>) | null = null;
   /** The read options of a query that sets none. */

@@ -23,6 +23,7 @@ export const cliFeatures: CliFeatures = {
     ["doctor", async () => (await import("./setup/doctor/command.ts")).doctor],
     ["init", async () => (await import("./setup/commands/init.ts")).init],
     ["invite", async () => (await import("./setup/commands/invite.ts")).inviteCommands],
+    [["lock-out", "authority"], async () => (await import("./setup/commands/lock-out.ts")).lockOutCommands],
   ],
   all: async () => (await import("./all.ts")).features,
   consulSnapshots: async () => (await import("./migration/commands/snapshots.ts")).consulSnapshots,

@@ -16,6 +16,9 @@ const SERVERS_ONLY = /^\/raft\/|^\/rpc\/1\/(?:hello|backup-proof|read-index|call
 /** Captures the path of a SPIFFE ID in the trust domain of the servers' own authority. */
 const ISSUED_ID = /^spiffe:\/\/[^/]+\.consul(\/.*)$/i;
 
+/** Starts the URI that says how many lock-outs came before a client agent's certificate. */
+export const GENERATION_URI = "urn:proconsul:generation:";
+
 /** What the other end of a connection has proved. */
 export type PeerCredential =
   | { readonly kind: "plain" | "anonymous"; readonly why: string }

@@ -121,6 +121,8 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "migration.read",
     "migration.restoring",
     "migration.write",
+    "rotation.step",
+    "rotation.survey",
     "virtual-ip.ensure",
     "virtual-ip.get",
     "xds.report",

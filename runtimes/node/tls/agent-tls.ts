@@ -17,7 +17,7 @@ import { Certificates, type TlsState } from "./certificate-holder.ts";
 import { IS_NODE } from "./deno-chain.ts";
 import { verifiedFetch } from "./outside-fetch.ts";
 import { http2Server } from "./http2.ts";
-import { credentialOf, verifiedCertificate } from "./peer-identity.ts";
+import { credentialFrom, verifiedCertificate } from "./peer-identity.ts";
 import { Outgoing } from "./agent-connections.ts";
 import { allowsHttp2 } from "./versions-and-ciphers.ts";
 
@@ -54,7 +54,7 @@ export class NodeTls extends Certificates implements AgentTls {
   /** Secures one server, gossip or gateway port. Undefined if only clients use TLS. */
   callSecurity(): CallSecurity | undefined {
     if (this.peers === null) return undefined;
-    const credentials = new WeakMap<Socket, PeerCredential>();
+    const credentials = new WeakMap<Socket, () => PeerCredential>();
     return {
       accept: tlsAcceptor(this, {
         block: "internalRpc",
@@ -64,12 +64,17 @@ export class NodeTls extends Certificates implements AgentTls {
         // applied.
         serverOptions: ({ internalRpc }) => ({ requestCert: internalRpc.roots.length > 0, rejectUnauthorized: false }),
         secured: (socket, state) => {
-          credentials.set(socket, credentialOf(socket, state, "client"));
+          const certificate = verifiedCertificate(socket, state.internalRpc, "client");
+          // A lock-out also reaches connections that are open.
+          credentials.set(
+            socket,
+            this.derive(({ trust }) => credentialFrom(certificate, { ...state, trust })),
+          );
           return null;
         },
         failed: this.#failed,
       }),
-      refusal: (socket, path) => callerRefusal(this.state.config, credentials.get(socket) ?? PLAIN, path),
+      refusal: (socket, path) => callerRefusal(this.state.config, credentials.get(socket)?.() ?? PLAIN, path),
       refused: (socket, why) => this.#failed(socket.remoteAddress ?? "", why),
     };
   }
@@ -124,9 +129,10 @@ export class NodeTls extends Certificates implements AgentTls {
           ALPNProtocols: protocols(state),
         };
       },
-      secured: (socket, { https }) => {
-        const verified = https.settings.verifyIncoming ? verifiedCertificate(socket, https, "client") : null;
-        return typeof verified === "string" ? verified : null;
+      secured: (socket, state) => {
+        if (!state.https.settings.verifyIncoming) return null;
+        const caller = credentialFrom(verifiedCertificate(socket, state.https, "client"), state);
+        return caller.kind === "verified" ? null : caller.why;
       },
       failed: this.#failed,
     });

@@ -4,10 +4,11 @@
 import type { X509Certificate } from "node:crypto";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
 import type { AgentConfig, TlsListener } from "../../../src/config/config-types.ts";
-import type { CertificateExpiry } from "../../../src/platform.ts";
+import type { AgentTrust, CertificateExpiry } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { tlsReason } from "../dialler.ts";
 import { type KeyPair, keyPair, parseCertificates, readTlsFiles, type TlsFiles } from "./pem-files.ts";
+import { AS_CONFIGURED, isRetired, type Revocations, trustedRoots } from "./revocations.ts";
 import { protocolOptions } from "./versions-and-ciphers.ts";
 
 /** A block of the `tls` settings. */
@@ -26,6 +27,7 @@ interface Sources {
   readonly files: Readonly<Record<TlsBlock, TlsFiles>>;
   readonly issuedPair: KeyPair | null;
   readonly issuedRoots: readonly X509Certificate[];
+  readonly trust: Revocations;
 }
 
 /** One immutable state of the holder. */
@@ -36,7 +38,7 @@ export class Certificates {
   #state: TlsState;
 
   constructor(config: AgentConfig) {
-    this.#state = stateOf({ config, files: filesOf(config), issuedPair: null, issuedRoots: [] });
+    this.#state = stateOf({ config, files: filesOf(config), issuedPair: null, issuedRoots: [], trust: AS_CONFIGURED });
   }
 
   get state(): TlsState {
@@ -72,12 +74,25 @@ export class Certificates {
     if (issuedRoots.join() !== this.#state.issuedRoots.join()) this.#state = stateOf({ ...this.#state, issuedRoots });
   }
 
-  /** Takes over the roots that were issued to another holder, and its issued certificate if `withPair`. */
+  setTrust({ authorities, retired, generation }: AgentTrust): void {
+    const parsed = (all: readonly string[]): X509Certificate[] =>
+      all.flatMap((pem) => parseCertificates(pem, "the given authority"));
+    const trust = { authorities: parsed(authorities), retired: parsed(retired), generation };
+    this.#state = stateOf({ ...this.#state, trust });
+  }
+
+  hasRetiredRoot(): boolean {
+    const { files, trust } = this.#state;
+    return [...files.internalRpc.roots, ...files.https.roots].some((root) => isRetired(root, trust));
+  }
+
+  /** Takes over whom another holder trusts at run time, and its issued certificate if `withPair`. */
   follow(other: Certificates, withPair: boolean): void {
-    const { issuedRoots } = other.state;
+    const { issuedRoots, trust } = other.state;
     const issuedPair = withPair ? other.state.issuedPair : null;
-    if (issuedRoots !== this.#state.issuedRoots || issuedPair !== this.#state.issuedPair)
-      this.#state = stateOf({ ...this.#state, issuedPair, issuedRoots });
+    const own = this.#state;
+    if (issuedRoots !== own.issuedRoots || issuedPair !== own.issuedPair || trust !== own.trust)
+      this.#state = stateOf({ ...own, issuedPair, issuedRoots, trust });
   }
 
   expiries(): CertificateExpiry[] {
@@ -116,10 +131,10 @@ const stateOf = (sources: Sources): TlsState => ({
   https: profileOf(sources, "https"),
 });
 
-function profileOf({ config, files, issuedPair, issuedRoots }: Sources, block: TlsBlock): Profile {
+function profileOf({ config, files, issuedPair, issuedRoots, trust }: Sources, block: TlsBlock): Profile {
   const settings = config.tls[block];
   const pair = files[block].pair ?? issuedPair;
-  const roots = [...files[block].roots, ...issuedRoots];
+  const roots = [...trustedRoots(files[block].roots, trust), ...issuedRoots];
   const options = {
     ...protocolOptions(settings),
     ...(pair === null ? {} : { cert: pair.cert, key: pair.key }),

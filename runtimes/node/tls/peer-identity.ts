@@ -4,6 +4,7 @@ import type { TLSSocket } from "node:tls";
 import type { PeerCredential } from "../../../src/rpc/tls-policy.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
 import { hasSigned, isChainSigned, mayBeUnusual, NOT_SIGNED } from "./deno-chain.ts";
+import { whyRevoked } from "./revocations.ts";
 import { isUnusualButValid, type Role } from "./unusual-chain.ts";
 
 /** One alternative name. A value with a comma in it is quoted, so that it cannot pass for several names. */
@@ -27,15 +28,22 @@ export function verifiedCertificate(
 
 /** The credential of another agent. @param state the state that the handshake used */
 export function credentialOf(socket: TLSSocket, state: TlsState, role: Role): PeerCredential {
-  const certificate = verifiedCertificate(socket, state.internalRpc, role);
+  return credentialFrom(verifiedCertificate(socket, state.internalRpc, role), state);
+}
+
+/** The same, from the result of `verifiedCertificate`. `state` may be newer than the handshake. */
+export function credentialFrom(certificate: X509Certificate | string, state: TlsState): PeerCredential {
   if (typeof certificate === "string") return { kind: "anonymous", why: certificate };
   const names = [...(certificate.subjectAltName ?? "").matchAll(ALT_NAME)];
   const valuesOf = (type: string): string[] => names.flatMap(([, each, value = ""]) => (each === type ? [value] : []));
+  const [dnsNames, uris] = [valuesOf("DNS").map((name) => name.toLowerCase()), valuesOf("URI")];
+  const why = whyRevoked(certificate, { dnsNames, uris }, state.trust);
+  if (why !== null) return { kind: "anonymous", why };
   const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);
   return {
     kind: "verified",
-    dnsNames: valuesOf("DNS").map((name) => name.toLowerCase()),
-    uris: valuesOf("URI"),
+    dnsNames,
+    uris,
     isIssued: state.issuedRoots.some(signed) && !state.files.internalRpc.roots.some(signed),
   };
 }

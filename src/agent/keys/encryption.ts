@@ -49,6 +49,8 @@ export class Encryption {
   readonly #options: EncryptionOptions;
   /** Logs refused calls, both incoming and outgoing. */
   readonly refusals: RefusalLog;
+  /** Why `keyring` may neither list nor change the keys now, or null. */
+  closedBecause: string | null = null;
   #isStarted = false;
   #seal: Seal | null = null;
   #out: Peers;
@@ -156,8 +158,15 @@ export class Encryption {
     });
   }
 
-  /** Persists a keyring change before applying it, since the file is authoritative. */
   #change(to: (keys: readonly string[]) => readonly string[]): Promise<void> {
+    return this.setKeys((keys) => {
+      if (this.closedBecause !== null) throw new OperationalError("refused", this.closedBecause);
+      return to(keys);
+    });
+  }
+
+  /** Works also while the keyring is closed. It saves first, since the file counts. @throws OperationalError */
+  setKeys(to: (keys: readonly string[]) => readonly string[]): Promise<void> {
     const { config, platform, logger } = this.#options;
     const change = this.#changing.then(async () => {
       const seal = this.#seal;

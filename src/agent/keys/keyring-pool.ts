@@ -47,7 +47,7 @@ export interface KeyringReport {
 export interface KeyringPoolOptions {
   readonly pool: Pick<GossipPool, "members" | "self" | "path" | "fire">;
   readonly scope: PoolScope;
-  readonly encryption: Pick<Encryption, "keys" | "install" | "use" | "remove" | "sealed">;
+  readonly encryption: Pick<Encryption, "keys" | "install" | "use" | "remove" | "sealed" | "closedBecause">;
   readonly platform: Pick<Platform, "wall" | "random">;
   readonly timers: Timers;
   readonly random: Random;
@@ -158,12 +158,15 @@ export class KeyringPool {
 
   async #do({ operation, key }: Ask): Promise<MemberResult> {
     const { encryption } = this.#options;
+    let error = "";
     try {
       if (operation !== "list") await encryption[operation](key);
-      return { keys: encryption.keys, error: encryption.keys.length === 0 ? "it has no keyring" : "" };
-    } catch (error) {
-      return { keys: encryption.keys, error: (error as Error).message };
+      if (encryption.keys.length === 0) error = "it has no keyring";
+    } catch (thrown) {
+      error = (thrown as Error).message;
     }
+    // Any member may ask, also one that is being locked out.
+    return encryption.closedBecause ? refused(encryption.closedBecause) : { keys: encryption.keys, error };
   }
 
   async #ask(member: MemberView, ask: Ask, members: readonly MemberView[], relayFactor: number): Promise<MemberResult> {

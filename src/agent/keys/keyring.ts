@@ -113,7 +113,9 @@ export class Keyring {
   }
 
   #refuseWithout(): void {
-    if (!this.#options.encryption.enabled)
+    const { enabled, closedBecause } = this.#options.encryption;
+    if (closedBecause) throw new OperationalError("conflict", closedBecause);
+    if (!enabled)
       throw new OperationalError("refused", "keyring is not enabled: the agent has no gossip encryption key (encrypt)");
   }
 

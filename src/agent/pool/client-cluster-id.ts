@@ -17,6 +17,7 @@ export interface ClusteredAgent extends AgentBasics {
   readonly log: Logger;
   readonly lan: LanPools;
   readonly random: Random;
+  readonly moreTags: ReadonlyMap<string, string>;
 }
 
 const ALONE_MS = 120_000;
@@ -49,16 +50,16 @@ export class ClientCluster {
 
   /** This agent's member tags. */
   get #tags(): Tags {
-    const tags = memberTags(this.#agent.config);
+    const tags = memberTags(this.#agent.config, this.#agent.moreTags);
     if (this.#id.value !== "") tags[CLUSTER_TAG] = this.#id.value;
     return tags;
   }
 
-  /** Loads the stored id and starts looking for servers. Returns the tags to advertise if there is an id. */
+  /** Loads the stored id and starts looking for servers. Returns the tags, unless they are the configured ones. */
   async start(): Promise<Tags | undefined> {
     await this.#id.load();
     this.lost();
-    if (this.#id.value === "") return undefined;
+    if (this.#id.value === "") return this.#agent.moreTags.size === 0 ? undefined : this.#tags;
     this.#sync();
     return this.#tags;
   }

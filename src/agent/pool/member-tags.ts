@@ -45,7 +45,7 @@ const CLIENT_ROLE = "node";
 const STATUS_NUMBERS: Record<MemberStatus, number> = { alive: 1, leaving: 2, left: 3, failed: 4 };
 
 /** The tags of this agent, in either pool. */
-export function memberTags(config: AgentConfig): UserMap {
+export function memberTags(config: AgentConfig, more: Iterable<[string, string]> = []): UserMap {
   const { ports } = config;
   const tags: [string, string][] = [
     ["role", config.server ? SERVER_ROLE : CLIENT_ROLE],
@@ -58,6 +58,7 @@ export function memberTags(config: AgentConfig): UserMap {
     ["build", `${CONSUL_VERSION}:proconsul-${BUILD}`],
     ["levels", levelsText()],
     [DIGEST_TAG, "1"],
+    ...more,
   ];
   if (config.server) {
     tags.push(

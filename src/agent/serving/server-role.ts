@@ -39,6 +39,7 @@ import { SnapshotDownloads } from "./snapshot-downloads.ts";
 /** The parts of the agent that the role uses. `route` and `local` are built after it. */
 export interface ServingAgent extends CalledAgent {
   readonly random: Random;
+  readonly moreTags: ReadonlyMap<string, string>;
   readonly tokens: AgentTokens;
   readonly metrics: Metrics;
   readonly logs: Logs;
@@ -265,7 +266,7 @@ export class ServerRole implements Role {
   }
 
   get #tags(): Tags {
-    const tags = memberTags(this.#agent.config);
+    const tags = memberTags(this.#agent.config, this.#agent.moreTags);
     if (this.forming.cluster.value !== "") tags[CLUSTER_TAG] = this.forming.cluster.value;
     return tags;
   }

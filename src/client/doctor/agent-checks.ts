@@ -105,6 +105,32 @@ export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter
   });
 }
 
+/** What the last lock-out has left to do. */
+export function lockOut({ LockOut }: AgentFacts): Verdict {
+  if (LockOut === undefined) return [];
+  const { Finished, Datacenter, Nodes, ReplacesAuthority, OutdatedFile } = LockOut;
+  const node = forShell(Nodes.at(-1) ?? "");
+  const stolen = Nodes.length === 0 ? "" : ` -stolen=${node} -new-token-file=<the same file>`;
+  if (!Finished)
+    return [
+      {
+        Severity: "critical",
+        Problem: "A lock-out has not finished. The old keys may still work, and no machine can join or renew.",
+        Remedy: `Unless it is still running, repeat it at a server of ${Datacenter}.`,
+        Commands: [ReplacesAuthority ? `proconsul authority replace${stolen}` : `proconsul lock-out ${node}`],
+      },
+    ];
+  if (OutdatedFile === "") return [];
+  return [
+    {
+      Severity: "warning",
+      Problem: `${OutdatedFile} has an authority that was replaced. The agent ignores it, but other programs trust it.`,
+      Remedy: "Replace the file, and its copies.",
+      Commands: [`proconsul authority show -out=${forShell(OutdatedFile)}`, "proconsul reload"],
+    },
+  ];
+}
+
 /** The limit on open files. */
 export function openFiles({ OpenFilesMax }: AgentFacts): Verdict {
   if (OpenFilesMax === null) return notTold("its limit on open files");

@@ -1,5 +1,15 @@
 // From facts to a report. It is a pure function, which the command `doctor` and the web page share.
-import { agentToken, certificates, disk, dnsToken, heap, openFiles, ports, registrations } from "./agent-checks.ts";
+import {
+  agentToken,
+  certificates,
+  disk,
+  dnsToken,
+  heap,
+  lockOut,
+  openFiles,
+  ports,
+  registrations,
+} from "./agent-checks.ts";
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
@@ -25,7 +35,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
   disk: ofAgent(disk),
   heap: ofAgent(heap),
-  certificates: ofAgent(certificates),
+  certificates: ofAgent((agent) => [...lockOut(agent), ...certificates(agent)]),
   "failure-tolerance": failureTolerance,
   "agent-token": ofAgent(agentToken),
   "dns-token": ofAgent(dnsToken),

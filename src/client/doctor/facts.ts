@@ -20,6 +20,17 @@ export interface ServerClock {
   Error: string;
 }
 
+/** The last lock-out that an agent knows of. */
+export interface LockOutFacts {
+  Finished: boolean;
+  /** Where it started. */
+  Datacenter: string;
+  Nodes: readonly string[];
+  ReplacesAuthority: boolean;
+  /** The agent's `ca_file` if it has an authority that was replaced, or "". */
+  OutdatedFile: string;
+}
+
 /** A used part of a whole. */
 export interface Fill {
   Used: number;
@@ -45,6 +56,8 @@ export interface AgentFacts {
   Unsynced?: { Kind: "service" | "check"; ID: string; Reason: string }[];
   /** `File` is empty for a certificate that renews itself. */
   Certificates: { Kind: "cert" | "ca"; File: string; ExpiresMs: number }[];
+  /** Absent before version 0.3.0, and before the first lock-out. */
+  LockOut?: LockOutFacts;
   Clocks: ServerClock[];
   OpenFilesMax: number | null;
   /** In bytes. */

@@ -1,7 +1,7 @@
 // The agents' authority. Every server holds its key, so it needs no quorum. It is separate from the services' one.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { AgentConfig } from "../../config/config-types.ts";
-import { serverName } from "../../rpc/tls-policy.ts";
+import { GENERATION_URI, serverName } from "../../rpc/tls-policy.ts";
 import { decodeBase64 } from "../../util/base64.ts";
 import { hex } from "../../util/bytes.ts";
 import { type Authority, loadPki, type Terms } from "../ca/pki/index.ts";
@@ -9,10 +9,12 @@ import type { HeldCertificate } from "./init-files.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const CERTIFICATE_MS = 30 * DAY_MS;
-/** Nothing renews the authority, so it must outlast the datacenter. */
+/** Only the operator replaces the authority, so it must outlast the datacenter. */
 const AUTHORITY_MS = 100 * 365 * DAY_MS;
 /** A peer whose clock is behind by less than this accepts a new certificate. */
 const BACKDATED_MS = 3_600_000;
+/** Whoever trusts one of this many earlier authorities can still verify an agent. */
+const LINKS_MAX = 4;
 const LOOPBACK = ["127.0.0.1", "::1"];
 
 /** A clock and a source of random bytes. */
@@ -22,7 +24,7 @@ export interface SigningHost {
 }
 
 /** A signed certificate, for a key that the authority has not seen. */
-export type SignedCertificate = Omit<HeldCertificate, "key">;
+export type SignedCertificate = Omit<HeldCertificate, "key"> & { readonly generation?: number };
 
 function termsOf(host: SigningHost, lifeMs: number): Terms {
   const nowMs = host.wall();
@@ -45,22 +47,27 @@ export async function newAuthority(host: SigningHost): Promise<string> {
   return (await pki.createAuthority(key, { ...termsOf(host, AUTHORITY_MS), commonName })) + key;
 }
 
+const blocksOf = (pem: string): string[] => pem.split(/(?=-----BEGIN )/);
+
 /** An authority that can sign. */
 export class AgentAuthority {
-  /** The certificate and the key. */
+  /** The certificate, the key and the links. */
   readonly pem: string;
+  /** This authority as signed by the one that it replaced, and so on. Empty for the first authority. */
+  readonly links: readonly string[];
   readonly #authority: Authority;
   readonly #host: SigningHost;
 
   private constructor(pem: string, authority: Authority, host: SigningHost) {
     this.pem = pem;
+    this.links = blocksOf(pem).slice(2);
     this.#authority = authority;
     this.#host = host;
   }
 
   /** @throws OperationalError if the text is not a certificate with its key. */
   static async open(pem: string, host: SigningHost): Promise<AgentAuthority> {
-    const [certificate = "", key = ""] = pem.split(/(?=-----BEGIN )/);
+    const [certificate = "", key = ""] = blocksOf(pem);
     return new AgentAuthority(pem, await (await loadPki()).openAuthority(certificate, key), host);
   }
 
@@ -69,9 +76,21 @@ export class AgentAuthority {
     return this.#authority.certificate.pem;
   }
 
+  /** The certificate's bytes. */
+  get der(): Uint8Array {
+    return decodeBase64(this.certificate.replaceAll(/-----.*?-----|\s/g, ""));
+  }
+
   /** What an invitation pins. */
   get hash(): Uint8Array {
-    return sha256(decodeBase64(this.certificate.replaceAll(/-----.*?-----|\s/g, "")));
+    return sha256(this.der);
+  }
+
+  /** A new authority that this one vouches for. So programs that know only this one go on working. */
+  async successor(): Promise<AgentAuthority> {
+    const pem = await newAuthority(this.#host);
+    const link = await this.#authority.crossSign(blocksOf(pem)[0] as string, termsOf(this.#host, AUTHORITY_MS));
+    return AgentAuthority.open(pem + [link, ...this.links].slice(0, LINKS_MAX).join(""), this.#host);
   }
 
   /** A new key and certificate for the server with this configuration. */
@@ -85,12 +104,25 @@ export class AgentAuthority {
   /**
    * The certificate has no name that the client agent chose, because a name such as `server.dc1.consul` gives rights.
    * @param addresses IP addresses that the agent has shown to be its own
+   * @param generation how many lock-outs there have been
    */
-  forClient(config: AgentConfig, publicKey: string, addresses: readonly string[]): Promise<SignedCertificate> {
-    return this.#sign(publicKey, serverName(config, config.datacenter).replace("server", "client"), addresses);
+  async forClient(
+    config: AgentConfig,
+    publicKey: string,
+    addresses: readonly string[],
+    generation = 0,
+  ): Promise<SignedCertificate> {
+    const name = serverName(config, config.datacenter).replace("server", "client");
+    if (generation === 0) return this.#sign(publicKey, name, addresses);
+    return { ...(await this.#sign(publicKey, name, addresses, [GENERATION_URI + generation])), generation };
   }
 
-  async #sign(publicKey: string, name: string, addresses: readonly string[]): Promise<SignedCertificate> {
+  async #sign(
+    publicKey: string,
+    name: string,
+    addresses: readonly string[],
+    uris: readonly string[] = [],
+  ): Promise<SignedCertificate> {
     const terms = termsOf(this.#host, CERTIFICATE_MS);
     const ipAddresses = [...new Set([...LOOPBACK, ...addresses])];
     const leaf = await this.#authority.issue(publicKey, {
@@ -98,8 +130,10 @@ export class AgentAuthority {
       commonName: name,
       dnsNames: [name, "localhost"],
       ipAddresses,
+      uris,
     });
-    // A new machine reads the authority from the handshake.
-    return { chain: leaf + this.certificate, notBeforeMs: terms.notBeforeMs, notAfterMs: terms.notAfterMs };
+    // A new machine reads the first authority from the handshake. It would hide a link, which has the same name.
+    const chain = leaf + (this.links.join("") || this.certificate);
+    return { chain, notBeforeMs: terms.notBeforeMs, notAfterMs: terms.notAfterMs };
   }
 }

@@ -2,10 +2,21 @@
 import type { Api } from "../../http/feature.ts";
 import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
+import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
+import { lockOutRoutes } from "./lock-out/routes.ts";
 import { invitationRoutes } from "./routes.ts";
 
 /** See `Feature.rest`. */
 export const setupApi: Api = {
-  routes: [...invitationRoutes, ...doctorRoutes],
-  endpoints: [invitationCreate, invitationDelete, invitationList, invitationUse, serverClock],
+  routes: [...invitationRoutes, ...lockOutRoutes, ...doctorRoutes],
+  endpoints: [
+    invitationCreate,
+    invitationDelete,
+    invitationList,
+    invitationUse,
+    serverClock,
+    rotationStep,
+    rotationSurvey,
+  ],
+  memberActions: [rotationNotice],
 };

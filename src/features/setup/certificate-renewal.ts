@@ -9,11 +9,17 @@ import type { HeldCertificate } from "./init-files.ts";
 const CHECK_MS = 60_000;
 const RETRY_MS = 1000;
 
+/** A part that holds a certificate. */
+export interface Renewing extends Part {
+  /** Presents this certificate from now on. */
+  use(certificate: HeldCertificate): void;
+}
+
 /**
  * The part that presents `first`, and replaces it with the result of `next` whenever it is due. An agent starts even if
  * that fails, because it may be up before its servers.
  */
-export function renewing(agent: Agent, first: HeldCertificate, next: () => Promise<HeldCertificate>): Part {
+export function renewing(agent: Agent, first: HeldCertificate, next: () => Promise<HeldCertificate>): Renewing {
   const { platform, timers, log, random } = agent;
   const stopping = new AbortController();
   let held = first;
@@ -32,7 +38,9 @@ export function renewing(agent: Agent, first: HeldCertificate, next: () => Promi
         failures = 0;
         return;
       }
-      use(await next());
+      const [before, renewed] = [held, await next()];
+      // A lock-out may have brought a newer one meanwhile.
+      if (held === before) use(renewed);
       failures = 0;
       log.info("renewed the agent's certificate", { expires: new Date(held.notAfterMs).toISOString() });
     } catch (error) {
@@ -49,6 +57,7 @@ export function renewing(agent: Agent, first: HeldCertificate, next: () => Promi
     }
   };
   return {
+    use,
     async load() {
       // Gossip needs a valid certificate. One that is merely due does not hold up the start.
       if (isValid(held, platform.wall())) use(held);

@@ -9,8 +9,10 @@ import { askInTurn, configuredServers } from "../ca/enrolment-call.ts";
 import { loadPki } from "../ca/pki/index.ts";
 import { isValid, type SignedCertificate } from "./agent-ca.ts";
 import { askToRenew, requestFor } from "./join-and-renew-calls.ts";
-import { FILES, type KeptCertificate, readOwn } from "./init-files.ts";
+import { FILES, type KeptCertificate, parseOwn, readOwn } from "./init-files.ts";
 import { renewing } from "./certificate-renewal.ts";
+import { RotationKeeper } from "./lock-out/keeper.ts";
+import { proofOf } from "./lock-out/rotation.ts";
 
 const SERVERS_KEPT_MAX = 16;
 
@@ -24,9 +26,9 @@ const form = record<KeptCertificate>({
 
 /** @throws OperationalError if the saved certificate is missing or damaged. */
 export async function keepCertificate(agent: Agent): Promise<Part> {
-  const { config, platform, tokens, log } = agent;
+  const { config, platform, tokens, log, encryption } = agent;
   let written = await readOwn(platform.blobs, FILES.certificate);
-  let kept = parsed(written);
+  let kept = parseOwn(FILES.certificate, written, form);
   let isPooled = false;
   let saving = Promise.resolve();
   const servers = (): string[] =>
@@ -43,19 +45,42 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
       }
     }));
   const configured = configuredServers(config, platform, log);
-  const part = renewing(agent, kept, async () => {
+  // With an expired certificate there is no gossip, so only `retry_join` finds servers that have moved.
+  const candidates = async (): Promise<string[]> => [...new Set([...servers(), ...(await configured())])];
+  const newRequest = async (): Promise<{ key: string; csr: string }> => {
     const key = await (await loadPki()).generateKey();
-    const renewal = { token: tokens.agent, node: config.nodeName, csr: await requestFor(key, config.advertiseAddress) };
-    // With an expired certificate there is no gossip, so only `retry_join` finds servers that have moved.
-    const candidates = [...new Set([...servers(), ...(await configured())])];
+    return { key, csr: await requestFor(key, config.advertiseAddress) };
+  };
+  const keeper = new RotationKeeper(agent, {
+    servers: async () => (agent.lan.servers.length < 2 ? candidates() : servers()),
+    authority: () => kept.chain.slice(kept.chain.lastIndexOf("-----BEGIN ")),
+    async claim() {
+      const { key, csr } = await newRequest();
+      const keep = async (signed: SignedCertificate): Promise<void> => {
+        const next = { ...signed, key, servers: servers() };
+        // The old certificate is about to end, so the rotation may go on only once this one is saved.
+        await platform.blobs.write(FILES.certificate, utf8(JSON.stringify(next)));
+        part.use((kept = next));
+        await save();
+      };
+      return { claim: { token: tokens.agent, csr, proof: "" }, keep };
+    },
+  });
+  agent.add(keeper);
+  const part = renewing(agent, kept, async () => {
+    const { key, csr } = await newRequest();
+    const proofs = encryption.keys.map((each) => proofOf(each, csr));
+    const renewal = { token: tokens.agent, node: config.nodeName, csr, proofs };
     const ask = async (address: string): Promise<SignedCertificate> => {
       const signed = await askToRenew(platform.peers, address, renewal);
       // It would replace one that still works, and another server may know the time.
       if (!isValid(signed, platform.wall()))
         throw new OperationalError("conflict", "it signed a certificate that is not valid now: compare the clocks");
+      if ((signed.generation ?? 0) < keeper.progress.generation)
+        throw new OperationalError("conflict", "it has missed a lock-out");
       return signed;
     };
-    kept = { ...(await askInTurn(candidates, ask)), key, servers: servers() };
+    kept = { ...(await askInTurn(await candidates(), ask)), key, servers: servers() };
     await save();
     return kept;
   });
@@ -79,18 +104,5 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
 function inPool({ lan }: Agent): string[] {
   return [...lan.servers, ...lan.serverMembers.flatMap((member) => serverTags(member) ?? [])].map(
     ({ address }) => address,
-  );
-}
-
-function parsed(file: string): KeptCertificate {
-  try {
-    const kept = JSON.parse(file) as KeptCertificate;
-    if (form(kept) === null) return kept;
-  } catch {
-    // The parser's message would quote the key.
-  }
-  throw new OperationalError(
-    "storage-failed",
-    `${FILES.certificate} in the data directory is damaged: set this machine up again with "proconsul init -join"`,
   );
 }

@@ -3,15 +3,20 @@ import type { ConfigSource } from "../../config/merge.ts";
 import type { Blobs } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text } from "../../util/bytes.ts";
+import type { Form } from "../../util/shape-check.ts";
 
 /** The files in the data directory. */
 export const FILES = {
   /** The settings that are secret, such as the gossip key and the agent's tokens. */
   settings: "init-settings.json",
-  /** On a server: the agents' authority, and then its key. */
+  /** On a server: the agents' authority, its key, and its links to earlier authorities. */
   authority: "agent-authority.pem",
   /** On a client agent: a `KeptCertificate`. */
   certificate: "agent-certificate.json",
+  /** The key by which a lock-out knows this machine. It never leaves it. */
+  machineKey: "machine-key.pem",
+  /** The latest `Rotation`. It exists after the first lock-out. */
+  rotation: "rotation.json",
   /** Lets this server start a new group, once. */
   mayFound: "may-found",
   /** For the operator. The agent reads it only while it founds the datacenter. */
@@ -49,6 +54,20 @@ export async function readOwn(blobs: Blobs, name: string): Promise<string> {
     "refused",
     `tls.managed: the data directory has no ${name}. If it was wiped, delete init.hcl and tls/agent-ca.pem, empty the ` +
       'directory, and join again with "proconsul init -join"',
+  );
+}
+
+/** Parses one of the JSON files. @throws OperationalError that says how to set the machine up again. */
+export function parseOwn<T>(name: string, file: string, form: Form<T>): T {
+  try {
+    const value = JSON.parse(file) as T;
+    if (form(value) === null) return value;
+  } catch {
+    // The parser's message would quote a key.
+  }
+  throw new OperationalError(
+    "storage-failed",
+    `${name} in the data directory is damaged: set this machine up again with "proconsul init -join"`,
   );
 }
 

@@ -1,5 +1,5 @@
 // An invitation as people pass it on: `pci1_`, and then in base64url the authority's hash, the secret, where the
-// servers are, and a checksum.
+// servers are, and a checksum. Once the authority has been replaced, it starts with `pci2_` and also has the authority.
 import { sha256 } from "@noble/hashes/sha2.js";
 import { invalid } from "../../types/error.ts";
 import { decodeBase64, decodeBase64Url, encodeBase64Url } from "../../util/base64.ts";
@@ -9,6 +9,8 @@ import { concat, equal, hex, text, utf8 } from "../../util/bytes.ts";
 export interface InvitationText {
   /** The SHA-256 of the authority's certificate, in DER. */
   readonly authorityHash: Uint8Array;
+  /** That certificate, if the servers do not show it in their handshakes. */
+  readonly authority?: Uint8Array;
   readonly secret: Uint8Array;
   readonly datacenter: string;
   readonly domain: string;
@@ -19,6 +21,7 @@ export interface InvitationText {
 /** The length of a secret. */
 export const SECRET_BYTES = 32;
 const PREFIX = "pci1_";
+const WITH_AUTHORITY = "pci2_";
 const HASH_BYTES = 32;
 const CHECKSUM_BYTES = 4;
 
@@ -28,25 +31,44 @@ const checksumOf = (bytes: Uint8Array): Uint8Array => sha256(bytes).subarray(0, 
 export const digestOf = (bytes: Uint8Array): string => hex(sha256(bytes));
 
 /** One word, without characters that a shell reads. */
-export function formatInvitation({ authorityHash, secret, datacenter, domain, servers }: InvitationText): string {
-  const body = concat([authorityHash, secret, utf8([datacenter, domain, ...servers].join(" "))]);
-  return PREFIX + encodeBase64Url(concat([body, checksumOf(body)]));
+export function formatInvitation({
+  authorityHash,
+  authority,
+  secret,
+  datacenter,
+  domain,
+  servers,
+}: InvitationText): string {
+  const words = [...(authority ? [encodeBase64Url(authority)] : []), datacenter, domain, ...servers];
+  const body = concat([authorityHash, secret, utf8(words.join(" "))]);
+  return (authority ? WITH_AUTHORITY : PREFIX) + encodeBase64Url(concat([body, checksumOf(body)]));
 }
 
 /** Line breaks and spaces from copying are ignored. @throws OperationalError, which never shows the text. */
 export function parseInvitation(given: string): InvitationText {
   const word = given.replaceAll(/\s/g, "");
-  if (/^pci\d+_/.test(word) && !word.startsWith(PREFIX))
+  const hasAuthority = word.startsWith(WITH_AUTHORITY);
+  const isKnown = hasAuthority || word.startsWith(PREFIX);
+  if (/^pci\d+_/.test(word) && !isKnown)
     throw invalid("This invitation comes from a newer version: upgrade this program");
-  if (!word.startsWith(PREFIX))
+  if (!isKnown)
     throw invalid(`This is not an invitation, which starts with ${PREFIX}: get one with "proconsul invite create"`);
   const bytes = bytesOf(word.slice(PREFIX.length));
   const body = bytes.subarray(0, -CHECKSUM_BYTES);
-  const [datacenter = "", domain = "", ...servers] = text(body.subarray(HASH_BYTES + SECRET_BYTES)).split(" ");
+  const words = text(body.subarray(HASH_BYTES + SECRET_BYTES)).split(" ");
+  const authority = hasAuthority && bytesOf(words.shift() ?? "");
+  const [datacenter = "", domain = "", ...servers] = words;
   if (!equal(checksumOf(body), bytes.subarray(-CHECKSUM_BYTES)) || servers.length === 0)
     throw invalid("The invitation is incomplete or has a wrong character: copy all of it again");
   const secret = body.slice(HASH_BYTES, HASH_BYTES + SECRET_BYTES);
-  return { authorityHash: body.slice(0, HASH_BYTES), secret, datacenter, domain, servers };
+  return {
+    authorityHash: body.slice(0, HASH_BYTES),
+    secret,
+    datacenter,
+    domain,
+    servers,
+    ...(authority && { authority }),
+  };
 }
 
 /** Whether the invitation pins one of the certificates in this PEM text. */

@@ -43,19 +43,26 @@ export async function subjectOf(csr: unknown): Promise<Subject> {
   return subject;
 }
 
+/** What the inviter needs of the server's authority. */
+interface InvitingSigner {
+  readonly authority: AgentAuthority;
+  refuseWhileClosed(): void;
+}
+
 /** The inviter of one server. It works only while that server leads. */
 export class ServerInviter implements Inviter {
   readonly #agent: Agent;
-  readonly #authority: AgentAuthority;
+  readonly #signer: InvitingSigner;
 
-  constructor(agent: Agent, authority: AgentAuthority) {
+  constructor(agent: Agent, signer: InvitingSigner) {
     this.#agent = agent;
-    this.#authority = authority;
+    this.#signer = signer;
   }
 
   async create(request: InvitationRequest, CreatedBy: string): Promise<{ invitation: Invitation; text: string }> {
     const { config, platform, server, serverRole, lan, datacenter } = this.#agent;
     this.#check(request);
+    this.#signer.refuseWhileClosed();
     await serverRole.forming.reachLevel(INVITATION_LEVEL, "invitations");
     const { Server, Datacenter, Node, Uses, ttlMs } = request;
     const secret = platform.random(SECRET_BYTES);
@@ -74,11 +81,13 @@ export class ServerInviter implements Inviter {
     };
     await server.write({ type: "invitation.create", invitation }, "invitation created");
     const known = serversOf(lan.pool.members, datacenter).map(({ address }) => address);
+    const { authority } = this.#signer;
     const servers = [...new Set([serverAddress(config), ...known])].slice(0, SERVERS_NAMED_MAX);
     return {
       invitation: { ...invitation, SecretHash: "", CreateIndex: 0, ModifyIndex: 0 },
       text: formatInvitation({
-        authorityHash: this.#authority.hash,
+        authorityHash: authority.hash,
+        ...(authority.links.length > 0 && { authority: authority.der }),
         secret,
         datacenter,
         domain: config.domain,

@@ -7,6 +7,7 @@ import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { concat, equal, utf8 } from "../../util/bytes.ts";
 import { loadPki } from "../ca/pki/index.ts";
 import type { SignedCertificate } from "./agent-ca.ts";
+import type { Rotation } from "./lock-out/rotation.ts";
 
 const MARK = utf8("setup/1\n");
 /** Covers an election. */
@@ -25,6 +26,8 @@ export interface Renewal {
   readonly token: string;
   readonly node: string;
   readonly csr: string;
+  /** The `proofOf` the request with each of the agent's gossip keys. Servers ask for it after a lock-out. */
+  readonly proofs?: readonly string[];
 }
 
 /** The tokens that a machine gets, by their names in `acl.tokens`. */
@@ -42,6 +45,8 @@ export interface Welcome {
   readonly server: { readonly authority: string; readonly caSecrets: readonly string[] } | null;
   /** Null for a server, which signs its own. */
   readonly certificate: SignedCertificate | null;
+  /** Absent before the first lock-out. */
+  readonly rotation?: Rotation;
 }
 
 /** The encoded call, or null if the bytes are another feature's. */

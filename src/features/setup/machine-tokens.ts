@@ -73,3 +73,7 @@ export const isFromInit = ({ Description }: Described): boolean =>
 export function machineTokensOf<T extends Described>(tokens: readonly T[], node: string, datacenter: string): T[] {
   return tokens.filter((token) => machineOf(token, datacenter) === node.toLowerCase());
 }
+
+/** True for the token with which another datacenter copies this one's ACLs, if an invitation made it. */
+export const isReplicationToken = ({ Description }: Described): boolean =>
+  Description.startsWith("Replication token of datacenter ");

@@ -11,22 +11,33 @@ import { isFromInit } from "./machine-tokens.ts";
 import { founding } from "./first-server-bootstrap.ts";
 import { ServerInviter } from "./issue-invitations.ts";
 import { Reception } from "./answer-join-and-renew.ts";
-import { renewing } from "./certificate-renewal.ts";
+import { catchUpIn } from "./lock-out/catch-up-calls.ts";
+import { rotators } from "./lock-out/endpoints.ts";
+import { Signer } from "./lock-out/signer.ts";
+import { step, survey } from "./lock-out/step.ts";
 
 /** @throws OperationalError if the authority's file is missing or damaged. */
 export async function attachServer(agent: Agent): Promise<Part> {
   const { config, platform, server } = agent;
   const authority = await AgentAuthority.open(await readOwn(platform.blobs, FILES.authority), platform);
-  inviters.set(agent, new ServerInviter(agent, authority));
-  const reception = new Reception(agent, authority);
+  const signer = new Signer(agent, authority, await authority.forServer(config));
+  agent.add(signer.keeper);
+  inviters.set(agent, new ServerInviter(agent, signer));
+  rotators.set(agent, {
+    survey: (excluded) => survey(agent, signer.keeper, excluded),
+    step: (rotation) => step(agent, signer.keeper, rotation),
+    lockOut: async (...asked) => (await import("./lock-out/lock-out.ts")).lockOut(agent, signer, ...asked),
+  });
+  const reception = new Reception(agent, signer);
   const { unsealed } = agent.network;
   const other = unsealed.get(ENROLL_PATH);
   unsealed.set(ENROLL_PATH, (bytes, from) => {
-    const call = callIn(bytes);
+    const [call, catchUp] = [callIn(bytes), catchUpIn(bytes)];
+    if (catchUp !== null) return reception.answerCatchUp(catchUp, from);
     return call === null ? (other?.(bytes, from) ?? null) : reception.answer(call, from);
   });
   agent.serverRole.isFromInit = isFromInit;
   server.add(endingTokens(agent));
   if ((await platform.blobs.read(FILES.mayFound)) !== null) server.add(await founding(agent));
-  return renewing(agent, await authority.forServer(config), () => authority.forServer(config));
+  return signer.own;
 }

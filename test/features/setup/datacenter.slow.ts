@@ -248,7 +248,8 @@ test("a datacenter restarts without manual steps after 400 days offline", async 
   };
   const authority = await AgentAuthority.open(readFileSync(join(s1.dataDir, "agent-authority.pem"), "utf8"), then);
   for (const client of [c1, c2]) {
-    assert.equal((await client.init(invitation)).code, 0);
+    const joined = await client.init(invitation);
+    assert.equal(joined.code, 0, `${joined.err}\n${s1.log}`);
     const file = join(client.dataDir, "agent-certificate.json");
     const kept = JSON.parse(readFileSync(file, "utf8"));
     const old = await authority.forClient(

@@ -41,7 +41,7 @@ test("a truncated invitation is refused, and the error does not echo the invitat
   const word = formatInvitation(SAID);
   for (let length = 0; length < word.length; length++)
     assert.throws(() => parseInvitation(word.slice(0, length)), /^\w+: (?:This is not an|The) invitation(?:,| is inc)/);
-  assert.throws(() => parseInvitation(word.replace("pci1", "pci2")), /newer version/);
+  assert.throws(() => parseInvitation(word.replace("pci1", "pci3")), /newer version/);
 });
 
 test("a repeated join call consumes the invitation only once, and returns the same tokens", () => {

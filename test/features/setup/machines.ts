@@ -34,6 +34,8 @@ export class Machine {
   readonly configDir: string = join(this.dir, "etc");
   readonly dataDir: string = join(this.dir, "data");
   ports: Record<string, number> = {};
+  /** Its address. On another one than loopback, the agent must be started with `-client`. */
+  host = "127.0.0.1";
   /** What the agent has printed since its last start. */
   log = "";
   /** Added to the wall clock of its processes. */
@@ -63,7 +65,7 @@ export class Machine {
   /** The flags that let many machines share this host. */
   get flags(): string[] {
     const ports = PORTS.map((name) => `-${name}-port=${this.ports[name]}`);
-    return [`-node=${this.name}`, "-bind=127.0.0.1", `-data-dir=${this.dataDir}`, ...ports];
+    return [`-node=${this.name}`, `-bind=${this.host}`, `-data-dir=${this.dataDir}`, ...ports];
   }
 
   get token(): string {
@@ -72,7 +74,7 @@ export class Machine {
 
   #spawn(words: readonly string[], env: Record<string, string>): ChildProcess {
     const clock = this.aheadMs === 0 ? [] : [`--${this.runtime === "node" ? "import" : "preload"}=${MOVED_CLOCK}`];
-    const more = { CONSUL_HTTP_ADDR: `127.0.0.1:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
+    const more = { CONSUL_HTTP_ADDR: `${this.host}:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
     const command = this.command ?? [...runtimeCommand(this.runtime), ...clock, toolFile()];
     const [program, ...first] = [...this.wrapper, ...command];
     return spawn(program!, [...first, ...words], { cwd: this.dir, env: childEnvironment(more) });
@@ -107,7 +109,10 @@ export class Machine {
     return ran;
   }
 
-  start(words: string[] = [`-config-dir=${this.configDir}`], env: Record<string, string> = {}): void {
+  start(
+    words: string[] = [`-config-dir=${this.configDir}`, `-client=${this.host}`],
+    env: Record<string, string> = {},
+  ): void {
     this.log = "";
     const agent = (this.#agent = this.#spawn(["agent", ...words], env));
     for (const stream of [agent.stdout!, agent.stderr!]) stream.on("data", (chunk) => (this.log += chunk));
@@ -129,6 +134,10 @@ export class Machine {
     await this.exitCode();
   }
 
+  signal(name: NodeJS.Signals): void {
+    this.#agent!.kill(name);
+  }
+
   async kill(): Promise<void> {
     const agent = this.#agent;
     if (agent === null || agent.exitCode !== null || agent.signalCode !== null) return;
@@ -139,7 +148,7 @@ export class Machine {
   /** A request to the agent's HTTP port. The status is 0 if nothing listens. */
   async api(method: string, path: string, token: string, body?: object): Promise<Answer> {
     const options = { method, headers: { "X-Consul-Token": token }, body: body && JSON.stringify(body) };
-    const reply = await fetch(`http://127.0.0.1:${this.ports.http}/v1/${path}`, options).catch(() => null);
+    const reply = await fetch(`http://${this.host}:${this.ports.http}/v1/${path}`, options).catch(() => null);
     const text = (await reply?.text()) ?? "";
     return { status: reply?.status ?? 0, text, json: reply?.ok && text !== "" ? JSON.parse(text) : null };
   }

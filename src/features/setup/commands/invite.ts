@@ -92,7 +92,7 @@ const remove: Command = {
   http: true,
   async run(call) {
     const id = call.operand("ID");
-    if (id.startsWith("pci1_")) throw new UsageError('Give the ID from "proconsul invite list", not the invitation');
+    if (/^pci\d+_/.test(id)) throw new UsageError('Give the ID from "proconsul invite list", not the invitation');
     const { transport } = await call.client();
     await attempt("Failed to delete the invitation", () => transport.write("DELETE", `${PATH}/${segment(id)}`));
     call.print(`Deleted invitation ${id}.`);

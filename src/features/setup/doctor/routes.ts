@@ -9,6 +9,7 @@ import type { RouteRow } from "../../../http/route-table.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { followers } from "../lock-out/endpoints.ts";
 
 const UNSYNCED_MAX = 100;
 /** Each may be a call to a server. The others show once an update has been refused. */
@@ -96,6 +97,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       host?.usage?.(config.dataDir),
     ]);
     const [heap, disk] = [host?.heap?.(), usage?.disk];
+    const LockOut = followers.get(agent)?.facts();
     return {
       Node: config.nodeName,
       Datacenter: config.datacenter,
@@ -112,6 +114,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
         File: file,
         ExpiresMs: expiresAtMs,
       })),
+      ...(LockOut && { LockOut }),
       Clocks,
       OpenFilesMax: host?.openFilesMax?.() ?? null,
       Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,

@@ -99,6 +99,7 @@ export async function initialize(
   };
   await host.write(inData(FILES.settings), `${JSON.stringify(secrets, null, 2)}\n`, SECRET);
   if (server !== null) await host.write(inData(FILES.authority), server.authority, SECRET);
+  if (welcome.rotation) await host.write(inData(FILES.rotation), JSON.stringify(welcome.rotation), SECRET);
   if (certificate !== null) {
     const kept: KeptCertificate = { ...certificate, key, servers: invitation?.servers ?? [] };
     await host.write(inData(FILES.certificate), JSON.stringify(kept), SECRET);

@@ -6,7 +6,7 @@ import { type ErrorCode, OperationalError } from "../../../types/error.ts";
 import { equal } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { toPem } from "../../ca/pki/encoding.ts";
-import { loadPki } from "../../ca/pki/index.ts";
+import { type CertificateInfo, loadPki } from "../../ca/pki/index.ts";
 import { askToJoin, type Join, type Welcome } from "../join-and-renew-calls.ts";
 import type { InvitationText } from "../invitation-text.ts";
 
@@ -25,7 +25,7 @@ export interface JoinClock {
 
 /** Finds the pinned authority's certificate in a server's handshake. @throws OperationalError */
 export async function pinnedAuthority(
-  { servers, authorityHash }: InvitationText,
+  { servers, authorityHash, authority: given }: InvitationText,
   host: Installer,
   clock: JoinClock,
 ): Promise<string> {
@@ -33,13 +33,16 @@ export async function pinnedAuthority(
   for (const address of servers) {
     const chain = await host.chainAt(address).catch((error: unknown) => void reasons.push(messageOf(error)));
     if (chain === undefined) continue;
-    const authority = chain.find((der) => equal(sha256(der), authorityHash));
-    if (authority === undefined) {
+    const authority = [...chain, ...(given ? [given] : [])].find((der) => equal(sha256(der), authorityHash));
+    const pki = await loadPki();
+    const read = (der: Uint8Array): CertificateInfo => pki.readCertificate(toPem("CERTIFICATE", der));
+    // This only makes for a clear error. The next connection verifies the server.
+    if (authority === undefined || (given && read(chain[0]!).issuerCommonName !== read(given).commonName)) {
       reasons.push(`${address} has a certificate of another authority`);
       continue;
     }
     // The server's own check of the clock comes only after a handshake, which this would fail.
-    const { notBeforeMs, notAfterMs } = (await loadPki()).readCertificate(toPem("CERTIFICATE", chain[0]!));
+    const { notBeforeMs, notAfterMs } = read(chain[0]!);
     const offMs = Math.max(notBeforeMs - clock.wall(), clock.wall() - notAfterMs);
     if (offMs <= 0) return toPem("CERTIFICATE", authority);
     const way = clock.wall() < notBeforeMs ? "behind" : "ahead of";

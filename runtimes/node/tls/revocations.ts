@@ -1,0 +1,39 @@
+// The certificates that a lock-out has ended: those of a replaced authority, and client agents' earlier ones.
+import type { X509Certificate } from "node:crypto";
+import { GENERATION_URI } from "../../../src/rpc/tls-policy.ts";
+import { hasSigned } from "./deno-chain.ts";
+
+/** `AgentTrust`, parsed. */
+export interface Revocations {
+  readonly authorities: readonly X509Certificate[];
+  readonly retired: readonly X509Certificate[];
+  readonly generation: number;
+}
+
+/** Before the first lock-out. */
+export const AS_CONFIGURED: Revocations = { authorities: [], retired: [], generation: 0 };
+
+/** True for an authority that was replaced. */
+export const isRetired = (root: X509Certificate, { retired }: Revocations): boolean =>
+  retired.some(({ raw }) => raw.equals(root.raw));
+
+/** The roots of a `ca_file`, corrected. A block without one gets none. */
+export function trustedRoots(configured: readonly X509Certificate[], trust: Revocations): X509Certificate[] {
+  const isKnown = (root: X509Certificate): boolean => configured.some(({ raw }) => raw.equals(root.raw));
+  const added = configured.length === 0 ? [] : trust.authorities.filter((root) => !isKnown(root));
+  return [...configured.filter((root) => !isRetired(root, trust)), ...added];
+}
+
+/** Why a certificate that was verified counts no longer, or null. */
+export function whyRevoked(
+  certificate: X509Certificate,
+  { dnsNames, uris }: { dnsNames: readonly string[]; uris: readonly string[] },
+  { authorities, retired, generation }: Revocations,
+): string | null {
+  const signed = (root: X509Certificate): boolean => hasSigned(root, certificate);
+  if (retired.some(signed)) return "the authority of its certificate has been replaced";
+  const named = uris.find((uri) => uri.startsWith(GENERATION_URI))?.slice(GENERATION_URI.length);
+  // A server signs for itself, so only a new authority ends its certificates.
+  if (Number(named ?? 0) >= generation || dnsNames.some((name) => name.startsWith("server."))) return null;
+  return authorities.some(signed) ? "its certificate is from before a lock-out" : null;
+}

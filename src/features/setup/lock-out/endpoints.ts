@@ -1,0 +1,105 @@
+// The actions of a lock-out. Every agent loads this file, so the work is done elsewhere. Not in Consul.
+import { type Asker, type Need, toRead, toWrite } from "../../../acl/rights.ts";
+import { type AgentAction, LOCAL_READ, LOCAL_WRITE } from "../../../agent/actions/action.ts";
+import type { Agent } from "../../../agent/agent.ts";
+import type { LockOutFacts } from "../../../client/doctor/facts.ts";
+import { noToken } from "../../../endpoint/endpoint.ts";
+import { invalid, OperationalError } from "../../../types/error.ts";
+import type { LockOutReport, LockOutRequest, MissedAgent } from "../../../types/lock-out.ts";
+import type { Excluded, Progress, Rotation } from "./rotation.ts";
+
+/** Enough for 5,000 agents, of which a hundred do not answer. */
+const STEP_MS = 300_000;
+
+/** Who has the new keys in one datacenter. */
+export interface Tally {
+  readonly updated: number;
+  readonly missed: readonly MissedAgent[];
+}
+
+/** Names the server that has a rotation. */
+export interface Notice {
+  readonly address: string;
+  readonly progress: Progress;
+}
+
+/** What every agent from `init` can do. */
+export interface Follower {
+  /** The authority's certificate. */
+  authority(): string;
+  notice(notice: Notice): Promise<void>;
+  /** Null before the first lock-out. */
+  facts(): LockOutFacts | null;
+}
+
+/** What a server from `init` can do. */
+export interface Rotator {
+  survey(excluded: Excluded): Tally & { progress: Progress };
+  step(rotation: Rotation): Promise<Tally>;
+  lockOut(request: LockOutRequest, asker: Asker): Promise<LockOutReport>;
+}
+
+/** By agent. */
+export const followers: WeakMap<object, Follower> = new WeakMap();
+/** By agent. */
+export const rotators: WeakMap<object, Rotator> = new WeakMap();
+
+function partOf<T>(agent: Agent, parts: WeakMap<object, T>): T {
+  const [part, { nodeName }] = [parts.get(agent), agent.config];
+  if (!followers.has(agent))
+    throw new OperationalError("conflict", `This needs agents from "proconsul init", and ${nodeName} is not one`);
+  if (part !== undefined) return part;
+  throw new OperationalError("conflict", `${nodeName} is a client agent. Send this to a server that you still trust`);
+}
+
+/** What a lock-out needs. */
+export const LOCK_OUT_NEEDS: readonly Need[] = [toWrite("acl"), toWrite("operator"), toWrite("keyring")];
+
+/** Runs a lock-out on the server that was asked. */
+export const lockOutAction: AgentAction<LockOutRequest, LockOutReport> = {
+  ...LOCAL_WRITE,
+  name: "operator.lock-out",
+  needs: () => LOCK_OUT_NEEDS,
+  run(agent, request, { asker, datacenter }) {
+    if (datacenter !== "" && datacenter !== agent.datacenter)
+      throw invalid(`Send this to a server of ${datacenter}, not to one of ${agent.datacenter}`);
+    return partOf(agent, rotators).lockOut(request, asker);
+  },
+};
+
+/** The certificate of the agents' authority. */
+export const authorityRead: AgentAction<null, { Certificate: string }> = {
+  ...LOCAL_READ,
+  name: "agent.authority",
+  needs: (_args, { config }) => [toRead("agent", config.nodeName)],
+  run: (agent) => ({ Certificate: partOf(agent, followers).authority() }),
+};
+
+/** Tells a member to fetch a rotation. It needs no token, since the member fetches only from a verified server. */
+export const rotationNotice: AgentAction<Notice, void> = {
+  ...LOCAL_WRITE,
+  name: "rotation.notice",
+  needs: noToken,
+  timeoutMs: 12_000,
+  run: (agent, notice) => partOf(agent, followers).notice(notice),
+};
+
+/** Both can be repeated, so they count as reads. */
+const ON_SERVER = { kind: "action", at: "server", isWrite: false, isClosedAtGateway: true } as const;
+
+/** Says whom a rotation would reach now, and how far the datacenter is. */
+export const rotationSurvey: AgentAction<Excluded, ReturnType<Rotator["survey"]>> = {
+  ...ON_SERVER,
+  name: "rotation.survey",
+  needs: () => LOCK_OUT_NEEDS,
+  run: (agent, excluded) => partOf(agent, rotators).survey(excluded),
+};
+
+/** Takes a datacenter through one phase. */
+export const rotationStep: AgentAction<Rotation, Tally> = {
+  ...ON_SERVER,
+  name: "rotation.step",
+  needs: () => LOCK_OUT_NEEDS,
+  timeoutMs: STEP_MS,
+  run: (agent, rotation) => partOf(agent, rotators).step(rotation),
+};

@@ -1,0 +1,165 @@
+// What a lock-out removes beside the keys: tokens, invitations and membership. Each part can be repeated.
+import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID } from "../../../acl/builtin.ts";
+import type { Asker } from "../../../acl/rights.ts";
+import type { Agent } from "../../../agent/agent.ts";
+import { aclTokenCreate, aclTokenDelete } from "../../../endpoint/acl/token-writes-and-bootstrap.ts";
+import { catalogDeregister } from "../../../endpoint/catalog.ts";
+import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
+import { raftRemovePeer, raftTransferLeader } from "../../../endpoint/operator.ts";
+import { askedBy, newRequest } from "../../../rpc/request.ts";
+import type { AclToken } from "../../../types/acl.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { messageOf } from "../../../util/error-reason.ts";
+import { invitationDelete } from "../endpoints.ts";
+import { isReplicationToken, machineTokensOf } from "../machine-tokens.ts";
+import { isAmong } from "./rotation.ts";
+
+const PAUSE_MS = 250;
+/** Gossip needs a while to see that a member has failed, and a secondary to get a token. */
+const PATIENCE_MS = 90_000;
+const TOKENS_PER_TURN = 200;
+
+/** What a thief could still use. */
+export interface Loot {
+  readonly tokens: readonly AclToken[];
+  /** Deleting these would stop other datacenters. */
+  readonly open: readonly AclToken[];
+  readonly invitations: readonly string[];
+}
+
+/** The description of the token that replaces all management tokens. */
+export const newTokenDescription = (node: string): string => `Management token, made when ${node} was locked out`;
+
+/** @param newToken the secret of the token that stays after a stolen server, or "" if no server was stolen */
+export async function lootOf(
+  agent: Agent,
+  nodes: readonly string[],
+  newToken: string,
+  isNewAuthority: boolean,
+): Promise<Loot> {
+  const { server, datacenter, platform } = agent;
+  const all = server.state.aclTokens().value;
+  const isOnlyFor = ({ NodeIdentities: own = [] }: AclToken): boolean =>
+    own.length > 0 && own.every(({ NodeName, Datacenter }) => Datacenter === datacenter && isAmong(nodes, NodeName));
+  const own = [...nodes.flatMap((node) => machineTokensOf(all, node, datacenter)), ...all.filter(isOnlyFor)];
+  const powerful =
+    newToken === ""
+      ? []
+      : await revealingKeys(
+          agent,
+          all.filter(({ SecretID }) => SecretID !== newToken),
+        );
+  // A container keeps its invitation in its environment. After a new authority, no invitation works any more.
+  const invitations = server.state
+    .invitations()
+    .value.filter(({ ExpirationTime }) => ExpirationTime > platform.wall())
+    .filter(({ UsedBy }) => isNewAuthority || UsedBy.some(({ Node }) => isAmong(nodes, Node)));
+  return {
+    tokens: [...new Set([...own, ...powerful.filter((token) => !isReplicationToken(token))])],
+    open: powerful.filter(isReplicationToken),
+    invitations: invitations.map(({ ID }) => ID),
+  };
+}
+
+/** The tokens that can read the gossip key, or make an invitation. */
+async function revealingKeys({ resolver, timers }: Agent, tokens: readonly AclToken[]): Promise<AclToken[]> {
+  const found: AclToken[] = [];
+  for (const [at, token] of tokens.entries()) {
+    if (at % TOKENS_PER_TURN === 0) await timers.sleep(0);
+    if (token.AccessorID === ANONYMOUS_ACCESSOR_ID) continue;
+    try {
+      await resolver?.load(token.SecretID, "cached");
+      const rights = resolver?.rightsOf(token.SecretID);
+      if (rights?.allows("acl", "", "write") || rights?.allows("keyring", "", "read")) found.push(token);
+    } catch (error) {
+      // It has expired, or was deleted meanwhile.
+      if (!(error instanceof OperationalError && error.code === "permission-denied")) throw error;
+    }
+  }
+  return found;
+}
+
+async function run<A, R>({ route }: Agent, endpoint: CommandEndpoint<A, R>, args: A, asker: Asker): Promise<void> {
+  try {
+    await route.command(newRequest(endpoint, args, askedBy(asker)));
+  } catch (error) {
+    if (!(error instanceof OperationalError && error.code === "not-found")) throw error;
+  }
+}
+
+/** Repeats an attempt until it returns true. @throws OperationalError with `what`, and the last error. */
+export async function persist(agent: Agent, what: string, attempt: () => Promise<boolean>): Promise<void> {
+  const { platform, timers } = agent;
+  let reason = "it took too long";
+  for (const untilMs = platform.now() + PATIENCE_MS; platform.now() < untilMs; await timers.sleep(PAUSE_MS)) {
+    try {
+      if (await attempt()) return;
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      reason = messageOf(error);
+    }
+  }
+  throw new OperationalError("refused", `Failed to ${what}: ${reason}. Repeat the command`);
+}
+
+/** Deletes the tokens and the invitations. */
+export async function destroy(agent: Agent, { tokens, invitations }: Loot, asker: Asker): Promise<void> {
+  for (const { AccessorID } of tokens) await run(agent, aclTokenDelete, { id: AccessorID }, asker);
+  for (const id of invitations) await run(agent, invitationDelete, id, asker);
+}
+
+/** Creates the new management token, unless it exists. */
+export function createNewToken(agent: Agent, node: string, SecretID: string, asker: Asker): Promise<void> {
+  const draft = {
+    AccessorID: "",
+    SecretID,
+    Description: newTokenDescription(node),
+    Local: false,
+    AuthMethod: "",
+    ExpirationTime: null,
+    ExpirationTTL: 0,
+    Policies: [{ ID: GLOBAL_MANAGEMENT_ID, Name: "" }],
+    Roles: [],
+    ServiceIdentities: [],
+    NodeIdentities: [],
+    TemplatedPolicies: [],
+  };
+  let isCreated = false;
+  return persist(agent, "create the new management token", async () => {
+    if (agent.server.state.aclTokenBySecret(SecretID).value !== null) return true;
+    if (!isCreated) await run(agent, aclTokenCreate, draft, asker);
+    isCreated = true;
+    return false;
+  });
+}
+
+/** Moves the lead away from these nodes, which spares an election later. */
+export function takeLead(agent: Agent, nodes: readonly string[], asker: Asker): Promise<void> {
+  const { server } = agent;
+  return persist(agent, "find a leader among the other servers", async () => {
+    if (server.leader === null) return false;
+    if (!isAmong(nodes, server.group.nameOf(server.leader))) return true;
+    await run(agent, raftTransferLeader, null, asker);
+    return false;
+  });
+}
+
+/** Removes a node from the Raft group, the pools and the catalog. It must be cut off, or it would come back. */
+export function expel(agent: Agent, node: string, asker: Asker): Promise<void> {
+  const { server, lan, wan, datacenter } = agent;
+  const ids = new Set<string>();
+  return persist(agent, `remove ${node} from the members`, async () => {
+    const member = lan.pool.members.find(({ name }) => isAmong([node], name));
+    const inWan = wan?.pool?.members.find(({ name }) => isAmong([`${node}.${datacenter}`], name));
+    const inCatalog = server.state.node(node).value;
+    for (const id of [member?.tags.id, inCatalog?.ID]) if (id) ids.add(id);
+    const peer = server.group.servers.find(({ id }) => ids.has(id));
+    // A member that is leaving is forgotten once it is seen to have failed. The WAN pool takes a minute for that.
+    if (member && member.status !== "leaving") await lan.pool.forceLeave(member.name, true);
+    if (inWan && inWan.status !== "leaving") await wan?.forceLeave(inWan.name, true);
+    if (peer) await run(agent, raftRemovePeer, { id: peer.id, address: null }, asker);
+    if (inCatalog)
+      await run(agent, catalogDeregister, { type: "catalog.deregister", node, serviceId: "", checkId: "" }, asker);
+    return !(member || peer || inCatalog);
+  });
+}

@@ -1,0 +1,143 @@
+// A rotation replaces the gossip key and the client agents' certificates, and perhaps the authority. See DESIGN.md.
+import { hmac } from "@noble/hashes/hmac.js";
+import { sha256 } from "@noble/hashes/sha2.js";
+import type { AgentTrust } from "../../../platform.ts";
+import { fold } from "../../../state/row-key.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { hex, utf8 } from "../../../util/bytes.ts";
+import { flag, type Form, integer, list, nullable, number, record, text } from "../../../util/shape-check.ts";
+
+/** No agent starts a phase before all others were asked to finish the one before. So no call fails. */
+export const PHASE = {
+  /** Agents accept the new key and the new authority. */
+  accept: 0,
+  /** They use the new key and a new certificate. */
+  use: 1,
+  /** Client agents refuse the old ones. They go first, or they would still ask a stolen server that is cut off. */
+  clientsDrop: 2,
+  serversDrop: 3,
+  /** The tokens are gone, so `keyring` and invitations work again. */
+  done: 4,
+} as const;
+
+/** The member tag with the digest of an agent's machine key. */
+export const MACHINE_KEY_TAG = "machine_key";
+
+/** How far an agent is. It is no secret. */
+export interface Progress {
+  /** Counts the rotations. */
+  readonly generation: number;
+  /** Decides between two rotations that started at the same time. */
+  readonly id: string;
+  readonly phase: number;
+}
+
+/** A machine that may fetch the new secrets. */
+export interface Listed {
+  readonly node: string;
+  readonly machineKey: string;
+  readonly isServer: boolean;
+  /** When it was last a member, in epoch milliseconds. */
+  readonly seenMs: number;
+}
+
+/** What every agent keeps. Authorities are certificates in PEM. */
+export interface Rotation extends Progress {
+  /** The datacenter in which it started, and the nodes that it locks out there. */
+  readonly datacenter: string;
+  readonly nodes: readonly string[];
+  /** The first one encrypts. */
+  readonly gossipKeys: readonly string[];
+  readonly authority: string;
+  /** The authorities that it replaces, and those that were replaced before. */
+  readonly retiring: readonly string[];
+  readonly retired: readonly string[];
+  /** The generation that certificates needed before. */
+  readonly floor: number;
+  /** Null on a client agent. */
+  readonly server: {
+    /** The new authority with its key. */
+    readonly pem: string;
+    /** The digests of earlier `pem`s, by which a server that was off shows that it is one. */
+    readonly earlier: readonly string[];
+    /** The machines of this server's own datacenter. */
+    readonly roster: readonly Listed[];
+  } | null;
+}
+
+/** Whom a rotation leaves out. */
+export type Excluded = Pick<Rotation, "datacenter" | "nodes">;
+
+const progressFields = { generation: integer, id: text, phase: integer };
+/** Checks a `Progress` from another agent. */
+export const progressForm: Form<Progress> = record<Progress>(progressFields);
+/** Checks a `Rotation` from another agent, or from the disk. */
+export const rotationForm: Form<Rotation> = record<Rotation>({
+  ...progressFields,
+  datacenter: text,
+  nodes: list(text),
+  gossipKeys: list(text),
+  authority: text,
+  retiring: list(text),
+  retired: list(text),
+  floor: integer,
+  server: nullable(
+    record({
+      pem: text,
+      earlier: list(text),
+      roster: list(record<Listed>({ node: text, machineKey: text, isServer: flag, seenMs: number })),
+    }),
+  ),
+});
+
+/** Leaves out the secrets. Without a rotation, an agent is done with generation 0. */
+export function progressOf(rotation: Progress | null): Progress {
+  const { generation = 0, id = "", phase = PHASE.done } = rotation ?? {};
+  return { generation, id, phase };
+}
+
+/** The same rotation, for a server of another datacenter. */
+export const withRoster = (rotation: Rotation, roster: readonly Listed[]): Rotation => ({
+  ...rotation,
+  server: rotation.server && { ...rotation.server, roster },
+});
+
+/** True if `a` comes later than `b`. */
+export const isAfter = (a: Progress, b: Progress): boolean =>
+  a.generation !== b.generation ? a.generation > b.generation : a.id !== b.id ? a.id > b.id : a.phase > b.phase;
+
+/** True once an agent of this role refuses the old key and the old certificates. */
+export const hasDropped = ({ phase }: Progress, isServer: boolean): boolean =>
+  phase >= (isServer ? PHASE.serversDrop : PHASE.clientsDrop);
+
+/** Whom an agent trusts in the rotation's phase. */
+export function trustOf(rotation: Rotation, isServer: boolean): AgentTrust {
+  const { authority, retiring, retired, generation, floor } = rotation;
+  return hasDropped(rotation, isServer)
+    ? { authorities: [authority], retired: [...retiring, ...retired], generation }
+    : { authorities: [authority, ...retiring], retired, generation: floor };
+}
+
+/** An agent's keyring in the rotation's phase, given its present one. */
+export function keysOf(rotation: Rotation, isServer: boolean, present: readonly string[]): readonly string[] {
+  const { phase, gossipKeys } = rotation;
+  if (hasDropped(rotation, isServer)) return gossipKeys;
+  return [...new Set(phase === PHASE.accept ? [...present, ...gossipKeys] : [...gossipKeys, ...present])];
+}
+
+/** Why `keyring` and invitations must wait, or null. They would give away the new key. */
+export const whyClosed = (rotation: Progress | null): string | null =>
+  progressOf(rotation).phase === PHASE.done
+    ? null
+    : 'A lock-out has not finished. Wait for it, or repeat its command: "proconsul doctor" shows that';
+
+/** The error of a lock-out that has lost against another. */
+export const overtaken = (): OperationalError =>
+  new OperationalError("conflict", "Another lock-out has overtaken this one. Wait for its end, and repeat the command");
+
+/** True if a list has the name, as the catalog compares names. */
+export const isAmong = (nodes: readonly string[], name: string): boolean =>
+  nodes.some((node) => fold(node) === fold(name));
+
+/** Shows that the sender of a message knows a secret. */
+export const proofOf = (secret: string, message: string): string => hex(hmac(sha256, utf8(secret), utf8(message)));

@@ -1,0 +1,46 @@
+// What PUT /v1/operator/lock-out takes and returns. Not in Consul.
+
+/** What to lock out. */
+export interface LockOutRequest {
+  /** The stolen machine, or "" to replace only the authority. */
+  readonly Node: string;
+  readonly ReplaceAuthority: boolean;
+  /** For a stolen server: the secret of the management token that replaces all others. */
+  readonly NewToken: string;
+  /** Goes on although the node is unknown, or running agents would be cut off. */
+  readonly Force: boolean;
+  readonly DryRun: boolean;
+}
+
+/** An agent that did not get the new keys. */
+export interface MissedAgent {
+  readonly Node: string;
+  readonly Datacenter: string;
+  readonly Reason: string;
+  readonly Running: boolean;
+  /** It may fetch them later. Otherwise it needs a new invitation. */
+  readonly Recovers: boolean;
+}
+
+/** A token, without its secret. */
+export interface NamedToken {
+  readonly AccessorID: string;
+  readonly Description: string;
+}
+
+/** What a lock-out has done, or would do. Each list has at most 1,000 entries. */
+export interface LockOutReport {
+  readonly Nodes: readonly string[];
+  /** How many agents have the new keys, and how many do not. */
+  readonly Updated: number;
+  readonly MissedCount: number;
+  readonly Missed: readonly MissedAgent[];
+  /** The datacenters that keep their keys, and why. */
+  readonly Skipped: readonly { readonly Datacenter: string; readonly Reason: string }[];
+  readonly DeletedTokens: readonly NamedToken[];
+  /** Tokens that a stolen server knew, and with which it can get in again. Other datacenters need them. */
+  readonly OpenTokens: readonly NamedToken[];
+  readonly DeletedInvitations: readonly string[];
+  /** The services that ran on the machine. It still has their tokens. */
+  readonly Services: readonly string[];
+}
