@@ -13,7 +13,8 @@ import { refuseOnOldBun } from "./old-bun.ts";
 import { NodeTls } from "./tls/agent-tls.ts";
 import { sentChain } from "./tls/deno-chain.ts";
 
-const HANDSHAKE_MS = 5000;
+/** It is tried once for each server, so it must be enough for a starved machine. */
+const HANDSHAKE_MS = 15_000;
 const PARENT_MODE = 0o755;
 
 /** The installer of this process. @throws OperationalError if the runtime could not run the agent that it sets up. */
