@@ -1,24 +1,21 @@
-// A second check of a server's certificate chain on Deno. If a chain contains an X.509 version 1 certificate, Deno's
+// A second check of a peer's certificate chain on Deno and Bun, which accept what `chain-rules.ts` refuses.
+// If a chain contains an X.509 version 1 certificate, Deno's
 // `node:tls` client (2.9) accepts it without checking signatures, so anybody could forge one. Nor does it check
 // that a server has the key of such a certificate, so anybody could present a copy of a genuine one. It treats a
 // certificate that it cannot decode in the same way, and anybody can change the encoding outside the signed part.
 import { X509Certificate } from "node:crypto";
-import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
+import type { DetailedPeerCertificate } from "node:tls";
+import { type DerValue, derValues, nameConstraintsOf, type Role, violation, weakness } from "./chain-rules.ts";
 
-/** Only Deno needs the second check. */
+/** True on Deno. */
 export const IS_DENO: boolean = "Deno" in globalThis;
 /** Neither Bun nor Deno. */
 export const IS_NODE: boolean = process.versions["bun"] === undefined && !IS_DENO;
 const CHAIN_MAX = 10;
+/** Certificates that share a name and a key can be put in very many orders. */
+const LINKS_MAX = 100;
 
-/** Why a peer fails `isChainSigned`. */
-export const NOT_SIGNED =
-  "its certificate is not signed by a trusted authority, or has version 1 or an odd encoding, which are unsafe on Deno";
-
-/** True if valid signatures lead from an authorized peer's certificate to a root. Node and Bun have checked that. */
-export function isChainSigned(socket: TLSSocket, roots: () => readonly X509Certificate[]): boolean {
-  return !IS_DENO || leadsToRoot(socket.getPeerCertificate(true), roots);
-}
+const NOT_SIGNED = `its certificate is not signed by a trusted authority${IS_DENO ? ", or has version 1 or an odd encoding, which are unsafe on Deno" : ""}`;
 
 /** True for the codes with which this runtime refuses the chains of `unusual-chain.ts`, among others. */
 export const mayBeUnusual = (code: unknown): boolean =>
@@ -39,22 +36,46 @@ export function sentChain(peer: DetailedPeerCertificate): X509Certificate[] {
   return chain;
 }
 
-/** The second check itself. */
-export function leadsToRoot(peer: DetailedPeerCertificate, roots: () => readonly X509Certificate[]): boolean {
+/** Why a chain that Deno or Bun has accepted is refused after all, or null. Node needs no second check. */
+export function chainFault(
+  peer: DetailedPeerCertificate,
+  roots: readonly X509Certificate[],
+  role: Role,
+): string | null {
   try {
-    const unused = sentChain(peer);
-    let current = unused.shift();
-    while (current !== undefined && isCurrent(current)) {
-      const child = current;
-      if (roots().some((root) => hasSigned(root, child) || root.raw.equals(child.raw))) return true;
-      // Deno ignores the constraints of an issuer that it cannot decode.
-      const at = unused.findIndex((issuer) => issuer.ca && isPlainVersion3(issuer.raw) && hasSigned(issuer, child));
-      current = at < 0 ? undefined : unused.splice(at, 1)[0];
-    }
+    const paths = signedPaths(sentChain(peer), roots);
+    const faults = paths.map((path) => (IS_DENO ? violation(path, role) : weakness(path)));
+    // Deno has checked the name constraints of one of these paths, and does not say of which.
+    const areNamesChecked = (path: X509Certificate[]): boolean => {
+      const own = nameConstraintsOf(path);
+      return own === "" || paths.every((other) => nameConstraintsOf(other) === own);
+    };
+    const fault = faults.find((each) => each !== null);
+    if (paths.some((path, at) => faults[at] === null && (!fault || !IS_DENO || areNamesChecked(path)))) return null;
+    if (fault) return `its certificate is refused, because ${fault}. Replace that certificate`;
   } catch {
     // A certificate that cannot be parsed proves nothing.
   }
-  return false;
+  return NOT_SIGNED;
+}
+
+/** The ways in which signatures lead from the first certificate to a trusted one, which ends the path. */
+function signedPaths(sent: readonly X509Certificate[], roots: readonly X509Certificate[]): X509Certificate[][] {
+  // Deno ignores the constraints of an issuer that it cannot decode.
+  const issuers = sent.slice(1).filter((each) => !IS_DENO || (each.ca && isPlainVersion3(each.raw)));
+  const paths: X509Certificate[][] = [];
+  const open = [sent.slice(0, 1)];
+  for (let links = 0; links < Math.min(open.length, LINKS_MAX); links++) {
+    const path = open[links] as X509Certificate[];
+    const child = path.at(-1) as X509Certificate;
+    if (roots.some((root) => root.raw.equals(child.raw))) {
+      paths.push(path);
+      continue;
+    }
+    for (const root of roots) if (hasSigned(root, child)) paths.push([...path, root]);
+    for (const issuer of issuers) if (!path.includes(issuer) && hasSigned(issuer, child)) open.push([...path, issuer]);
+  }
+  return paths;
 }
 
 /** True for version 3 in strict DER, without the rare unique identifiers (RFC 5280, section 4.1). */
@@ -75,26 +96,6 @@ export function isPlainVersion3(raw: Uint8Array): boolean {
   );
 }
 
-interface DerValue {
-  tag: number;
-  content: Uint8Array;
-}
-
-/** The values that fill these bytes. None if a length is wrong, is not in its shortest form, or needs three bytes. */
-function derValues(bytes: Uint8Array): DerValue[] {
-  const values: DerValue[] = [];
-  for (let at = 0; at < bytes.length;) {
-    const [tag = 0, first = 0x80, second = 0, third = 0] = bytes.subarray(at, at + 4);
-    const length = first < 0x80 ? first : first === 0x81 ? second : second * 256 + third;
-    const lengthBytes = length < 0x80 ? 0 : length < 256 ? 1 : 2;
-    const start = at + 2 + lengthBytes;
-    at = start + length;
-    if (first !== (lengthBytes === 0 ? length : 0x80 + lengthBytes) || at > bytes.length) return [];
-    values.push({ tag, content: bytes.subarray(start, at) });
-  }
-  return values;
-}
-
 /** True if `issuer` signed `child`. Never throws, even for an algorithm that the runtime lacks. */
 export function hasSigned(issuer: X509Certificate, child: X509Certificate): boolean {
   try {
@@ -103,7 +104,3 @@ export function hasSigned(issuer: X509Certificate, child: X509Certificate): bool
     return false;
   }
 }
-
-/** True from a certificate's first day to its last. */
-export const isCurrent = ({ validFrom, validTo }: X509Certificate): boolean =>
-  Date.parse(validFrom) <= Date.now() && Date.now() <= Date.parse(validTo);

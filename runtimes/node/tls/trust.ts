@@ -9,7 +9,7 @@ import {
   type SecureContext,
   type TLSSocket,
 } from "node:tls";
-import { IS_DENO, leadsToRoot, mayBeUnusual, NOT_SIGNED } from "./deno-chain.ts";
+import { chainFault, IS_NODE, mayBeUnusual } from "./deno-chain.ts";
 import { certificatesIn, machineRoots } from "./machine-authorities.ts";
 
 const CONTEXTS_MAX = 32;
@@ -25,15 +25,15 @@ export function withTrust(options: ConnectionOptions): ConnectionOptions {
   if (options.rejectUnauthorized === false) return options;
   const { ca: _inContext, ...rest } = options;
   const trusting = { ...rest, secureContext: trustingContext(options) };
-  if (!IS_DENO) return trusting;
+  if (IS_NODE) return trusting;
   const checkName = options.checkServerIdentity ?? checkServerIdentity;
   let roots: X509Certificate[] | undefined;
   return {
     ...trusting,
-    checkServerIdentity: (host, peer) =>
-      leadsToRoot(peer as DetailedPeerCertificate, () => (roots ??= rootsOf(options)))
-        ? checkName(host, peer)
-        : new Error(`${host}: ${NOT_SIGNED}`),
+    checkServerIdentity: (host, peer) => {
+      const fault = chainFault(peer as DetailedPeerCertificate, (roots ??= rootsOf(options)), "server");
+      return fault === null ? checkName(host, peer) : new Error(`${host}: ${fault}`);
+    },
   };
 }
 

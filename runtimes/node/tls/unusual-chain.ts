@@ -22,10 +22,8 @@ import {
 import { parseCertificate } from "../../../src/features/ca/pki/certificate.ts";
 import { findExtension } from "../../../src/features/ca/pki/subject.ts";
 import { hex } from "../../../src/util/bytes.ts";
-import { hasSigned, IS_DENO, isCurrent, sentChain } from "./deno-chain.ts";
-
-/** What the peer is in this connection. */
-export type Role = "server" | "client";
+import { isCurrent, type Role, violation } from "./chain-rules.ts";
+import { hasSigned, IS_DENO, sentChain } from "./deno-chain.ts";
 
 const UNDERSTOOD: ReadonlySet<string> = new Set([
   id_ce_basicConstraints,
@@ -54,7 +52,8 @@ export function isUnusualButValid(socket: TLSSocket, roots: readonly X509Certifi
     const path = pathToRoot(sent, roots) ?? pathToRoot(known.get(leaf.fingerprint256) ?? [], roots);
     if (path === null) return false;
     const isUnusual =
-      path.some((each) => usagesOf(each)?.includes(anyExtendedKeyUsage)) || (IS_DENO && (leaf.ca || path.length === 1));
+      path.some((each) => usagesOf(each)?.includes(anyExtendedKeyUsage)) ||
+      (IS_DENO && (leaf.ca || path.length === 1) && violation(path, role) === null);
     if (!isUnusual || !path.every((each, depth) => isFit(each, depth, depth === path.length - 1, role))) return false;
     if (known.size >= KNOWN_MAX) known.delete(known.keys().next().value as string);
     known.set(leaf.fingerprint256, path);

@@ -12,7 +12,7 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { cliFetch } from "../../../../runtimes/node/cli-fetch.ts";
 import { listenPeers } from "../../../../runtimes/node/peers.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
-import { IS_DENO, isPlainVersion3, leadsToRoot } from "../../../../runtimes/node/tls/deno-chain.ts";
+import { chainFault, IS_DENO, isPlainVersion3 } from "../../../../runtimes/node/tls/deno-chain.ts";
 import { httpsFetch } from "../../../../runtimes/node/tls/outside-fetch.ts";
 import { certificateWarnings } from "../../../../runtimes/node/tls/certificate-self-test.ts";
 import { isUnusualButValid } from "../../../../runtimes/node/tls/unusual-chain.ts";
@@ -240,7 +240,7 @@ test("on Deno, a certificate in an unusual DER encoding is refused because Deno 
   const [leaf, issuer] = [derOf(any), derOf(b)];
   assert.deepEqual([leaf, ...recoded(leaf)].map(isPlainVersion3), [true, false, false]);
   if (!IS_DENO) return;
-  const leads = (...chain: Buffer[]) => leadsToRoot(peerOf(chain), () => [new X509Certificate(a.pem)]);
+  const leads = (...chain: Buffer[]) => chainFault(peerOf(chain), [new X509Certificate(a.pem)], "server") === null;
   assert.ok(leads(leaf, issuer));
   for (const copy of recoded(leaf)) assert.deepEqual([leads(copy, issuer), verifies([copy, issuer])], [false, false]);
   for (const copy of recoded(issuer)) assert.equal(leads(leaf, copy), false);
