@@ -93,6 +93,8 @@ export interface Platform {
   webSocket?(url: string, headers: Readonly<Record<string, string>>, listener: SocketListener): Socket;
   /** The WebSockets of leaves, which stay open while this agent sleeps. Absent if the agent uses gossip. */
   readonly anchor?: Anchor;
+  /** The names of the platform's own secrets that could be guessed. Absent if it has none. */
+  readonly weakSecrets?: readonly string[];
   /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
   readonly compression?: Compression;
   /** Starts a native SHA-256, for the snapshots on a server's disk. If absent, they are slower to save and load. */
@@ -434,6 +436,8 @@ export interface HostFacts {
   readonly engine?: EngineFacts | undefined;
   /** Reads the machine's resource usage. The disk is the one that holds `directory`. */
   usage?(directory: string): Promise<HostUsage>;
+  /** Where connections seem to come from if a host publishes a port of this container or virtual machine. */
+  forwardingAddresses?(): readonly string[];
 }
 
 /** The heap's use, and the size at which the process runs out of memory, in bytes. */

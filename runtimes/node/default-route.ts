@@ -19,8 +19,8 @@ interface Route {
  */
 export function defaultInterface(platform: NodeJS.Platform = process.platform): string | undefined {
   if (platform === "linux") {
-    const ipv4 = read("/proc/net/route");
-    const ipv6 = read("/proc/net/ipv6_route");
+    const ipv4 = readProcFile("/proc/net/route");
+    const ipv6 = readProcFile("/proc/net/ipv6_route");
     if (ipv4 === undefined && ipv6 === undefined) return undefined;
     return best(linuxRoutes(ipv4 ?? "")) || best(linuxRoutes6(ipv6 ?? ""));
   }
@@ -76,11 +76,12 @@ export function bsdInterface(printed: string): string {
 
 /** The interface's flag bits on Linux; undefined elsewhere. */
 export function interfaceFlags(name: string): number | undefined {
-  const flags = Number(read(`/sys/class/net/${name}/flags`) ?? Number.NaN);
+  const flags = Number(readProcFile(`/sys/class/net/${name}/flags`) ?? Number.NaN);
   return Number.isNaN(flags) ? undefined : flags;
 }
 
-function read(path: string): string | undefined {
+/** The text of a file of the kernel, or undefined if it cannot be read. */
+export function readProcFile(path: string): string | undefined {
   try {
     return readFileSync(path, "utf8");
   } catch {

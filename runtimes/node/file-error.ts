@@ -1,13 +1,22 @@
 // Readable messages for file system errors.
+import { withoutOwnSecret, withoutSecret } from "../../src/util/shown-path.ts";
 
 const REASONS: Readonly<Record<string, string>> = {
   ENOENT: "no such file or directory",
   EACCES: "permission denied",
   EISDIR: "is a directory",
+  ENAMETOOLONG: "file name too long",
 };
 
-/** The error with a readable message, such as `open x: no such file or directory`. */
-export function readableError(path: string, error: unknown): Error {
+/**
+ * The error with a readable message, such as `open x: no such file or directory`. It hides a path that may be a
+ * secret.
+ * @param holdsSecret true for a file with a token or a key
+ */
+export function readableError(path: string, error: unknown, holdsSecret: boolean = false): Error {
   const { code = "", message } = error as NodeJS.ErrnoException;
-  return new Error(`open ${path}: ${REASONS[code] ?? message}`, { cause: error });
+  const plain = `open ${path}: ${REASONS[code] ?? message}`;
+  const shown = (holdsSecret ? withoutOwnSecret : withoutSecret)(plain, path);
+  // The system's error has the path too, and a program that prints an error also prints its cause.
+  return new Error(shown, { cause: shown === plain ? error : Object.assign(new Error(code), { code }) });
 }

@@ -39,6 +39,7 @@ import { http2ProbeBy } from "./checks/http2-transport.ts";
 import { httpProbeBy } from "./checks/http-transport.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
 import { recurse } from "./dns.ts";
+import { forwardingAddresses } from "./forwarding-addresses.ts";
 import { heapUse } from "./heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
@@ -95,13 +96,14 @@ export class NodePlatform implements Platform {
     heap: heapUse,
     engine: engineFacts,
     usage: hostUsage,
+    forwardingAddresses,
   };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);
   readonly readSecretFile = (path: string): string => {
     try {
       return readFileSync(path, "utf8");
     } catch (error) {
-      throw readableError(path, error);
+      throw readableError(path, error, true);
     }
   };
   readonly accepted: () => number = acceptedCount;

@@ -3,15 +3,18 @@
 //
 // Browsers are recognised by `Origin`, `Sec-Fetch-Site` or their other headers. Two rules apply only to them:
 // - A cross-origin page may write only if `Access-Control-Allow-Origin` in `http_config.response_headers` allows it.
-// - A request over loopback must use one of this machine's names. This stops DNS rebinding, where an attacker points a
-//   name at 127.0.0.1 so that the page and the agent share an origin.
+// - A request from this machine must use one of its names. This stops DNS rebinding, where an attacker points a name at
+//   127.0.0.1 so that the page and the agent share an origin. `http_config.allowed_hosts` extends that to all machines.
+import type { Agent } from "../agent/agent.ts";
 import type { AgentConfig } from "../config/agent-config.ts";
 import { OperationalError } from "../types/error.ts";
-import { type IpNetwork, networkContains, parseIp } from "../util/ip-address.ts";
+import { type IpNetwork, networkContains, parseIp, plainAddress } from "../util/ip-address.ts";
 import { type Reply, textReply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
 const LOOPBACK = /^(?:127\.|::1$|::ffff:127\.)/i;
+/** Names that nobody can register in public DNS. */
+const PRIVATE_NAME = /^[^.]+$|\.(?:local|internal|test|home\.arpa)$/;
 
 export class Guard {
   readonly #blocked: readonly string[];
@@ -21,18 +24,26 @@ export class Guard {
   /** Names of this machine, in lower case. */
   readonly #names: ReadonlySet<string>;
   readonly #domains: readonly string[];
+  readonly #hasAllowedHosts: boolean;
+  readonly #isPublished: (address: string) => boolean;
 
-  constructor(config: AgentConfig) {
+  /** @param isPublished see `isPublishedPort` */
+  constructor(config: AgentConfig, isPublished: (address: string) => boolean) {
     const { httpConfig } = config;
+    const { allowedHosts } = httpConfig;
+    this.#hasAllowedHosts = allowedHosts.length > 0;
+    this.#isPublished = isPublished;
     this.#blocked = httpConfig.blockEndpoints;
     this.#writers = httpConfig.allowWriteHttpFrom;
     const allowed = Object.entries(httpConfig.responseHeaders).find(
       ([name]) => name.toLowerCase() === "access-control-allow-origin",
     );
     this.#origins = new Set(allowed === undefined ? [] : [allowed[1].toLowerCase()]);
-    this.#names = new Set(["localhost", config.nodeName.toLowerCase()]);
+    const ofOrigins = [...this.#origins].filter((each) => each.includes("//")).map((each) => nameIn(hostOf(each)));
+    this.#names = new Set(["localhost", config.nodeName.toLowerCase(), ...allowedHosts, ...ofOrigins]);
     this.#domains = [
       ".localhost",
+      ...allowedHosts.filter((name) => name.startsWith("*")).map((name) => name.slice(1)),
       ...[config.domain, config.altDomain].map((domain) => `.${domain.replace(/\.$/, "").toLowerCase()}`),
     ].filter((domain) => domain !== ".");
   }
@@ -58,11 +69,20 @@ export class Guard {
       return forbidden(
         "Cross-origin request refused: this page may not write to the agent. See http_config.response_headers",
       );
-    if (LOOPBACK.test(request.remoteAddress) && !this.#isOwn(host))
+    const name = nameIn(host);
+    if (!this.#isOwn(name) && this.#checksName(request, name))
       return forbidden(
-        "Host header refused: this is not a name of the agent's machine. See http_config.response_headers",
+        "Host header refused: this is not a name of the agent's machine. If it is yours, add it to http_config.allowed_hosts",
       );
     return null;
+  }
+
+  /** People open an agent on another machine under names that it cannot know, so those pass unless it has a list. */
+  #checksName(request: HttpRequest, name: string): boolean {
+    if (this.#hasAllowedHosts || LOOPBACK.test(request.remoteAddress)) return true;
+    // `Sec-Fetch-Site` shows HTTPS, where the certificate has proved the name.
+    const isPlain = request.header("sec-fetch-site") === null && isDirect(request);
+    return isPlain && !PRIVATE_NAME.test(name) && this.#isPublished(request.remoteAddress);
   }
 
   /** Compares the decoded path, as Consul does, because any character may be percent-encoded. */
@@ -70,21 +90,41 @@ export class Guard {
     return this.#blocked.length > 0 && isBlocked(this.#blocked, decodeURIComponent(path));
   }
 
-  #isOwn(host: string): boolean {
-    const name = host.startsWith("[") ? host.slice(1, host.indexOf("]")) : host.replace(/:\d+$/, "");
+  #isOwn(name: string): boolean {
     return this.#names.has(name) || parseIp(name) !== null || this.#domains.some((domain) => name.endsWith(domain));
   }
 }
 
 /**
  * Detects a browser's same-origin read over plain HTTP. Except on localhost, it has neither `Origin` nor
- * `Sec-Fetch-Site` (https://www.w3.org/TR/fetch-metadata/), so the test uses headers that a page cannot remove. Other
- * clients differ: Node's fetch sends a mode, Deno's does not accept deflate, and the rest send no language.
+ * `Sec-Fetch-Site` (https://www.w3.org/TR/fetch-metadata/). A page can change `Accept-Language` but not remove it, and
+ * cannot set the other three headers (https://fetch.spec.whatwg.org/#forbidden-request-header). It can only cause
+ * `identity`, by asking for a range. Of programs, Node's fetch sends a mode, Deno's sends neither `deflate` nor
+ * `Connection`, and the rest send no language unless they are told to.
  */
-const isQuietPage = (request: HttpRequest): boolean =>
-  request.header("accept-language") !== null &&
-  request.header("sec-fetch-mode") === null &&
-  (request.header("accept-encoding") ?? "").includes("deflate");
+function isQuietPage(request: HttpRequest): boolean {
+  if (request.header("accept-language") === null || request.header("sec-fetch-mode") !== null) return false;
+  const encodings = request.header("accept-encoding") ?? "";
+  // No browser offers Brotli over plain HTTP.
+  if (encodings.includes("br") && request.header("user-agent")?.startsWith("Bun/")) return false;
+  return encodings.includes("deflate") || (encodings.includes("identity") && isDirect(request));
+}
+
+/** A browser sends exactly this over HTTP/1.1. Proxies drop the header, or write their own. */
+const isDirect = (request: HttpRequest): boolean => request.header("connection") === "keep-alive";
+
+/**
+ * Whether a request may come from a browser on the machine that publishes the agent's port. It may also come from
+ * further away, so this is false where a page, which has no token, would get nothing anyway.
+ */
+export function isPublishedPort({ config: { acl }, tokens, platform }: Agent, address: string): boolean {
+  if (acl.enabled && acl.defaultPolicy === "deny" && tokens.default === "") return false;
+  return platform.host?.forwardingAddresses?.().includes(plainAddress(address)) === true;
+}
+
+/** The name in a `Host` header, without the port. */
+const nameIn = (host: string): string =>
+  host.startsWith("[") ? host.slice(1, host.indexOf("]")) : host.replace(/:\d+$/, "");
 
 /** Consul's refusal of a blocked path. */
 export const BLOCKED = "Endpoint is blocked by agent configuration";

@@ -9,7 +9,7 @@ import { Context } from "./handler-context.ts";
 import { Cors } from "./cors.ts";
 import { errorReply } from "./error-replies.ts";
 import type { FeaturePart } from "./feature.ts";
-import { Guard } from "./access-guard.ts";
+import { Guard, isPublishedPort } from "./access-guard.ts";
 import { acceptsGzip, gzipped, isLarge } from "./gzip.ts";
 import { QueryString } from "./query-string.ts";
 import { HttpReplyCache, type KeptReply } from "./reply-cache.ts";
@@ -56,7 +56,7 @@ export class HttpApp {
     this.#answering = parts.filter((part) => part.answer !== undefined);
     this.#cache = new HttpReplyCache(agent);
     this.#audit = agent.config.auditSinks.length === 0 ? null : new AuditLog(agent);
-    this.#guard = new Guard(agent.config);
+    this.#guard = new Guard(agent.config, (address) => isPublishedPort(agent, address));
     const { responseHeaders } = agent.config.httpConfig;
     this.#deniesByDefault = agent.config.acl.defaultPolicy === "deny" && agent.gate.isOn;
     this.#cors = new Cors(responseHeaders);

@@ -179,6 +179,12 @@ const pages: readonly Page[] = [
     { "accept-language": "*", "accept-encoding": "gzip,br", host: "host.docker.internal:8500" },
     200,
   ),
+  page(
+    "DNS rebinding to 127.0.0.1, reading a range",
+    "GET",
+    { "accept-language": "", "accept-encoding": "identity", connection: "keep-alive", host: "evil.example:8500" },
+    403,
+  ),
   page("localhost", "GET", { "sec-fetch-site": "same-origin", host: "localhost:8500" }, 200),
   page("the node's name", "GET", { "sec-fetch-site": "same-origin", host: "N1:8500" }, 200),
   page("a name of the agent's domain", "GET", { "sec-fetch-site": "none", host: "consul.service.consul:8500" }, 200),

@@ -1,6 +1,7 @@
 // The rows of the HTTP interface and the web page.
 import type { UserMap } from "../../types/records.ts";
 import type { IpNetwork } from "../../util/ip-address.ts";
+import { quote } from "../../util/quote.ts";
 import type { Block, Row, RowContext } from "./row.ts";
 import {
   atLeast,
@@ -41,6 +42,11 @@ class HttpConfigRows {
   blockEndpoints: Row<string[]> = strings("http_config.block_endpoints", { shown });
   /** The networks that may write. Default: all. */
   allowWriteHttpFrom: Row<IpNetwork[]> = cidrs("http_config.allow_write_http_from", { shown: "AllowWriteHTTPFrom" });
+  /**
+   * More names under which a browser may open the agent, such as `consul.example.com` or `*.example.com`. Once set,
+   * [other names are refused](../../SECURITY.md#web-pages) from every address. `["*"]` allows all. Not in Consul.
+   */
+  allowedHosts: Row<string[]> = strings("http_config.allowed_hosts", { map: hostNames });
   /** Headers added to every reply, for example for [CORS](../client.md#use-it-in-a-web-page). */
   responseHeaders: Row<UserMap> = stringMap("http_config.response_headers", { shown });
   /** Honours `?cached`. */
@@ -110,4 +116,10 @@ const betweenSlashes = (path: string): string => (path === "" ? "/ui/" : `/${pat
 function allowed(paths: string[], { reader }: RowContext): string[] {
   const isPrometheus = reader.string("ui_config.metrics_provider") === "prometheus";
   return isPrometheus && paths.length === 0 ? ["/api/v1/query", "/api/v1/query_range"] : paths;
+}
+
+function hostNames(names: string[], { reader }: RowContext, path: string): string[] {
+  for (const name of names.filter((each) => !/^(?:\*|(?:\*\.)?[\w.-]+)$/.test(each)))
+    reader.errors.push(`${path}: ${quote(name)} must be a name such as consul.example.com, without a scheme or a port`);
+  return names.map((name) => name.toLowerCase().replace(/\.$/, ""));
 }
