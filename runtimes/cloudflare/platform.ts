@@ -42,6 +42,8 @@ export class ObjectPlatform implements Platform {
   readonly checkers?: Checkers;
   /** Set by a datacenter object. */
   openArchive?: NonNullable<Platform["openArchive"]>;
+  /** Set by a datacenter object. */
+  weakSecrets: readonly string[] = [];
   readonly checkRefusal: (spec: CheckSpec) => string | null = checkRefusal;
   readonly report: (event: ReportEvent) => void;
   /** The lowest level that is logged. */

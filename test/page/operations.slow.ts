@@ -243,7 +243,10 @@ test("a datacenter without `init`, backups or alerts says so, and what to do", a
 
 test("on a Worker the reports are read once, so that the object can sleep", async (t) => {
   const CONFIG = JSON.stringify({ alerts: (await startReceivers(t)).settings });
-  const worker = await LocalWorker.start({ code: await bundle(), bindings: { PROCONSUL_TOKEN: ROOT_TOKEN, CONFIG } });
+  const worker = await LocalWorker.start({
+    code: await bundle(),
+    bindings: { PROCONSUL_TOKEN: ROOT_TOKEN, PROCONSUL_WITNESS_TOKEN: "x", CONFIG },
+  });
   t.after(() => worker.stop());
   await using visitor = await Visitor.open(browser, `${worker.base}/ui/dc1/locks`);
   const { page } = visitor;
@@ -256,7 +259,10 @@ test("on a Worker the reports are read once, so that the object can sleep", asyn
     ["cluster", /Datacenters.*primary.*Members.*alive/],
     ["cluster/invitations", "a datacenter on Cloudflare has none"],
     ["cluster/backups", "Give the Worker an archive"],
-    ["cluster/doctor", /There is no continuous backup.*Could not be checked.*A Worker has no ports/],
+    [
+      "cluster/doctor",
+      /WITNESS_TOKEN is short.*There is no continuous backup.*Could not be checked.*A Worker has no ports/,
+    ],
   ] as const) {
     reads.length = 0;
     await visitor.goTo(path);

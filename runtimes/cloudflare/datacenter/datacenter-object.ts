@@ -16,6 +16,7 @@ import { startedByAlarm, startRefusal } from "../failed-start.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
 import { ObjectPlatform } from "../platform.ts";
+import { weakSecretsOf } from "../weak-secrets.ts";
 import { checkerRegionsOf, type Environment } from "../worker-variables.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { withTextHeaders } from "../text-headers.ts";
@@ -195,6 +196,7 @@ export class DatacenterObject {
     const settings = configOf(this.#environment, datacenter);
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
+    platform.weakSecrets = weakSecretsOf(this.#environment);
     platform.openArchive = async (backup) =>
       (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup);
     const note = sizeNote(this.#environment);

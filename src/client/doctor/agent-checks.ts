@@ -26,6 +26,18 @@ export function ports({ Exposure }: AgentFacts): Verdict {
   return [{ Severity: "critical", Problem: open.problem, Remedy, Commands: ["proconsul init"] }];
 }
 
+/** A Worker's secrets. Null for any other agent. */
+export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
+  const finding = (name: string): Finding => ({
+    Severity: "critical",
+    Problem: `The Worker's secret ${name} is short or repetitive, so anybody could guess it.`,
+    Remedy:
+      "Make a random one, and set it in the Worker's project. The old one ends at once, so update all who use it.",
+    Commands: ["openssl rand -hex 32", `npx wrangler secret put ${forShell(name)}`],
+  });
+  return WeakSecrets?.map(finding) ?? null;
+}
+
 function token(kind: "agent" | "dns", state: TokenState, harm: string, grant: string): Verdict {
   const name = kind === "dns" ? "DNS token" : "agent token";
   if (state === "good" || state === "unused") return [];

@@ -9,6 +9,7 @@ import {
   openFiles,
   ports,
   registrations,
+  workerSecrets,
 } from "./agent-checks.ts";
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
@@ -23,7 +24,8 @@ export interface Report {
   readonly Passed: string[];
 }
 
-type Check = (facts: Facts) => Verdict;
+/** Null if the check is not for this kind of agent. */
+type Check = (facts: Facts) => Verdict | null;
 
 const ofAgent =
   (check: (agent: AgentFacts) => Verdict): Check =>
@@ -33,6 +35,7 @@ const ofAgent =
 /** Among findings of one severity, an earlier check is the worse. */
 const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
+  "worker-secrets": ({ agent }) => (agent instanceof Unknown ? null : workerSecrets(agent)),
   disk: ofAgent(disk),
   heap: ofAgent(heap),
   certificates: ofAgent((agent) => [...lockOut(agent), ...certificates(agent)]),
@@ -53,6 +56,7 @@ export function judge(facts: Facts): Report {
   const report: Report = { Findings: [], Unchecked: [], Passed: [] };
   for (const [Check, check] of Object.entries(CHECKS)) {
     const verdict = check(facts);
+    if (verdict === null) continue;
     if (verdict.length === 0) report.Passed.push(Check);
     for (const each of verdict)
       if (each instanceof Unknown) report.Unchecked.push({ Check, Reason: each.why });

@@ -50,6 +50,8 @@ export interface AgentFacts {
   Managed: boolean;
   /** The datacenter's server is a Durable Object. */
   OnWorkers: boolean;
+  /** Only from a Worker: the names of its secrets that could be guessed. */
+  WeakSecrets?: string[];
   Exposure: Exposure | null;
   Tokens: { Agent: TokenState; DNS: TokenState };
   /** The first 100 services and checks that the agent cannot update in the catalog. Older agents do not say. */

@@ -106,6 +106,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       TimeMs: platform.wall(),
       Managed: config.tls.isManaged,
       OnWorkers: isWorker || config.anchor !== "",
+      ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
       Tokens: { Agent: own, DNS: dns },
       Unsynced,
