@@ -2,7 +2,7 @@
 import { PRESENT_PARAMS, type RouteRow } from "../../src/http/route-table.ts";
 import { routes } from "../whole-api.ts";
 import { code, codeList, page, plain, table } from "./markdown.ts";
-import { observePermissions } from "./permissions.ts";
+import { observePermissions, type OpenUse } from "./permissions.ts";
 import { isServed } from "./served-routes.ts";
 
 const INTRODUCTION = `Request and reply bodies follow [Consul's API](https://developer.hashicorp.com/consul/api-docs), apart from
@@ -24,7 +24,8 @@ service. A request that touches more can need more, such as a proxy registration
 export async function httpPage(): Promise<string> {
   const missing = routes.filter((route) => !isServed(route));
   const served = routes.filter(isServed);
-  const permissions = await observePermissions(served);
+  const open: OpenUse[] = [];
+  const permissions = await observePermissions(served, (use) => void open.push(use));
   const row = (route: RouteRow): string[] => [
     code(`${route.method} ${pathOf(route)}`),
     plain(route.summary),
@@ -34,6 +35,7 @@ export async function httpPage(): Promise<string> {
   return page(
     "HTTP API",
     INTRODUCTION,
+    ...withoutToken(open),
     ...[...new Set(served.map(areaOf))]
       .sort()
       .flatMap((area) => [
@@ -46,6 +48,28 @@ export async function httpPage(): Promise<string> {
     "## Not supported",
     codeList(new Set(missing.map(pathOf))),
   );
+}
+
+/** The routes that an agent which denies by default does not refuse. test/system/docs checks this against an agent. */
+function withoutToken(uses: readonly OpenUse[]): string[] {
+  const nameOf = ({ route, label }: OpenUse): string =>
+    code(`${route.method} ${pathOf(route)}`) + (label === undefined ? "" : ` (${label})`);
+  return [
+    "## Without a token",
+    `A request without a token has the rights of \`acl.tokens.default\`, or else of the anonymous token. Even if that has none
+and ACLs deny by default, anybody who reaches the port gets the web page's files and these routes. Close one with
+\`http_config.block_endpoints\`. \`bootstrap\` works only once, \`login\` needs a bearer token, and \`logout\` a token from a login.`,
+    table(
+      ["route", "purpose"],
+      uses.filter(({ isFiltered }) => !isFiltered).map((use) => [nameOf(use), plain(use.route.summary)]),
+    ),
+    `These answer too, but leave out every row. Their headers may still show the index, and that rows were left out. The
+exception is a prepared query: anybody who knows its name or ID learns its service, and gets what the query's own token may read.`,
+    uses
+      .filter(({ isFiltered }) => isFiltered)
+      .map(nameOf)
+      .join(", "),
+  ];
 }
 
 const areaOf = ({ path }: RouteRow): string => (path.startsWith("/v3/") ? "xds" : (path.split("/")[2] ?? path));

@@ -12,17 +12,37 @@ import { HEADERS, populate, type Sample, samplesOf, SETTINGS } from "./sample-re
 
 type Endpoint = Guarded<unknown, unknown, unknown>;
 
-/** Describes the permissions of each route. @throws Error if a sample request is refused before it is authorized. */
-export async function observePermissions(routes: readonly RouteRow[]): Promise<Map<RouteRow, string>> {
+/** A use of a route that is not refused without a token, although ACLs deny by default. */
+export interface OpenUse {
+  route: RouteRow;
+  /** Which use, if the route has several. */
+  label: string | undefined;
+  /** The reply has only what the token may see, and so nothing. */
+  isFiltered: boolean;
+}
+
+/**
+ * Describes the permissions of each route.
+ * @param open is told of each use that needs no token
+ * @throws Error if a sample request is refused before it is authorized.
+ */
+export async function observePermissions(
+  routes: readonly RouteRow[],
+  open: (use: OpenUse) => void = () => {},
+): Promise<Map<RouteRow, string>> {
   const server = await startTestAgent({ settings: SETTINGS });
   try {
     const fixtures = await populate(server);
     const permissions = new Map<RouteRow, string>();
     for (const route of routes) {
       const texts: string[] = [];
-      for (const sample of samplesOf(route, fixtures)) {
+      const samples = samplesOf(route, fixtures);
+      for (const sample of samples) {
         const text = await observe(server, route, sample);
-        await confirm(server, route, sample, text);
+        const isAnswered = await confirm(server, route, sample, text);
+        const isFree = text === "none" || text === "any token";
+        if (isFree || isAnswered)
+          open({ route, label: samples.length > 1 ? sample.label : undefined, isFiltered: !isFree });
         texts.push(sample.label === undefined ? text : `${sample.label}: ${text}`);
       }
       permissions.set(route, texts.join("<br>"));
@@ -33,19 +53,23 @@ export async function observePermissions(routes: readonly RouteRow[]): Promise<M
   }
 }
 
-/** Repeats the request without a token, through the real gate. A permission that it is refused for must be listed. */
+/**
+ * Repeats the request without a token, through the real gate. A permission that it is refused for must be listed.
+ * @returns false if it was refused
+ */
 async function confirm(
   server: TestAgent,
   { method }: RouteRow,
   { target, body }: Sample,
   listed: string,
-): Promise<void> {
+): Promise<boolean> {
   const request = new TestRequest(method, target, body, {});
   const reply = await server.running.handle(request);
   request.leave();
   const lacking = typeof reply.body === "string" ? /lacks permission '(.*?)'/.exec(reply.body)?.[1] : undefined;
   if (lacking !== undefined && !listed.includes(lacking))
     throw new Error(`${method} ${target} needs ${lacking}, but only this was observed: ${listed}`);
+  return reply.status !== 403 && lacking === undefined;
 }
 
 async function observe(server: TestAgent, { method }: RouteRow, { target, body }: Sample): Promise<string> {

@@ -39,10 +39,11 @@ const METHOD = {
   },
 };
 const RULE = { AuthMethod: "web", BindType: "service", BindName: "web" };
-const JWT = await new SignJWT({})
+/** The auth method `web` accepts it. */
+export const JWT = await new SignJWT({})
   .setProtectedHeader({ alg: "ES256" })
   .setIssuedAt()
-  .setExpirationTime("1d")
+  .setExpirationTime("100y")
   .sign(ISSUER.privateKey);
 
 /** Creates one of everything. */
@@ -81,6 +82,7 @@ export async function populate(server: Pick<TestAgent, "fetch" | "advance">): Pr
     token: await create("acl/token", {}),
     rule: await create("acl/binding-rule", RULE),
   };
+  await create(`kv/web-lock?acquire=${await create("session/create", { Name: "web", TTL: "24h" })}`, "x");
   return { ids, snapshot: (await server.fetch("GET", "/v1/snapshot", undefined, HEADERS)).bytes };
 }
 
