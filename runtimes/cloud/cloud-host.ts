@@ -1,5 +1,6 @@
 // Everything that the code in this folder uses from its machine. Tests replace all of it.
 import { OperationalError } from "../../src/types/error.ts";
+import { withoutOwnSecret } from "../../src/util/shown-path.ts";
 
 /** TLS settings for one request, in PEM. */
 export interface CloudTls {
@@ -45,7 +46,7 @@ export function fail(message: string): never {
 
 /** Reads a file that must exist, without surrounding whitespace. */
 export async function readRequired(host: CloudHost, path: string): Promise<string> {
-  return (await host.readFile(path))?.trim() ?? fail(`the file ${path} does not exist`);
+  return (await host.readFile(path))?.trim() ?? fail(withoutOwnSecret(`the file ${path} does not exist`, path));
 }
 
 /** Parses a JSON object. The parser's own error is dropped, because it quotes the text. */

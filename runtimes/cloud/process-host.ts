@@ -4,6 +4,7 @@ import { readFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { asciiFileText } from "../../src/config/file-text.ts";
 import { unlessAborted } from "../../src/host/unless-aborted.ts";
+import { withoutOwnSecret } from "../../src/util/shown-path.ts";
 import { checkTlsOptions } from "../node/checks/check-tls.ts";
 import { proxyFor } from "../node/checks/proxy-environment.ts";
 import { type HttpCall, httpCall, readReply } from "../node/http-client.ts";
@@ -22,7 +23,7 @@ export function processHost(env: CloudHost["env"]): CloudHost {
     fetch: (request) => fetchWithTimeout(request, env),
     readFile: (path) =>
       readFile(path).then(asciiFileText, ({ code }: NodeJS.ErrnoException) =>
-        code === "ENOENT" || code === "ENOTDIR" ? null : fail(`cannot read ${path}: ${code}`),
+        code === "ENOENT" || code === "ENOTDIR" ? null : fail(withoutOwnSecret(`cannot read ${path}: ${code}`, path)),
       ),
     run: (program, args, added) => run(program, args, { ...env, ...added }),
   };

@@ -40,6 +40,8 @@ import { openLogStore } from "./storage/log-store.ts";
 import { withNodeId } from "./storage/node-id.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
+import { withoutSecret } from "../../src/util/shown-path.ts";
+import { readableError } from "./file-error.ts";
 
 /** The parts that differ between runtimes. */
 export interface Runtime {
@@ -405,9 +407,8 @@ function writePid(path: string): void {
   try {
     writeFileSync(path, String(process.pid));
   } catch (error) {
-    throw new OperationalError("storage-failed", `Could not write pid file ${path}: ${(error as Error).message}`, {
-      cause: error,
-    });
+    const message = withoutSecret(`Could not write pid file ${path}: ${(error as Error).message}`, path);
+    throw new OperationalError("storage-failed", message, { cause: readableError(path, error).cause });
   }
 }
 

@@ -17,9 +17,8 @@ export function readIntroToken({ enrolment: { introToken, introTokenFile: path }
   try {
     if (token === "" && path !== "") token = fileText(readFileSync(path)).trim();
   } catch (error) {
-    throw new OperationalError("refused", `auto_config.intro_token_file: ${readableError(path, error).message}`, {
-      cause: error,
-    });
+    const { message, cause } = readableError(path, error, true);
+    throw new OperationalError("refused", `auto_config.intro_token_file: ${message}`, { cause });
   }
   if (token !== "") return token;
   throw new OperationalError(

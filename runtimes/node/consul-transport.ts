@@ -11,6 +11,7 @@ import { unlessAborted } from "../../src/host/unless-aborted.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import { tlsOptions } from "./cli-tls.ts";
 import { httpCall, readReply } from "./http-client.ts";
+import { readableError } from "./file-error.ts";
 import { IS_DENO } from "./tls/deno-chain.ts";
 
 /** The others describe the connection, or are set by the agent that the client asked. */
@@ -26,12 +27,20 @@ export function loadMigration(agent: Agent): MigrationCode {
   return startMigration(agent, migration === null ? null : consulTransport(migration));
 }
 
+function readAuthority(path: string): string {
+  try {
+    return asciiFileText(readFileSync(path));
+  } catch (error) {
+    throw new Error(`migration.consul_ca_file: ${readableError(path, error).message}`);
+  }
+}
+
 /** Sends requests to one Consul agent. */
 export function consulTransport({ address, caFile }: Pick<MigrationConfig, "address" | "caFile">): ConsulTransport {
   const isTls = /^https/i.test(address);
   const connect = (keepAlive: boolean): RequestOptions =>
     isTls
-      ? tlsOptions(caFile === "" ? {} : { ca: asciiFileText(readFileSync(caFile)) }, keepAlive)
+      ? tlsOptions(caFile === "" ? {} : { ca: readAuthority(caFile) }, keepAlive)
       : { agent: new HttpAgent({ keepAlive, maxFreeSockets: IDLE_MAX }) };
   let reused: RequestOptions | undefined;
   let single: RequestOptions | undefined;

@@ -4,6 +4,8 @@ import { closeSync, fstatSync, openSync, readdirSync, renameSync, unlinkSync, wr
 import { basename, dirname, extname, join } from "node:path";
 import type { RotatedFile, RotatedFileOptions } from "../../src/platform.ts";
 import { OperationalError } from "../../src/types/error.ts";
+import { withoutSecret } from "../../src/util/shown-path.ts";
+import { readableError } from "./file-error.ts";
 
 const DAY_MS = 24 * 3600_000;
 
@@ -52,11 +54,9 @@ export class LogFile implements RotatedFile {
     try {
       return openSync(this.#path, "a", this.#options.mode);
     } catch (error) {
-      throw new OperationalError(
-        "storage-failed",
-        `failed to open log file ${this.#path}: ${(error as Error).message}`,
-        { cause: error },
-      );
+      const message = `failed to open log file ${this.#path}: ${(error as Error).message}`;
+      const { cause } = readableError(this.#path, error);
+      throw new OperationalError("storage-failed", withoutSecret(message, this.#path), { cause });
     }
   }
 

@@ -8,6 +8,7 @@ import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import { parseBool } from "../config/flag-parser.ts";
 import { encodeBase64 } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
+import { withoutOwnSecret } from "../util/shown-path.ts";
 import { CliError } from "./cli-error.ts";
 import type { CliIo, Fetch, TransportOptions } from "./io.ts";
 
@@ -240,7 +241,9 @@ async function readText(io: ConnectionIo, path: string, what: string): Promise<s
   try {
     return asciiFileText(await io.readFile(path));
   } catch (error) {
-    throw new CliError(`Error reading ${what}: ${(error as Error).message}`, { cause: error });
+    const { message } = error as Error;
+    const reason = /token|key/.test(what) ? withoutOwnSecret(message, path) : message;
+    throw new CliError(`Error reading ${what}: ${reason}`, reason === message ? { cause: error } : {});
   }
 }
 

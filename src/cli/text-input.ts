@@ -2,6 +2,7 @@
 import { fileText } from "../config/file-text.ts";
 import { parseAnyJson } from "../config/syntax/json.ts";
 import { JsonError, parseJson } from "../util/json.ts";
+import { withoutOwnSecret } from "../util/shown-path.ts";
 import { CliError, type Invocation } from "./command.ts";
 
 /** Reads a file, or standard input for "-". @throws CliError if it cannot be read or decoded. */
@@ -13,6 +14,14 @@ export async function readText(call: Invocation, path: string): Promise<string> 
     const name = path === "-" ? "standard input" : path;
     throw new CliError(`Error: failed to parse ${name}: ${(error as Error).message}`, { cause: error });
   }
+}
+
+/** Reads a file that holds one secret. An error leaves out a path that may be the secret itself. @throws CliError */
+export async function readSecret(call: Invocation, path: string): Promise<string> {
+  const text = await readText(call, path).catch(({ message }: Error) => {
+    throw new CliError(path === "-" ? message : withoutOwnSecret(message, path));
+  });
+  return text.trim();
 }
 
 /** Reads an operand: "-" is standard input, "@path" is a file, and anything else is the text itself. */

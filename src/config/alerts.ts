@@ -2,6 +2,7 @@
 import type { AlertFormat, AlertSeverity } from "../types/alerts.ts";
 import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
+import { withoutOwnSecret } from "../util/shown-path.ts";
 import type { RowContext } from "./settings/row.ts";
 import type { RawObject } from "./syntax/raw-value.ts";
 
@@ -128,7 +129,7 @@ export function withSecrets(config: AlertsConfig<SecretSetting>, read?: (path: s
       if (flaw !== null) throw new Error(`${quote(file)} must contain ${flaw}`);
       return text;
     } catch (error) {
-      throw new OperationalError("invalid-request", `${key}_file: ${(error as Error).message}`);
+      throw new OperationalError("invalid-request", `${key}_file: ${withoutOwnSecret((error as Error).message, file)}`);
     }
   };
   const receivers = config.receivers.map((each) => ({ ...each, url: valueOf(each.url), secret: valueOf(each.secret) }));

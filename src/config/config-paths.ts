@@ -1,5 +1,6 @@
 // Reads the paths given to `-config-file`, `-config-dir` or `validate` into sources for merge.ts. It is a generator so
 // that synchronous and asynchronous callers can share it.
+import { withoutSecret } from "../util/shown-path.ts";
 import type { ConfigFormat } from "./agent-flags.ts";
 import { fileText } from "./file-text.ts";
 import { configFormat, type ConfigSource, orderConfigDir } from "./merge.ts";
@@ -72,6 +73,7 @@ function* attempt(question: FileQuestion): Reading<FileAnswer> {
   try {
     return yield question;
   } catch (error) {
-    throw new Error(`config: Open failed on ${question.path}. ${(error as Error).message}`, { cause: error });
+    const message = `config: Open failed on ${question.path}. ${(error as Error).message}`;
+    throw new Error(withoutSecret(message, question.path), { cause: error });
   }
 }

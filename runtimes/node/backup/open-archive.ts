@@ -65,7 +65,10 @@ function readKeys(path: string): ArchiveKey[] {
   try {
     text = asciiFileText(readFileSync(path));
   } catch (error) {
-    throw new OperationalError("invalid-request", `cannot read the backup key: ${readableError(path, error).message}`);
+    throw new OperationalError(
+      "invalid-request",
+      `cannot read the backup key: ${readableError(path, error, true).message}`,
+    );
   }
   return parseKeys(text, path, cipher);
 }

@@ -60,7 +60,8 @@ function read(setting: string, path: string): string {
   try {
     return asciiFileText(readFileSync(path));
   } catch (error) {
-    throw invalid(`${setting}: ${readableError(path, error).message}`, error);
+    const { message, cause } = readableError(path, error, setting === "key_file");
+    throw invalid(`${setting}: ${message}`, cause);
   }
 }
 
@@ -71,7 +72,8 @@ function readDirectory(directory: string): string {
       .map((name) => join(directory, name))
       .filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
   } catch (error) {
-    throw invalid(`ca_path: ${readableError(directory, error).message}`, error);
+    const { message, cause } = readableError(directory, error);
+    throw invalid(`ca_path: ${message}`, cause);
   }
   return paths.map((path) => read("ca_path", path)).join("\n");
 }

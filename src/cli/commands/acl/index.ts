@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/commands/acl
 import type { Command } from "../../command.ts";
 import { CliError, UsageError } from "../../command.ts";
-import { readText, readTextOperand } from "../../text-input.ts";
+import { readSecret, readTextOperand } from "../../text-input.ts";
 import { action, formatted } from "./shared-flags.ts";
 import { authMethodCommands } from "./auth-method.ts";
 import { bindingRuleCommands } from "./binding-rule.ts";
@@ -25,7 +25,7 @@ To choose the secret, put a UUID in FILE; "-" reads standard input.`,
   goal: "bootstrap ACLs",
   async act(call, acl) {
     const [path] = call.args;
-    const secret = path ? (await readText(call, path)).trim() : undefined;
+    const secret = path ? await readSecret(call, path) : undefined;
     if (secret === "") throw new CliError(`No secret found in ${path}`);
     return tokenView(await acl.bootstrap({ secret }));
   },

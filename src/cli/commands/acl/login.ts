@@ -5,7 +5,7 @@ import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import type { Command, Invocation } from "../../command.ts";
 import { CliError } from "../../command.ts";
-import { readText } from "../../text-input.ts";
+import { readSecret } from "../../text-input.ts";
 import { action, required } from "./shared-flags.ts";
 
 const REPLICATION_TRIES = 20;
@@ -52,7 +52,7 @@ a file that only its owner can read. "logout" deletes the token.
     const AuthMethod = required(call, "method");
     const sink = required(call, "token-sink-file");
     const path = required(call, "bearer-token-file");
-    const BearerToken = (await readText(call, path)).trim();
+    const BearerToken = await readSecret(call, path);
     if (BearerToken === "") throw new CliError(`No bearer token found in ${path}`);
     const { SecretID: token } = await acl.login({
       AuthMethod,

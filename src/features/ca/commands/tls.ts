@@ -7,6 +7,7 @@ import type { FlagSpec } from "../../../config/flag-parser.ts";
 import { hex, utf8 } from "../../../util/bytes.ts";
 import type { Authority, CertificateInfo, Terms } from "../pki/index.ts";
 import { loadPki } from "../pki/index.ts";
+import { withoutOwnSecret } from "../../../util/shown-path.ts";
 
 const DAY_MS = 86_400_000;
 const USAGES = { server: ["server", "client"], client: ["client", "server"], cli: [] } as const;
@@ -159,7 +160,8 @@ function termsOf({ flags, io }: Invocation, defaultDays: number): Terms {
 async function readAuthority({ io }: Invocation, caPath: string, keyPath: string): Promise<Authority> {
   const read = (path: string, what: string): Promise<string> =>
     io.readFile(path).then(asciiFileText, (error: Error) => {
-      throw new CliError(`Error reading ${what}: ${error.message}\nRun "tls ca create" first, or set -ca and -key.`);
+      const reason = path === keyPath ? withoutOwnSecret(error.message, path) : error.message;
+      throw new CliError(`Error reading ${what}: ${reason}\nRun "tls ca create" first, or set -ca and -key.`);
     });
   const pki = await loadPki();
   return pki.openAuthority(await read(caPath, "CA"), await read(keyPath, "CA key")).catch((error: Error) => {
