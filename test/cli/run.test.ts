@@ -278,7 +278,7 @@ test("the CLI reports invalid addresses and files before any request", async () 
   const rows: [string, Record<string, string>, RegExp][] = [
     ["info -http-addr=ftp://x", {}, /Unknown protocol scheme: ftp/],
     ["info -http-addr=http://[", {}, /bad address/],
-    ["info -token-file=none", {}, /Error reading token file: open none: no such file/],
+    ["info -token-file=./none", {}, /Error reading token file: open \.\/none: no such file/],
     ["info", { CONSUL_HTTP_SSL: "maybe" }, /Could not parse CONSUL_HTTP_SSL/],
     ["info -http-addr=https://h -client-cert=c", {}, /Both client cert and client key/],
     ["info -http-addr=https://h -ca-file=none", {}, /Error reading CA file/],

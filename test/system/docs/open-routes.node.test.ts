@@ -16,7 +16,7 @@ const [open, emptied] = /^## Without a token\n(.*?)^These answer too(.*?)^## /ms
   .map((part) => [...part.matchAll(/`([A-Z]+ \/\S+)`/g)].map(([, name]) => name!)) as [string[], string[]];
 
 /** Listed, but refused for another reason, as the page says. */
-const REFUSED_HERE = ["PUT /v1/acl/bootstrap", "POST /v1/acl/logout"];
+const REFUSED_HERE = ["PUT /v1/acl/bootstrap"];
 
 test("exactly the listed routes answer without a token, and the filtered ones show no row", async (t) => {
   const agent = await launchAgent({ config: SETTINGS });
@@ -33,7 +33,7 @@ test("exactly the listed routes answer without a token, and the filtered ones sh
       const reader = reply.body?.getReader();
       const text = Buffer.from((await reader?.read())?.value ?? []).toString();
       await reader?.cancel();
-      if (reply.status === 403 || /Permission denied/.test(text)) continue;
+      if (reply.status === 403) continue;
       answering.add(name);
       if (!open.includes(name) && !target.endsWith("/execute"))
         assert.doesNotMatch(text, /"(?:n1|web|web-lock|disk)"|"[\da-f]{8}-[\da-f]{4}-/, name);
