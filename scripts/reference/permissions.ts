@@ -41,7 +41,8 @@ export async function observePermissions(
         const text = await observe(server, route, sample);
         const isAnswered = await confirm(server, route, sample, text);
         const isFree = text === "none" || text === "any token";
-        if (isFree || isAnswered)
+        // `bootstrap` needs no token, and is refused here only because a management token exists.
+        if (isAnswered || text === "none")
           open({ route, label: samples.length > 1 ? sample.label : undefined, isFiltered: !isFree });
         texts.push(sample.label === undefined ? text : `${sample.label}: ${text}`);
       }

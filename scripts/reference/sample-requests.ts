@@ -40,7 +40,7 @@ const METHOD = {
 };
 const RULE = { AuthMethod: "web", BindType: "service", BindName: "web" };
 /** The auth method `web` accepts it. */
-export const JWT = await new SignJWT({})
+export const JWT: string = await new SignJWT({})
   .setProtectedHeader({ alg: "ES256" })
   .setIssuedAt()
   .setExpirationTime("100y")

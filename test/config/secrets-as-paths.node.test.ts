@@ -221,7 +221,7 @@ test("a path is still shown", () => {
     "certs/dc1-server-0",
     "dc1-server-consul-0-key.pem",
     "C:\\keys\\a",
-    "/Users/ann/token",
+    "/Volumes/keys/token",
   ];
   for (const path of paths)
     assert.equal(readableError(path, { code: "ENOENT" }, true).message, `open ${path}: no such file or directory`);
