@@ -87,7 +87,9 @@ export class AclDuties implements ServerPart {
   changed(changes: readonly Change[]): void {
     if (!changes.some(({ table }) => table === "aclTokens")) return;
     if (this.#isActive) this.#next();
-    const { server, log } = this.#host;
+    const { server, log, platform } = this.#host;
+    // A Worker deletes that token itself, to rotate it.
+    if (platform.tables !== undefined) return;
     const secret = this.#managementSecret;
     const isIt = (change: Change): boolean =>
       change.table === "aclTokens" && change.after === null && change.before?.SecretID === secret;

@@ -1,6 +1,8 @@
 // What a migration carries over, notices and refuses, apart from its phases.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { isFromInit, newToken } from "../../../../src/features/setup/machine-tokens.ts";
+import { TABLE_BY_NAME } from "../../../../src/state/schema.ts";
 import { packEntry } from "../../../../src/features/migration/consul/config-entries.ts";
 import { TYPE } from "../../../../src/features/migration/consul/state-bin-layout.ts";
 import { register } from "../../../../src/features/migration/live/catalog-json.ts";
@@ -42,6 +44,26 @@ test("token changes apply immediately during a live migration, and a slow snapsh
   w.override = (line) => (line.startsWith("GET /v1/acl/") ? { status: 500, headers: {}, body: utf8("") } : null);
   const { SecretID } = (await w.ok(w.client, "PUT", "/v1/acl/token", MANAGER)).json();
   await w.ok(w.client, "GET", "/v1/agent/self", undefined, SecretID);
+});
+
+test("a live migration keeps the tokens of machines from init, and the record of the bootstrap", async (t) => {
+  const w = await World.start(t, { acl: true });
+  const { server, serverRole, platform } = w.leader.running!.agent;
+  serverRole.isFromInit = isFromInit;
+  const machine = newToken("agent", { node: "n", datacenter: "dc1", origin: "init" }, platform);
+  const other = { ...newToken("dns", { node: "n", datacenter: "dc1", origin: "init" }, platform), Description: "" };
+  for (const token of [machine, other])
+    await w.cluster.run(server.write({ type: "acl.token-set", token, isNew: true }));
+  // A Consul that has tokens, but no record of a bootstrap.
+  const theirs = w.consul.server.state;
+  const row = [...theirs.rowsOf("aclBootstrap")][0]![1];
+  theirs["tables"].writeRow(TABLE_BY_NAME.get("aclBootstrap")!, "", row, null);
+  await w.step("copy");
+  await w.ok(w.client, "PUT", "/v1/acl/token", MANAGER);
+  await w.step("switch");
+  const has = ({ AccessorID }: { AccessorID: string }) => server.state.aclToken(AccessorID).value !== null;
+  assert.deepEqual([machine, other].map(has), [true, false]);
+  assert.notEqual(server.state.aclResetIndex(), 0);
 });
 
 test("a live migration detects node writes, check writes and deletions sent directly to Consul", async (t) => {
