@@ -25,7 +25,7 @@ export async function attachServer(agent: Agent): Promise<Part> {
   inviters.set(agent, new ServerInviter(agent, signer));
   rotators.set(agent, {
     survey: (excluded) => survey(agent, signer.keeper, excluded),
-    step: (rotation) => step(agent, signer.keeper, rotation),
+    step: (...asked) => step(agent, signer.keeper, ...asked),
     lockOut: async (...asked) => (await import("./lock-out/lock-out.ts")).lockOut(agent, signer, ...asked),
   });
   const reception = new Reception(agent, signer);

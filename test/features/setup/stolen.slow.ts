@@ -29,9 +29,10 @@ function overTls(machine: Machine, port: string, path: string, options: object, 
 function application(machines: readonly Machine[], ca: string, token: string): () => Promise<string[]> {
   const failures: string[] = [];
   const options = { ca, headers: { "X-Consul-Token": token } };
-  let [isRunning, rounds] = [true, 0];
+  const stopping = new AbortController();
+  let rounds = 0;
   const running = machines.map(async (machine) => {
-    for (let count = 0; isRunning; count++, rounds++) {
+    for (let count = 0; !stopping.signal.aborted; count++, rounds++) {
       const path = `/v1/kv/app/${machine.name}`;
       const put = await overTls(machine, "https", path, { ...options, method: "PUT" }, String(count));
       const got = await overTls(machine, "https", `${path}?raw`, options);
@@ -40,7 +41,7 @@ function application(machines: readonly Machine[], ca: string, token: string): (
     }
   });
   return async () => {
-    isRunning = false;
+    stopping.abort();
     await Promise.all(running);
     assert.ok(rounds > 2 * machines.length);
     return failures;
@@ -107,6 +108,8 @@ test("a stolen machine is locked out while it runs, and the others keep working"
       assert.deepEqual([code, message.test(err)], [1, true], err);
     }
     assert.equal((await s2.api("PUT", "operator/lock-out", appToken, { Node: "thief" })).status, 403);
+    const known = { Node: "s1", ReplaceAuthority: true, NewToken: token };
+    assert.match((await s2.api("PUT", "operator/lock-out", token, known)).text, /stolen server may know it/);
     assert.match((await cli(s2, "lock-out", "-dry-run", "thief")).out, /Would lock out thief\.\n5 of 5 agents/);
     assert.deepEqual(keysOf(s2), before);
   });
@@ -190,7 +193,10 @@ test("a stolen machine is locked out while it runs, and the others keep working"
   });
 
   await t.test("a new server joins, and a replacement goes on after a kill", async () => {
-    await s4.setUp(await s2.invite(token, "-server"));
+    const invitation = await s2.invite(token, "-server");
+    // A late repeat leaves that invitation alone.
+    assert.equal((await cli(s2, "authority", "replace", "-stolen=s1", "-new-token-file=new.token")).code, 0);
+    await s4.setUp(invitation);
     await s2.until("three servers vote", async () => (await voters()) === "s2,s3,s4");
     await Promise.all([s4.kill(), away.kill()]);
     // A frozen agent holds the rotation up for as long as the test needs.
@@ -250,6 +256,13 @@ test("a lock-out reaches a second datacenter, and certificates are still renewed
   client.start();
   await client.until("it renews", () => client.log.includes("renewed the agent's certificate"));
   await client.until("it writes", async () => (await client.api("PUT", "kv/c", token, {})).status === 200);
+
+  await far.invite(token);
+  const replaced = await s1.api("PUT", "operator/lock-out", token, { ReplaceAuthority: true });
+  assert.deepEqual([replaced.json?.Updated, replaced.json?.Missed], [3, []], replaced.text);
+  assert.equal(fileOf(far, "agent-authority.pem"), fileOf(s1, "agent-authority.pem"));
+  assert.deepEqual((await far.api("GET", "operator/invitations", token)).json, []);
+  assert.equal((await client.api("PUT", "kv/d?dc=dc1", token, {})).status, 200);
 
   // With only a node's token, which a stolen server would know.
   await thief.kill();

@@ -5,9 +5,11 @@ import { formatFlag, wantsJson } from "../../../cli/format-flag.ts";
 import type { FlagSpec } from "../../../config/flag-parser.ts";
 import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/lock-out.ts";
 import { text, utf8, uuid } from "../../../util/bytes.ts";
+import { digestOf } from "../invitation-text.ts";
 
 /** The keys are new, but the operator has more to do. */
 const INCOMPLETE = 2;
+const CHECK_DIGITS = 4;
 
 const FLAGS: readonly FlagSpec[] = [
   { name: "dry-run", type: "bool", usage: "Says what would happen, and changes nothing." },
@@ -67,7 +69,7 @@ datacenter or a token needs your help.`,
     if ((Node === "") !== (file === ""))
       throw new UsageError("-stolen and -new-token-file go together: a stolen server knows your management token");
     wantsJson(flags);
-    return send(call, { Node, ReplaceAuthority: true, NewToken: file === "" ? "" : await newToken(call, file) });
+    return send(call, { Node, ReplaceAuthority: true, NewToken: file === "" ? "" : await newToken(call, file, Node) });
   },
 };
 
@@ -92,14 +94,18 @@ const show: Command = {
 };
 
 /** The file is written before the token exists, so that no interruption locks the owner out. */
-async function newToken(call: Invocation, file: string): Promise<string> {
+async function newToken(call: Invocation, file: string, node: string): Promise<string> {
   const earlier = await call.io.readFile(file).catch((error: Error) => {
     if ((error.cause as { code?: string } | undefined)?.code === "ENOENT") return null;
     throw new CliError(`Failed to read -new-token-file: ${error.message}`);
   });
-  if (earlier !== null) return text(earlier).trim() || "empty";
-  const secret = uuid(call.io.random(16));
-  if (!call.flags.bool("dry-run")) await call.writeFile(file, utf8(`${secret}\n`), 0o600);
+  // The end of the secret shows that this command made it. The file of an older token may be known to the thief.
+  const signed = (id: string): string =>
+    id.slice(0, -CHECK_DIGITS) + digestOf(utf8(node + id.slice(0, -CHECK_DIGITS))).slice(0, CHECK_DIGITS);
+  const secret = earlier === null ? signed(uuid(call.io.random(16))) : text(earlier).trim();
+  if (secret !== signed(secret))
+    throw new CliError(`${file} exists already, and was not written for ${node}. Name a file that does not exist`);
+  if (earlier === null && !call.flags.bool("dry-run")) await call.writeFile(file, utf8(`${secret}\n`), 0o600);
   return secret;
 }
 

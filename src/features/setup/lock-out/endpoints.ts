@@ -35,7 +35,7 @@ export interface Follower {
 /** What a server from `init` can do. */
 export interface Rotator {
   survey(excluded: Excluded): Tally & { progress: Progress };
-  step(rotation: Rotation): Promise<Tally>;
+  step(rotation: Rotation, asker: Asker): Promise<Tally>;
   lockOut(request: LockOutRequest, asker: Asker): Promise<LockOutReport>;
 }
 
@@ -101,5 +101,5 @@ export const rotationStep: AgentAction<Rotation, Tally> = {
   name: "rotation.step",
   needs: () => LOCK_OUT_NEEDS,
   timeoutMs: STEP_MS,
-  run: (agent, rotation) => partOf(agent, rotators).step(rotation),
+  run: (agent, rotation, { asker }) => partOf(agent, rotators).step(rotation, asker),
 };

@@ -2,31 +2,28 @@
 import type { Asker } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
-import { isServer, serverTags } from "../../../agent/pool/member-tags.ts";
+import { serverTags } from "../../../agent/pool/member-tags.ts";
+import { some } from "../../../client/doctor/finding.ts";
 import type { ActionEndpoint } from "../../../rpc/action.ts";
 import { authorize } from "../../../agent/actions/action.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
-import { invalid, OperationalError } from "../../../types/error.ts";
 import type { AclToken } from "../../../types/acl.ts";
 import type { LockOutReport, LockOutRequest, NamedToken } from "../../../types/lock-out.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
-import { isUuid, uuid } from "../../../util/bytes.ts";
+import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
-import { quote } from "../../../util/quote.ts";
-import { machineTokensOf } from "../machine-tokens.ts";
-import { createNewToken, destroy, expel, type Loot, lootOf, newTokenDescription, persist, takeLead } from "./evict.ts";
+import { hasNewToken, planOf } from "./check-request.ts";
+import { createNewToken, destroy, expel, type Loot, lootOf, persist, takeLead } from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
-import { isAmong, PHASE, type Rotation, withRoster } from "./rotation.ts";
+import { conflict, PHASE, type Rotation, withRoster } from "./rotation.ts";
 import { secretOf, type Signer } from "./signer.ts";
 import { refuseWithoutQuorum } from "./step.ts";
 
 const KEY_BYTES = 32;
 const LISTED_MAX = 1000;
-const NAMED_MAX = 5;
 /** Each stays in every agent's file, since a `ca_file` may still have it. */
 const RETIRED_MAX = 100;
 
-const conflict = (message: string): OperationalError => new OperationalError("conflict", message);
 const named = ({ AccessorID, Description }: AclToken): NamedToken => ({ AccessorID, Description });
 
 /** The end of the last lock-out that each agent was asked for. */
@@ -61,29 +58,25 @@ class LockOut {
   async run(): Promise<LockOutReport> {
     const agent = this.#agent;
     const { config, lan, server, datacenter, log } = agent;
-    const { Node, NewToken, DryRun } = this.#request;
+    const { ReplaceAuthority, NewToken, DryRun } = this.#request;
     const { keeper } = this.#signer;
     await keeper.catchUp(lan.servers.map(({ address }) => address).filter((each) => each !== serverAddress(config)));
     // The lock-out that this one waited for may have made the new token, and deleted the caller's.
-    if (server.state.aclTokenBySecret(NewToken).value?.Description === newTokenDescription(Node))
-      this.#asker = NewToken;
+    if (hasNewToken(agent, this.#request)) this.#asker = NewToken;
     await agent.route.act(newRequest(authorize, LOCK_OUT_NEEDS, askedBy(this.#asker)));
-    const resumed = this.#resumed();
-    if (resumed === null) this.#check();
-    const nodes = resumed?.nodes ?? this.#nodes();
-    const isNewAuthority = resumed ? resumed.retiring.length > 0 : this.#request.ReplaceAuthority;
+    const { nodes, resumed } = planOf(agent, this.#request, this.#signer.rotationFor(true));
     const survey = await this.#survey(nodes);
-    const Services = [
-      ...new Set(
-        nodes.flatMap((node) => server.state.nodeServices(node).value?.Services.map(({ Service }) => Service) ?? []),
-      ),
-    ];
-    const loot = (): Promise<Loot> => lootOf(agent, nodes, NewToken, isNewAuthority);
+    // Tokens and invitations that were made after its end must stay.
+    if (resumed?.phase === PHASE.done)
+      return this.#report(nodes, DryRun ? survey.tallies : await this.#step(resumed), [], []);
+    const services = nodes.flatMap((node) => server.state.nodeServices(node).value?.Services ?? []);
+    const Services = [...new Set(services.map(({ Service }) => Service))];
+    const loot = (): Promise<Loot> => lootOf(agent, nodes, NewToken, ReplaceAuthority);
     if (DryRun) return this.#report(nodes, survey.tallies, [await loot()], Services);
 
     await takeLead(agent, nodes, this.#asker);
     // A stolen server would see a new token as long as it gets the log.
-    const first = await lootOf(agent, nodes, "", isNewAuthority);
+    const first = await lootOf(agent, nodes, "", ReplaceAuthority);
     await destroy(agent, first, this.#asker);
     const rotation = resumed ?? (await this.#next(nodes, survey.generation + 1));
     log.warn("locking out", { nodes: nodes.join(","), datacenter, generation: rotation.generation });
@@ -94,103 +87,6 @@ class LockOut {
     await destroy(agent, rest, this.#asker);
     for (const node of nodes) await expel(agent, node, this.#asker);
     return this.#report(nodes, await this.#step({ ...rotation, phase: PHASE.done }), [first, rest], Services);
-  }
-
-  /** The rotation that an earlier run of the same command has started, or null. */
-  #resumed(): Rotation | null {
-    const { Node, ReplaceAuthority } = this.#request;
-    const last = this.#signer.rotationFor(true);
-    if (last?.datacenter !== this.#agent.datacenter || (ReplaceAuthority && last.retiring.length === 0)) return null;
-    if (last.phase !== PHASE.done && !ReplaceAuthority && last.retiring.length > 0) return null;
-    if (Node === "") return last.phase !== PHASE.done && last.nodes.length === 0 ? last : null;
-    const isSame = isAmong(last.nodes, Node) && (last.phase !== PHASE.done || this.#roleOf(Node) === null);
-    if (isSame) this.#checkNewToken(true);
-    return isSame ? last : null;
-  }
-
-  /** A rotation that did not finish may have given its keys to the machine that is now to be locked out. */
-  get #unfinished(): Rotation | null {
-    const last = this.#signer.keeper.rotation;
-    return last?.phase === PHASE.done ? null : last;
-  }
-
-  #nodes(): string[] {
-    const { Node } = this.#request;
-    const earlier = this.#unfinished?.nodes ?? [];
-    return Node === "" || isAmong(earlier, Node) ? [...earlier] : [...earlier, Node];
-  }
-
-  /** What a machine is, or was. Null if nothing tells. */
-  #roleOf(node: string): "server" | "client" | null {
-    const { lan, server } = this.#agent;
-    const isIt = (name: string): boolean => isAmong([node], name);
-    const services = server.state.nodeServices(node).value?.Services;
-    const roster = this.#signer.keeper.rotation?.server?.roster ?? [];
-    const invitations = server.state.invitations().value.filter(({ Datacenter }) => Datacenter === "");
-    const areServers = [
-      ...lan.pool.members.flatMap(({ name, tags }) => (isIt(name) ? [isServer(tags)] : [])),
-      ...(services ? [services.some(({ ID }) => ID === "consul")] : []),
-      ...roster.flatMap((each) => (isIt(each.node) ? [each.isServer] : [])),
-    ];
-    // An invitation outlives its machine, whose name another one may have now.
-    if (areServers.length === 0 && this.#hasTokens(node))
-      areServers.push(
-        ...invitations.flatMap(({ Server, UsedBy }) => (UsedBy.some((use) => isIt(use.Node)) ? [Server] : [])),
-      );
-    return areServers.length === 0 ? null : areServers.includes(true) ? "server" : "client";
-  }
-
-  #hasTokens(node: string): boolean {
-    const { server, datacenter } = this.#agent;
-    return machineTokensOf(server.state.aclTokens().value, node, datacenter).length > 0;
-  }
-
-  #check(): void {
-    const { config, datacenter } = this.#agent;
-    const { Node, ReplaceAuthority, NewToken, Force } = this.#request;
-    const unfinished = this.#unfinished;
-    if (Node === "" && !ReplaceAuthority) throw invalid("Name the node to lock out");
-    if (unfinished !== null && unfinished.datacenter !== datacenter)
-      throw conflict(`A lock-out in ${unfinished.datacenter} has not finished. Repeat its command there first`);
-    if (
-      unfinished !== null &&
-      unfinished.retiring.length > 0 &&
-      (!ReplaceAuthority || (unfinished.nodes.length > 0 && Node === ""))
-    )
-      throw conflict(
-        'A replacement of the authority has not finished. Repeat its command first: "proconsul doctor" shows it',
-      );
-    if (Node === "") return this.#checkNewToken(false);
-    if (isAmong([config.nodeName], Node))
-      throw conflict(`This is ${Node} itself. Send the request to a server that you still trust`);
-    const role = this.#roleOf(Node);
-    // After a typing error, the stolen machine would get the new keys.
-    if (role === null && !Force && !(ReplaceAuthority && this.#hasTokens(Node)))
-      throw new OperationalError(
-        "not-found",
-        `No member or node of ${datacenter} has the name ${quote(Node)}. Compare "proconsul members". If the machine ` +
-          'was removed earlier, add -force. If it was a server, use "proconsul authority replace"',
-      );
-    if (role === "server" && (!ReplaceAuthority || NewToken === ""))
-      throw conflict(
-        `${Node} is a server, so it has the authority's key and every token. ` +
-          `Run "proconsul authority replace -stolen=${Node} -new-token-file=FILE"`,
-      );
-    this.#checkNewToken(false);
-  }
-
-  /** A token that the thief knows must not pass for the new one. */
-  #checkNewToken(isRepeat: boolean): void {
-    const { Node, NewToken, ReplaceAuthority } = this.#request;
-    if ((NewToken !== "") !== (ReplaceAuthority && Node !== ""))
-      throw invalid("A stolen server needs Node, ReplaceAuthority and NewToken together");
-    if (NewToken === "") return;
-    if (!isUuid(NewToken)) throw invalid("The new token's secret must be a UUID. Name a file that does not exist yet");
-    const token = this.#agent.server.state.aclTokenBySecret(NewToken).value;
-    if (token !== null && !(isRepeat && token.Description === newTokenDescription(Node)))
-      throw conflict(
-        "The new token exists already, so the stolen server may know it. Name a file that does not exist yet",
-      );
   }
 
   #act<A, R>(endpoint: ActionEndpoint<A, R, Agent>, args: A, datacenter: string): Promise<R> {
@@ -226,10 +122,7 @@ class LockOut {
     const lost = surveys.flatMap(({ missed }) => missed).filter(({ Running, Recovers }) => Running && !Recovers);
     if (lost.length > 0 && !Force)
       throw conflict(
-        `${lost.length} running agents cannot take new keys, such as ${lost
-          .slice(0, NAMED_MAX)
-          .map(({ Node }) => Node)
-          .join(", ")}. ` +
+        `These agents cannot take new keys: ${some(lost.map(({ Node }) => Node))}. ` +
           'They run a version before 0.3.0, or "init" did not set them up. Upgrade them, or add -force to cut them off',
       );
     return { tallies: surveys, generation: Math.max(...surveys.map(({ progress }) => progress.generation)) };

@@ -131,9 +131,12 @@ export const whyClosed = (rotation: Progress | null): string | null =>
     ? null
     : 'A lock-out has not finished. Wait for it, or repeat its command: "proconsul doctor" shows that';
 
+/** A refusal for the state of the datacenter. */
+export const conflict = (message: string): OperationalError => new OperationalError("conflict", message);
+
 /** The error of a lock-out that has lost against another. */
 export const overtaken = (): OperationalError =>
-  new OperationalError("conflict", "Another lock-out has overtaken this one. Wait for its end, and repeat the command");
+  conflict("Another lock-out has overtaken this one. Wait for its end, and repeat the command");
 
 /** True if a list has the name, as the catalog compares names. */
 export const isAmong = (nodes: readonly string[], name: string): boolean =>

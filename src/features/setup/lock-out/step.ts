@@ -1,4 +1,5 @@
 // Takes one datacenter through one phase of a rotation. A server adopts it, and tells each member to fetch it.
+import type { Asker } from "../../../acl/rights.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { serverAddress } from "../../../agent/pool/member-address.ts";
 import { isServer } from "../../../agent/pool/member-tags.ts";
@@ -12,6 +13,7 @@ import type { MissedAgent } from "../../../types/lock-out.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { list, record, text } from "../../../util/shape-check.ts";
 import { rotationNotice, type Tally } from "./endpoints.ts";
+import { destroy, lootOf } from "./evict.ts";
 import type { RotationKeeper } from "./keeper.ts";
 import {
   type Excluded,
@@ -42,7 +44,7 @@ export function survey(agent: Agent, keeper: RotationKeeper, excluded: Excluded)
 }
 
 /** See `rotationStep`. @throws OperationalError if too few servers follow, or another rotation has started. */
-export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotation): Promise<Tally> {
+export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotation, asker: Asker): Promise<Tally> {
   if (rotationForm(rotation) !== null || rotation.server === null) throw malformedCall();
   const [own, { id, phase }] = [keeper.rotation, rotation];
   const roster = own?.id === id ? (own.server?.roster ?? []) : rosterOf(agent, rotation, own);
@@ -56,6 +58,9 @@ export async function step(agent: Agent, keeper: RotationKeeper, rotation: Rotat
   };
   const servers = await tell(true);
   if (phase < PHASE.serversDrop) refuseWithoutQuorum(agent, rotation, servers);
+  // A stolen server's management token worked here too, and no machine can join by an invitation of the old authority.
+  if (phase === PHASE.serversDrop && rotation.retiring.length > 0 && rotation.datacenter !== agent.datacenter)
+    await destroy(agent, await lootOf(agent, [], "", true), asker);
   // This phase changes nothing on a client agent.
   const missed = phase === PHASE.serversDrop ? servers : [...servers, ...(await tell(false))];
   const listed = new Set(roster.map(({ node }) => node));

@@ -1,0 +1,99 @@
+// Decides what a request for a lock-out means, given the last rotation. It changes nothing.
+import type { Agent } from "../../../agent/agent.ts";
+import { isServer } from "../../../agent/pool/member-tags.ts";
+import { invalid, OperationalError } from "../../../types/error.ts";
+import type { LockOutRequest } from "../../../types/lock-out.ts";
+import { isUuid } from "../../../util/bytes.ts";
+import { quote } from "../../../util/quote.ts";
+import { machineTokensOf } from "../machine-tokens.ts";
+import { newTokenDescription } from "./evict.ts";
+import { conflict, isAmong, PHASE, type Rotation } from "./rotation.ts";
+
+/** What to do. */
+export interface Plan {
+  readonly nodes: readonly string[];
+  /** The rotation that an earlier run of the same command has started, or null. */
+  readonly resumed: Rotation | null;
+}
+
+/** True if the request's new token was made by an earlier run. */
+export const hasNewToken = ({ server }: Agent, { Node, NewToken }: LockOutRequest): boolean =>
+  server.state.aclTokenBySecret(NewToken).value?.Description === newTokenDescription(Node);
+
+/** @throws OperationalError that says what to do instead. */
+export function planOf(agent: Agent, request: LockOutRequest, last: Rotation | null): Plan {
+  const { Node, ReplaceAuthority, NewToken } = request;
+  if (Node === "" && !ReplaceAuthority) throw invalid("Name the node to lock out");
+  if ((NewToken !== "") !== (ReplaceAuthority && Node !== ""))
+    throw invalid("A stolen server needs Node, ReplaceAuthority and NewToken together");
+  if (NewToken !== "" && !isUuid(NewToken)) throw invalid("NewToken must be a UUID");
+  const resumed = last !== null && isRepeat(agent, request, last) ? last : null;
+  if (agent.server.state.aclTokenBySecret(NewToken).value !== null && !(resumed && hasNewToken(agent, request)))
+    throw conflict("The new token exists already, so the stolen server may know it. Name a file that does not exist");
+  if (resumed !== null) return { nodes: resumed.nodes, resumed };
+
+  const unfinished = last?.phase === PHASE.done ? null : last;
+  if (unfinished !== null) checkMayOvertake(agent, request, unfinished);
+  if (Node !== "") checkNode(agent, request, last);
+  // This machine may have got the keys of the unfinished rotation, so a new one leaves out both.
+  const earlier = unfinished?.nodes ?? [];
+  return { nodes: Node === "" || isAmong(earlier, Node) ? earlier : [...earlier, Node], resumed };
+}
+
+function isRepeat(agent: Agent, request: LockOutRequest, last: Rotation): boolean {
+  const { Node, ReplaceAuthority } = request;
+  if (last.datacenter !== agent.datacenter) return false;
+  const replaces = last.retiring.length > 0;
+  if (last.phase !== PHASE.done)
+    return replaces === ReplaceAuthority && (Node === "" ? last.nodes.length === 0 : isAmong(last.nodes, Node));
+  // Other datacenters may not have heard of the end. But a new machine may have taken the name.
+  const isDone = isAmong(last.nodes, Node) && roleOf(agent, Node, last) === null;
+  return isDone && (!ReplaceAuthority || hasNewToken(agent, request));
+}
+
+/** A new rotation must do all that the unfinished one would have done. */
+function checkMayOvertake(agent: Agent, { Node, ReplaceAuthority }: LockOutRequest, unfinished: Rotation): void {
+  const { datacenter, retiring, nodes } = unfinished;
+  if (datacenter !== agent.datacenter)
+    throw conflict(`A lock-out in ${datacenter} has not finished. Repeat its command there first`);
+  if (retiring.length > 0 && (!ReplaceAuthority || (nodes.length > 0 && Node === "")))
+    throw conflict('A replacement of the authority has not finished. Repeat it first, as "proconsul doctor" says');
+}
+
+function checkNode(agent: Agent, { Node, ReplaceAuthority, Force }: LockOutRequest, last: Rotation | null): void {
+  if (isAmong([agent.config.nodeName], Node))
+    throw conflict(`This is ${Node} itself. Send the request to a server that you still trust`);
+  const role = roleOf(agent, Node, last);
+  // After a typing error, the stolen machine would get the new keys.
+  if (role === null && !Force && !(ReplaceAuthority && hasTokens(agent, Node)))
+    throw new OperationalError(
+      "not-found",
+      `No member or node of ${agent.datacenter} has the name ${quote(Node)}. Compare "proconsul members". If the ` +
+        'machine was removed earlier, add -force. If it was a server, use "proconsul authority replace"',
+    );
+  if (role === "server" && !ReplaceAuthority)
+    throw conflict(
+      `${Node} is a server, so it has the authority's key and every token. ` +
+        `Run "proconsul authority replace -stolen=${Node} -new-token-file=FILE"`,
+    );
+}
+
+const hasTokens = ({ server, datacenter }: Agent, node: string): boolean =>
+  machineTokensOf(server.state.aclTokens().value, node, datacenter).length > 0;
+
+/** What a machine is, or was. Null if nothing tells. */
+function roleOf(agent: Agent, node: string, last: Rotation | null): "server" | "client" | null {
+  const { state } = agent.server;
+  const isIt = (name: string): boolean => isAmong([node], name);
+  const services = state.nodeServices(node).value?.Services;
+  const areServers = [
+    ...agent.lan.pool.members.flatMap(({ name, tags }) => (isIt(name) ? [isServer(tags)] : [])),
+    ...(services ? [services.some(({ ID }) => ID === "consul")] : []),
+    ...(last?.server?.roster ?? []).flatMap((each) => (isIt(each.node) ? [each.isServer] : [])),
+  ];
+  // An invitation outlives its machine, whose name another one may have now.
+  if (areServers.length === 0 && hasTokens(agent, node))
+    for (const { Server, Datacenter, UsedBy } of state.invitations().value)
+      if (Datacenter === "" && UsedBy.some((use) => isIt(use.Node))) areServers.push(Server);
+  return areServers.length === 0 ? null : areServers.includes(true) ? "server" : "client";
+}
