@@ -14,6 +14,8 @@ import { pump } from "./stream-reply.ts";
 
 /** Options shared by all connections of a listener. */
 export interface PlainOptions {
+  /** `http_config.max_header_bytes`, if it is set. */
+  readonly headersMaxBytes?: number | undefined;
   readonly handle: (request: HttpRequest) => Reply | Promise<Reply>;
   /** Takes over a connection at the start of a request. */
   readonly others: (socket: Socket) => void;
@@ -28,6 +30,8 @@ export interface PlainOptions {
 
 const END_OF_HEAD: Buffer = Buffer.from("\r\n\r\n");
 const HEAD_BYTES_MAX = 16 * 1024;
+/** Go accepts this much above its limit on headers. */
+const HEAD_SLACK_BYTES = 4096;
 /** Reading pauses once this many bytes are queued behind the current request. */
 const WAITING_BYTES_MAX = 64 * 1024;
 
@@ -113,6 +117,7 @@ class PlainRequest implements HttpRequest {
 export class PlainConnection {
   readonly #socket: Socket;
   readonly #options: PlainOptions;
+  readonly #headBytesMax: number;
   /** The previous request's headers, raw and parsed. Clients tend to repeat them exactly. */
   #lines = "";
   #headers: Headers | null = null;
@@ -130,6 +135,7 @@ export class PlainConnection {
   constructor(socket: Socket, options: PlainOptions) {
     this.#socket = socket;
     this.#options = options;
+    this.#headBytesMax = Math.min(HEAD_BYTES_MAX, (options.headersMaxBytes ?? Infinity) + HEAD_SLACK_BYTES);
     options.open.add(socket);
     socket.setTimeout(options.firstMs);
     socket.once("data", this.#began);
@@ -195,7 +201,7 @@ export class PlainConnection {
     let at = 0;
     while (at < bytes.length) {
       const end = bytes.indexOf(END_OF_HEAD, at);
-      const request = end === -1 || end - at > HEAD_BYTES_MAX ? null : this.#read(bytes, at, end);
+      const request = end === -1 || end - at > this.#headBytesMax ? null : this.#read(bytes, at, end);
       // The connection was refused when it opened, so its requests must not run.
       if (this.#socket.writableEnded) return;
       if (request === "head only" && at === 0 && !this.#isHalf) return this.#awaitBody(bytes);

@@ -134,6 +134,7 @@ async function listenWith(
         for (const take of others) take.call(server, socket);
         encodeTargets(socket);
       },
+      headersMaxBytes: options.headersMaxBytes,
       firstMs: options.headersTimeoutMs ?? HEADERS_MS,
       idleMs: options.idleTimeoutMs ?? IDLE_MS,
       lastLines: new LastLines(options.idleTimeoutMs ?? IDLE_MS),
