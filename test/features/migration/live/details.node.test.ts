@@ -52,10 +52,15 @@ test("a live migration keeps the tokens of machines from init, and the record of
   serverRole.isFromInit = isFromInit;
   const machine = newToken("agent", { node: "n", datacenter: "dc1", origin: "init" }, platform);
   const other = { ...newToken("dns", { node: "n", datacenter: "dc1", origin: "init" }, platform), Description: "" };
+  // The store takes no writes of its own any more, so they come in by a first copy, and then Consul loses them.
+  const consul = w.consul.server;
   for (const token of [machine, other])
-    await w.cluster.run(server.write({ type: "acl.token-set", token, isNew: true }));
+    await w.cluster.run(consul.write({ type: "acl.token-set", token, isNew: true }));
+  await w.step("copy");
+  for (const { AccessorID: id } of [machine, other])
+    await w.cluster.run(consul.write({ type: "acl.token-delete", id }));
   // A Consul that has tokens, but no record of a bootstrap.
-  const theirs = w.consul.server.state;
+  const theirs = consul.state;
   const row = [...theirs.rowsOf("aclBootstrap")][0]![1];
   theirs["tables"].writeRow(TABLE_BY_NAME.get("aclBootstrap")!, "", row, null);
   await w.step("copy");
