@@ -2,7 +2,7 @@
 // and commands, so a new setting or flag is covered by itself.
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { writeFileSync } from "node:fs";
+import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { inspect } from "node:util";
@@ -175,6 +175,8 @@ for (const [name, flag] of FLAGS)
     // A snapshot may be at a URL, so that is no mistake.
     for (const secret of secretsFor(flag).filter((each) => name !== "migrate check" || !each.startsWith("https:"))) {
       const output = await errorsOf([...name.split(" "), ...(WORDS[name] ?? []), `-${flag}=${secret}`, ...operands]);
+      // A file that was written under that name would be found by the next case.
+      if (existsSync(secret)) rmSync(secret);
       assertHidden(output, secret, name);
       if (secret === PEM && !PASSED_ON.test(`${name} -${flag}`)) assert.match(output, /<hidden>/);
     }
