@@ -124,14 +124,23 @@ export function withSecrets(config: AlertsConfig<SecretSetting>, read?: (path: s
     if (file === "") return value;
     try {
       if (read === undefined) throw new Error(`this platform has no files, so set ${key} instead`);
-      const text = read(file).trim();
+      const text = readHiding(read, file).trim();
       const flaw = flawOf(key, text);
       if (flaw !== null) throw new Error(`${quote(file)} must contain ${flaw}`);
       return text;
     } catch (error) {
-      throw new OperationalError("invalid-request", `${key}_file: ${withoutOwnSecret((error as Error).message, file)}`);
+      throw new OperationalError("invalid-request", `${key}_file: ${(error as Error).message}`);
     }
   };
   const receivers = config.receivers.map((each) => ({ ...each, url: valueOf(each.url), secret: valueOf(each.secret) }));
   return { ...config, receivers, heartbeatUrl: valueOf(config.heartbeatUrl) };
+}
+
+/** A file that cannot be opened may be the secret itself. */
+function readHiding(read: (path: string) => string, file: string): string {
+  try {
+    return read(file);
+  } catch (error) {
+    throw new OperationalError("invalid-request", withoutOwnSecret((error as Error).message, file));
+  }
 }

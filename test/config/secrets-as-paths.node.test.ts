@@ -58,7 +58,7 @@ const GENERATED = [
 ];
 /** Only a file that is meant to hold a secret hides a short word. */
 const secretsFor = (name: string): string[] =>
-  /token|key|secret|url/i.test(name) && !/sink/.test(name) ? [...GENERATED, "hunter2"] : GENERATED;
+  /token|key|secret|url/i.test(name) && !/sink|new-token/.test(name) ? [...GENERATED, "hunter2"] : GENERATED;
 
 function assertHidden(output: string, secret: string, where: string): void {
   for (const part of secret.match(/[\w+]{7,}/g)!.filter((each) => !/^(?:PRIVATE|services)$/.test(each)))
@@ -150,6 +150,7 @@ const WORDS: Record<string, string[]> = {
   "acl role update": [`-id=${ids.role}`],
   "acl token update": ["-accessor-id=anonymous"],
   "connect envoy": ["-bootstrap", "-proxy-id=web-proxy", "-grpc-addr=https://127.0.0.1:1"],
+  "authority replace": ["-stolen=n2"],
   history: [`-archive=file://${dir}/archive`],
 };
 

@@ -25,7 +25,7 @@ const BAD: [object, RegExp][] = [
   [one({ url: 5 }), /receivers\[0\]\.url must be a string/],
   [{ receivers: [{ name: "a" }] }, /receivers\[0\] needs url or url_file/],
   [one({ url_file: "url" }), /url and alerts\.receivers\[0\]\.url_file are both set/],
-  [one({ url: "", url_file: "missing" }), /receivers\[0\]\.url_file: .*missing/],
+  [one({ url: "", url_file: "./missing" }), /receivers\[0\]\.url_file: .*missing/],
   [one({ url: "", url_file: "bad" }), /receivers\[0\]\.url_file: "bad" must contain a URL/],
   [one({ secret_file: "bad" }), /receivers\[0\]\.secret_file: "bad" must contain at least 24 bytes/],
   [one({ secret: "hidden-path" }), /receivers\[0\]\.secret must be at least 24 bytes/],
