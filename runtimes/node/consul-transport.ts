@@ -31,6 +31,7 @@ function readAuthority(path: string): string {
   try {
     return asciiFileText(readFileSync(path));
   } catch (error) {
+    // oxlint-disable-next-line preserve-caught-error -- the cause has the value, which may be a secret
     throw new Error(`migration.consul_ca_file: ${readableError(path, error).message}`);
   }
 }
