@@ -78,7 +78,9 @@ export class Certificates {
     const parsed = (all: readonly string[]): X509Certificate[] =>
       all.flatMap((pem) => parseCertificates(pem, "the given authority"));
     const trust = { authorities: parsed(authorities), retired: parsed(retired), generation };
-    this.#state = stateOf({ ...this.#state, trust });
+    const textOf = (each: Revocations): string => Object.values(each).join(";");
+    // A new state means new connections.
+    if (textOf(trust) !== textOf(this.#state.trust)) this.#state = stateOf({ ...this.#state, trust });
   }
 
   hasRetiredRoot(): boolean {

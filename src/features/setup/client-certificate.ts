@@ -53,6 +53,7 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
   };
   const keeper = new RotationKeeper(agent, {
     servers: async () => (agent.lan.servers.length < 2 ? candidates() : servers()),
+    saved: () => kept.servers,
     authority: () => kept.chain.slice(kept.chain.lastIndexOf("-----BEGIN ")),
     async claim() {
       const { key, csr } = await newRequest();

@@ -1,10 +1,10 @@
 // A stolen client agent and a stolen server, with real processes. As root, each has a network namespace of its own.
 // STOLEN_SECONDS says how long each thief keeps trying.
 import assert from "node:assert/strict";
-import { readFileSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:https";
 import { join } from "node:path";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Network, whyNoNetwork } from "../../system/clusters/network.ts";
 import { Machine } from "./machines.ts";
@@ -26,10 +26,11 @@ function overTls(machine: Machine, port: string, path: string, options: object, 
 }
 
 /** Writes and reads through these agents until it is stopped, and returns what has failed. */
-function application(machines: readonly Machine[], ca: string, token: string): () => Promise<string[]> {
+function application(t: TestContext, machines: readonly Machine[], ca: string, token: string): () => Promise<string[]> {
   const failures: string[] = [];
   const options = { ca, headers: { "X-Consul-Token": token } };
   const stopping = new AbortController();
+  t.after(() => stopping.abort());
   let rounds = 0;
   const running = machines.map(async (machine) => {
     for (let count = 0; !stopping.signal.aborted; count++, rounds++) {
@@ -59,6 +60,11 @@ test("a stolen machine is locked out while it runs, and the others keep working"
   }
   t.after(() => network?.remove());
   const [s1, s2, s3, s4, c1, thief, away] = all;
+  for (const { configDir } of all) {
+    mkdirSync(configDir);
+    // Seven agents share a few cores with other tests, and an election would fail a write.
+    writeFileSync(join(configDir, "patience.hcl"), "performance { raft_multiplier = 10 }");
+  }
   await s1.setUp();
   let { token } = s1;
   const cli = (machine: Machine, ...words: string[]) => machine.run(words, { env: { CONSUL_HTTP_TOKEN: token } });
@@ -114,14 +120,14 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     assert.deepEqual(keysOf(s2), before);
   });
 
-  await t.test("a client agent loses its tokens, its invitation, its certificate and its place", async () => {
+  await t.test("a client agent loses its tokens, its invitation, its certificate and its place", async (t) => {
     const { acl } = JSON.parse(fileOf(thief, "init-settings.json"));
     const { chain: cert, key } = JSON.parse(fileOf(thief, "agent-certificate.json"));
     const call = () => overTls(s2, "server", "/rpc/1/ping", { ca: firstCa, cert, key, method: "POST" }, "x");
     assert.match(await call(), /^200/);
     await Promise.all([away.kill(), s3.kill()]);
     await s2.until("a write works", async () => (await c1.api("PUT", "kv/app/a", appToken, {})).status === 200);
-    const stop = application([c1, s2], firstCa, appToken);
+    const stop = application(t, [c1, s2], firstCa, appToken);
     const { out, err } = await cli(s2, "lock-out", "thief");
     assert.match(out, /^Locked out thief\.\n3 of 5 agents have the new gossip key\./, err);
     assert.match(out, /by themselves.*\n {2}s3 in dc1: .*\n {2}away in dc1: /);
@@ -154,7 +160,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     assert.equal((await cli(away, "keyring", "-list")).code, 0);
   });
 
-  await t.test("a stolen leader loses the authority, the lead and the management token", async () => {
+  await t.test("a stolen leader loses the authority, the lead and the management token", async (t) => {
     await s2.until("s1 leads", async () => {
       const { ID, Leader } =
         (await s2.api("GET", "operator/raft/configuration", token)).json?.Servers.find(({ Node }) => Node === "s1") ??
@@ -164,7 +170,7 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     });
     await away.kill();
     const [stolenToken, authority] = [token, fileOf(s1, "agent-authority.pem")];
-    const stop = application([c1, s2, s3], firstCa, appToken);
+    const stop = application(t, [c1, s2, s3], firstCa, appToken);
     const { out, err } = await cli(s2, "authority", "replace", "-stolen=s1", "-new-token-file=new.token");
     assert.match(out, /^Locked out s1\.\n3 of 4 agents have the new authority/, err);
     token = readFileSync(join(s2.dir, "new.token"), "utf8").trim();
@@ -175,6 +181,10 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     assert.match(await overTls(s2, "server", "/rpc/1/ping", forged, "x"), /^496/);
     away.start();
     await away.untilNodes(token, ["s2", "s3", "c1", "away"]);
+    await s2.until(
+      "nobody speaks of s1",
+      async () => !(await s2.api("GET", "agent/members", token)).text.includes('"s1"'),
+    );
     await getsNothing(s1, stolenToken);
     assert.equal(fileOf(s1, "agent-authority.pem"), authority);
     assert.deepEqual(await stop(), []);

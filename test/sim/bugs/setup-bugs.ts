@@ -55,8 +55,8 @@ export const SETUP_BUGS: readonly Bug[] = [
     "renewal-needs-a-certificate",
     "a client agent whose certificate has expired cannot ask for a new one",
     `${FEATURE}/certificate-renewal.ts`,
-    "      use(await next());",
-    "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      use(await next());",
+    "      const [before, renewed] =",
+    "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      const [before, renewed] =",
   ),
   bug(
     "certificate-never-presented",

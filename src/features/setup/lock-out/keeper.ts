@@ -15,6 +15,7 @@ import { askProgress, askRotation, type Claim, machineKeyDigest } from "./catch-
 import { type Follower, followers, type Notice } from "./endpoints.ts";
 import {
   hasDropped,
+  identityOf,
   isAfter,
   keysOf,
   MACHINE_KEY_TAG,
@@ -33,12 +34,15 @@ const FIRST_LOOK_MS = 1000;
 /** The longest pause while the agent is cut off or a rotation is under way, and while only some servers are missing. */
 const IN_NEED_MS = 15_000;
 const AT_EASE_MS = 600_000;
+const START_DELAY_MS = 2000;
 const ASKED_MAX = 32;
 
 /** Where a server and a client agent differ. */
 export interface RotationRole {
   /** The addresses of all servers that it has known. */
   servers(): Promise<readonly string[]>;
+  /** Those that it knows before it has joined. */
+  saved(): readonly string[];
   /** The certificate of the authority before the first rotation. */
   authority(): string;
   /** Its claim for one fetch, and what keeps the certificate in the reply. */
@@ -75,7 +79,7 @@ export class RotationKeeper implements Part, Follower {
   }
 
   async load(): Promise<void> {
-    const { platform, moreTags } = this.#agent;
+    const { platform, moreTags, timers } = this.#agent;
     // A platform that cannot change whom it trusts takes no part.
     if (platform.tls?.setTrust === undefined) return;
     const pki = await loadPki();
@@ -89,6 +93,10 @@ export class RotationKeeper implements Part, Follower {
     const saved = await platform.blobs.read(FILES.rotation);
     if (saved !== null) await this.#apply(parseOwn(FILES.rotation, textOf(saved), rotationForm));
     followers.set(this.#agent, this);
+    // Otherwise it might join a stolen server first, and send it requests.
+    const waiting = new AbortController();
+    await Promise.race([this.catchUp(this.#role.saved()), timers.sleep(START_DELAY_MS, waiting.signal)]);
+    waiting.abort();
   }
 
   start(): void {
@@ -145,6 +153,7 @@ export class RotationKeeper implements Part, Follower {
       const { rotation, certificate, member } = await askRotation(platform.peers, address, this.#machineKey, asked);
       if (certificate !== null && isAfter(rotation, this.progress)) await keep?.(certificate);
       await this.#adopt(rotation);
+      this.#forgetBanned();
       // An agent that was cut off would wait for its next attempt to join, and may know only the stolen server.
       if (!lan.servers.some((server) => server.address === address)) lan.seek([member]).catch(() => {});
     });
@@ -204,6 +213,16 @@ export class RotationKeeper implements Part, Follower {
     await blobs.write(FILES.settings, utf8(`${JSON.stringify(settings, null, 2)}\n`));
   }
 
+  /** An agent that met a stolen machine before it caught up tells the others that it is a member. */
+  #forgetBanned(): void {
+    const { lan, wan } = this.#agent;
+    if (this.#rotation?.phase !== PHASE.done) return;
+    const banned = new Set(this.#rotation.banned);
+    for (const pool of [lan.pool, wan?.pool])
+      for (const { name, tags, status } of pool?.members ?? [])
+        if (status !== "leaving" && banned.has(identityOf(tags))) pool?.forceLeave(name, true).catch(() => {});
+  }
+
   #lookSoon(): void {
     this.#looks = 0;
     if (this.#state === "waiting") this.#lookIn(FIRST_LOOK_MS);
@@ -219,6 +238,7 @@ export class RotationKeeper implements Part, Follower {
   async #look(): Promise<void> {
     const { config, lan, role } = this.#agent;
     this.#state = "looking";
+    this.#forgetBanned();
     const alive = new Set(lan.servers.map(({ address }) => address));
     const isUnfinished = this.progress.phase !== PHASE.done;
     const asked = (await this.#role.servers()).filter((address) => isUnfinished || !alive.has(address));

@@ -15,13 +15,13 @@ import { messageOf } from "../../../util/error-reason.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
 import { createNewToken, destroy, expel, type Loot, lootOf, persist, takeLead } from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
-import { conflict, PHASE, type Rotation, withRoster } from "./rotation.ts";
+import { conflict, identityOf, isAmong, PHASE, type Rotation, withRoster } from "./rotation.ts";
 import { secretOf, type Signer } from "./signer.ts";
 import { refuseWithoutQuorum } from "./step.ts";
 
 const KEY_BYTES = 32;
 const LISTED_MAX = 1000;
-/** Each stays in every agent's file, since a `ca_file` may still have it. */
+/** How many replaced authorities and stolen machines every agent remembers. */
 const RETIRED_MAX = 100;
 
 const named = ({ AccessorID, Description }: AclToken): NamedToken => ({ AccessorID, Description });
@@ -129,18 +129,21 @@ class LockOut {
   }
 
   async #next(nodes: readonly string[], generation: number): Promise<Rotation> {
-    const { platform, datacenter } = this.#agent;
+    const { platform, datacenter, lan } = this.#agent;
     const { authority: signing, keeper } = this.#signer;
     const last = keeper.rotation;
     const hasDropped = last === null || last.phase >= PHASE.serversDrop;
     const authority = this.#request.ReplaceAuthority ? await signing.successor() : signing;
     const replaced = authority === signing ? [] : [signing.certificate];
+    const secrets = authority === signing ? [] : [{ secret: secretOf(signing), generation }];
+    const banned = lan.pool.members.flatMap(({ name, tags }) => (isAmong(nodes, name) ? [identityOf(tags)] : []));
     return {
       generation,
       id: uuid(platform.random(16)),
       phase: PHASE.accept,
       datacenter,
       nodes,
+      banned: [...new Set([...banned, ...(last?.banned ?? [])])].slice(0, RETIRED_MAX),
       gossipKeys: [encodeBase64(platform.random(KEY_BYTES))],
       authority: authority.certificate,
       retiring: [
@@ -150,7 +153,7 @@ class LockOut {
       floor: (hasDropped ? last?.generation : last.floor) ?? 0,
       server: {
         pem: authority.pem,
-        earlier: [...new Set([secretOf(signing), ...(last?.server?.earlier ?? [])])].slice(0, RETIRED_MAX),
+        earlier: [...secrets, ...(last?.server?.earlier ?? [])].slice(0, RETIRED_MAX),
         roster: [],
       },
     };

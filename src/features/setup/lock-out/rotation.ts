@@ -1,6 +1,7 @@
 // A rotation replaces the gossip key and the client agents' certificates, and perhaps the authority. See DESIGN.md.
 import { hmac } from "@noble/hashes/hmac.js";
 import { sha256 } from "@noble/hashes/sha2.js";
+import type { Tags } from "../../../gossip/types.ts";
 import type { AgentTrust } from "../../../platform.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -23,6 +24,9 @@ export const PHASE = {
 /** The member tag with the digest of an agent's machine key. */
 export const MACHINE_KEY_TAG = "machine_key";
 
+/** Tells a machine from a later one with its name. */
+export const identityOf = (tags: Tags): string => tags[MACHINE_KEY_TAG] ?? tags.id ?? "";
+
 /** How far an agent is. It is no secret. */
 export interface Progress {
   /** Counts the rotations. */
@@ -37,6 +41,8 @@ export interface Listed {
   readonly node: string;
   readonly machineKey: string;
   readonly isServer: boolean;
+  /** The generation that first listed this key. */
+  readonly since: number;
   /** When it was last a member, in epoch milliseconds. */
   readonly seenMs: number;
 }
@@ -46,6 +52,8 @@ export interface Rotation extends Progress {
   /** The datacenter in which it started, and the nodes that it locks out there. */
   readonly datacenter: string;
   readonly nodes: readonly string[];
+  /** The `identityOf` each member that was ever locked out, the latest first. */
+  readonly banned: readonly string[];
   /** The first one encrypts. */
   readonly gossipKeys: readonly string[];
   readonly authority: string;
@@ -58,8 +66,8 @@ export interface Rotation extends Progress {
   readonly server: {
     /** The new authority with its key. */
     readonly pem: string;
-    /** The digests of earlier `pem`s, by which a server that was off shows that it is one. */
-    readonly earlier: readonly string[];
+    /** The digests of earlier `pem`s, and when they were replaced. A server that was off shows one. */
+    readonly earlier: readonly { readonly secret: string; readonly generation: number }[];
     /** The machines of this server's own datacenter. */
     readonly roster: readonly Listed[];
   } | null;
@@ -76,6 +84,7 @@ export const rotationForm: Form<Rotation> = record<Rotation>({
   ...progressFields,
   datacenter: text,
   nodes: list(text),
+  banned: list(text),
   gossipKeys: list(text),
   authority: text,
   retiring: list(text),
@@ -84,8 +93,8 @@ export const rotationForm: Form<Rotation> = record<Rotation>({
   server: nullable(
     record({
       pem: text,
-      earlier: list(text),
-      roster: list(record<Listed>({ node: text, machineKey: text, isServer: flag, seenMs: number })),
+      earlier: list(record({ secret: text, generation: integer })),
+      roster: list(record<Listed>({ node: text, machineKey: text, isServer: flag, since: integer, seenMs: number })),
     }),
   ),
 });

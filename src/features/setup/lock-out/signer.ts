@@ -49,6 +49,7 @@ export class Signer {
           ...server.group.servers.flatMap(({ address, witness }) => (witness === true ? [] : [address])),
           ...(server.leader === null ? await configured() : []),
         ].filter((address) => address !== serverAddress(config)),
+      saved: () => [],
       authority: () => this.authority.certificate,
       claim: async () => ({ claim: { token: "", csr: "", proof: proofOf(secretOf(this.authority), config.nodeName) } }),
       apply: (rotation) => this.#switchTo(rotation),
@@ -101,7 +102,9 @@ export class Signer {
       throw denied(`${quote(node)} was locked out, or was no member at the last lock-out. ${advice}`);
     const { publicKey, commonName } = await subjectOf(signature);
     const isProven = (secret: string): boolean => isSameSecret(proof, proofOf(secret, node));
-    const mayServe = !entry.isServer || [secretOf(this.authority), ...server.earlier].some(isProven);
+    // Otherwise a stolen server could get its key listed later, and show the authority that it has.
+    const earlier = server.earlier.flatMap(({ secret, generation }) => (generation >= entry.since ? [secret] : []));
+    const mayServe = !entry.isServer || [secretOf(this.authority), ...earlier].some(isProven);
     if (machineKeyDigest(publicKey) === entry.machineKey && commonName === digest && mayServe) return entry;
     throw denied(`this is not the machine that was ${quote(node)} at the last lock-out. ${advice}`);
   }

@@ -77,16 +77,19 @@ const membersOf = (agent: Agent, excluded: Excluded): MemberView[] =>
   agent.lan.pool.members.filter(({ name }) => !isExcluded(agent, excluded, name));
 
 /** The members of now, and those of the last roster that the pool has forgotten since. */
-function rosterOf(agent: Agent, excluded: Excluded, last: Rotation | null): Listed[] {
+function rosterOf(agent: Agent, rotation: Rotation, last: Rotation | null): Listed[] {
   const seenMs = agent.platform.wall();
   const byName = new Map<string, Listed>();
+  const known = new Map(last?.server?.roster.map(({ machineKey, since }) => [machineKey, since]));
   for (const { name, tags } of agent.lan.pool.members) {
     const machineKey = tags[MACHINE_KEY_TAG];
-    if (machineKey !== undefined) byName.set(fold(name), { node: name, machineKey, isServer: isServer(tags), seenMs });
+    if (machineKey === undefined || rotation.banned.includes(machineKey)) continue;
+    const since = known.get(machineKey) ?? rotation.generation;
+    byName.set(fold(name), { node: name, machineKey, isServer: isServer(tags), since, seenMs });
   }
   for (const each of last?.server?.roster ?? [])
     if (!byName.has(fold(each.node)) && isStillListed(each, seenMs)) byName.set(fold(each.node), each);
-  return [...byName.values()].filter(({ node }) => !isExcluded(agent, excluded, node)).slice(0, ROSTER_MAX);
+  return [...byName.values()].filter(({ node }) => !isExcluded(agent, rotation, node)).slice(0, ROSTER_MAX);
 }
 
 /** Why a member cannot be told, or null. */
