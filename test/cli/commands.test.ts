@@ -958,6 +958,7 @@ Servers:
     prepare: file("web.hcl", 'Kind = "service-defaults"\nName = "web"\nProtocol = "http"\nExpose { Checks = true }\n'),
     answer: { "PUT /v1/config": "true" },
     out: "Config entry written: service-defaults/web\n",
+    err: "Warning: Expose.Checks is not supported, and has no effect: list the paths in Expose.Paths\n",
     asked: ['PUT /v1/config {"Kind":"service-defaults","Name":"web","Protocol":"http","Expose":{"Checks":true}}'],
   },
   "config write -cas that is refused": {

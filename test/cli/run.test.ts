@@ -146,6 +146,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "kv import": [1, 1],
   "kv put": [1, 2],
   lock: [2, Infinity],
+  "lock-out": [1, 1],
   "migrate check": [0, 1],
   "new worker": [1, 1],
   "operator primary move": [1, 1],
