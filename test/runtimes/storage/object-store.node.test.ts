@@ -60,7 +60,7 @@ test("object storage: a snapshot is saved and found under its exact name, whatev
     well(await snapshot(["inspect", `s3://b/${key}`]));
     const restored = await snapshot(["restore", `s3://b/${key}`]);
     well(restored);
-    const sent = restored.io.agent.asked.find(({ method }) => method === "PUT");
+    const sent = restored.io.agent.asked.find(({ line }) => line === "PUT /v1/snapshot");
     assert.deepEqual(Buffer.from(sent?.bytes ?? []), SNAPSHOT);
   }
   well(await snapshot(["save", "-append-filename=dc", `s3://b/x.snap?endpoint=${bucket.endpoint}`]));
