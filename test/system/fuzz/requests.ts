@@ -276,6 +276,7 @@ const LEFT_OUT = new Set([
   "DELETE /v1/operator/raft/peer",
   "GET /v1/snapshot",
   "PUT /v1/snapshot",
+  "PUT /v1/snapshot/restore",
 ]);
 /** Unavailable features refuse every request in the same way, so they are skipped. */
 const isThere = (path: string): boolean => !/^\/v1\/(?:acl|connect|peering|internal\/acl)/.test(path);
