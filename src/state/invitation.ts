@@ -111,7 +111,8 @@ export function admission(
     code: "conflict",
     message:
       `The node name ${quote(node)} is taken: choose another with -node. If that machine is gone, run ` +
-      `"proconsul force-leave -prune" for it, and delete its invitation if it joined within the last hour`,
+      `"proconsul force-leave -prune" for it, or PUT /v1/catalog/deregister if it is no member. Delete its ` +
+      "invitation if it joined within the last hour",
   };
 }
 

@@ -120,7 +120,7 @@ export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter
 /** What the last lock-out has left to do. */
 export function lockOut({ LockOut }: AgentFacts): Verdict {
   if (LockOut === undefined) return [];
-  const { Finished, Datacenter, Nodes, ReplacesAuthority, OutdatedFile } = LockOut;
+  const { Finished, Datacenter, Nodes, ReplacesAuthority, OutdatedFile, OpenTokens } = LockOut;
   const node = forShell(Nodes.at(-1) ?? "");
   const stolen = Nodes.length === 0 ? "" : ` -stolen=${node} -new-token-file=<the same file>`;
   if (!Finished)
@@ -132,15 +132,22 @@ export function lockOut({ LockOut }: AgentFacts): Verdict {
         Commands: [ReplacesAuthority ? `proconsul authority replace${stolen}` : `proconsul lock-out ${node}`],
       },
     ];
-  if (OutdatedFile === "") return [];
-  return [
-    {
+  const findings: Finding[] = [];
+  if (OpenTokens > 0)
+    findings.push({
+      Severity: "critical",
+      Problem: `A stolen server can get in again with replication tokens that it knew: ${OpenTokens}.`,
+      Remedy: "Give each other datacenter a new one, and delete the old ones. Then replace the keys once more.",
+      Commands: ["proconsul authority replace"],
+    });
+  if (OutdatedFile !== "")
+    findings.push({
       Severity: "warning",
       Problem: `${OutdatedFile} has an authority that was replaced. The agent ignores it, but other programs trust it.`,
       Remedy: "Replace the file, and its copies.",
       Commands: [`proconsul authority show -out=${forShell(OutdatedFile)}`, "proconsul reload"],
-    },
-  ];
+    });
+  return findings;
 }
 
 /** The limit on open files. */

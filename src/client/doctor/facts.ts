@@ -29,6 +29,8 @@ export interface LockOutFacts {
   ReplacesAuthority: boolean;
   /** The agent's `ca_file` if it has an authority that was replaced, or "". */
   OutdatedFile: string;
+  /** How many replication tokens a stolen server knew. Only servers count them. */
+  OpenTokens: number;
 }
 
 /** A used part of a whole. */

@@ -33,7 +33,7 @@ export function countAbsences(state: StateStore, datacenter: string, today: stri
         (other) => other.CreateIndex > token.CreateIndex && other.CreateTime > token.CreateTime,
       );
       const [count = "", days = "0", countedOn] = COUNT.exec(token.Description) ?? [];
-      if (!isReplaced && state.node(node).value !== null) return count === "" ? [] : [described(token, "")];
+      if (!isReplaced && state.nodeNamed(node) !== null) return count === "" ? [] : [described(token, "")];
       if (today === null || today === countedOn) return [];
       if (Number(days) >= GRACE_DAYS) return [{ type: "acl.token-delete", id: token.AccessorID }];
       return [described(token, `; node gone: day ${Number(days) + 1} of ${GRACE_DAYS} on ${today}`)];

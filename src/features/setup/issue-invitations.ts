@@ -46,7 +46,7 @@ export async function subjectOf(csr: unknown): Promise<Subject> {
 /** What the inviter needs of the server's authority. */
 interface InvitingSigner {
   readonly authority: AgentAuthority;
-  refuseWhileClosed(): void;
+  refuseWhileClosed(code: "conflict"): void;
 }
 
 /** The inviter of one server. It works only while that server leads. */
@@ -62,7 +62,7 @@ export class ServerInviter implements Inviter {
   async create(request: InvitationRequest, CreatedBy: string): Promise<{ invitation: Invitation; text: string }> {
     const { config, platform, server, serverRole, lan, datacenter } = this.#agent;
     this.#check(request);
-    this.#signer.refuseWhileClosed();
+    this.#signer.refuseWhileClosed("conflict");
     await serverRole.forming.reachLevel(INVITATION_LEVEL, "invitations");
     const { Server, Datacenter, Node, Uses, ttlMs } = request;
     const secret = platform.random(SECRET_BYTES);
@@ -132,7 +132,7 @@ export class ServerInviter implements Inviter {
     const [invitation, joiner] = [find(), { node, keyHash, nowMs: Math.floor(platform.wall()) }];
     const store = {
       invitations: state.invitations().value,
-      hasNode: (name: string) => state.node(name).value !== null,
+      hasNode: (name: string) => state.nodeNamed(name) !== null,
     };
     const decided = admission(invitation, joiner, store);
     if (isRefusal(decided)) throw refused(decided);

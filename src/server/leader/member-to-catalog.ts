@@ -37,7 +37,7 @@ const FAILED_OUTPUT = "Agent not live or unreachable";
  * which ends its sessions and frees the name.
  */
 export function reconcileMember(member: Member, state: StateStore): Command | null {
-  const node = state.node(member.name).value;
+  const node = state.nodeNamed(member.name);
   if (member.status === "alive" && node !== null && isAnother(node.ID, member.id)) {
     const health = state.check(member.name, SERF_HEALTH).value;
     if (health !== null && health.Status !== "critical")
@@ -94,7 +94,7 @@ function isCurrent(member: Member, state: StateStore): boolean {
 }
 
 function registration(member: Member, state: StateStore, status: "passing" | "critical"): CatalogRegister {
-  const known = state.node(member.name).value;
+  const known = state.nodeNamed(member.name);
   return {
     type: "catalog.register",
     node: {

@@ -32,6 +32,10 @@ export class CatalogReads extends KVReads {
     const { node, topics } = findNode(this.tables, nameOrId);
     return this.read(node, ...topics);
   }
+  /** The node with this name. Unlike `node`, it does not take a name such as "db" for the start of an ID. */
+  nodeNamed(name: string): Node | null {
+    return this.tables.nodes.get(name) ?? null;
+  }
   /** The node with exactly this ID, even if another node has the ID as its name. */
   nodeById(id: string): Node | null {
     return this.tables.nodes.byId(id) ?? null;

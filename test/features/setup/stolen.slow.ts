@@ -103,8 +103,10 @@ test("a stolen machine is locked out while it runs, and the others keep working"
 
   await t.test("a wrong name, a wrong place or a dry run changes nothing", async () => {
     const before = keysOf(s2);
+    const { ID } = (await s2.api("GET", "catalog/node/thief", token)).json.Node;
     for (const [machine, words, message] of [
       [s2, ["lock-out", "theif"], /No member or node of dc1 has the name "theif"/],
+      [s2, ["lock-out", ID.slice(0, 8)], /its name is "thief"/],
       [c1, ["lock-out", "thief"], /c1 is a client agent/],
       [s2, ["lock-out", "s1"], /s1 is a server.*authority replace -stolen=s1/],
       [s2, ["authority", "replace", "-stolen=s2", "-new-token-file=unused"], /This is s2 itself/],
@@ -179,6 +181,9 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     const [cert, key] = authority.split(/(?=-----BEGIN )/);
     const forged = { ca: firstCa, cert, key, method: "POST" };
     assert.match(await overTls(s2, "server", "/rpc/1/ping", forged, "x"), /^496/);
+    // It knows no server to ask first, so it joins the stolen one, and then tells the others about it.
+    const kept = JSON.parse(fileOf(away, "agent-certificate.json"));
+    writeFileSync(join(away.dataDir, "agent-certificate.json"), JSON.stringify({ ...kept, servers: [] }));
     away.start();
     await away.untilNodes(token, ["s2", "s3", "c1", "away"]);
     await s2.until(
@@ -199,7 +204,6 @@ test("a stolen machine is locked out while it runs, and the others keep working"
     const ca = readFileSync(caFileOf(c1), "utf8");
     assert.match(await overTls(s3, "https", "/v1/status/leader", { ca }), /^200/);
     assert.match(await overTls(s1, "https", "/v1/status/leader", { ca }), /certificate/);
-    await s1.kill();
   });
 
   await t.test("a new server joins, and a replacement goes on after a kill", async () => {
@@ -238,6 +242,8 @@ test("a stolen machine is locked out while it runs, and the others keep working"
       assert.match(await overTls(machine, "https", "/v1/status/leader", { ca: firstCa }), /^200/);
     }
     assert.equal(fileOf(s4, "agent-authority.pem"), fileOf(s2, "agent-authority.pem"));
+    // The server that was stolen earlier has run all this time.
+    assert.equal(JSON.parse(fileOf(s1, "rotation.json")).generation, 1);
   });
 });
 
@@ -285,4 +291,17 @@ test("a lock-out reaches a second datacenter, and certificates are still renewed
   writeFileSync(join(thief.dataDir, "agent-certificate.json"), JSON.stringify({ ...old, notAfterMs: 0 }));
   thief.start();
   await thief.until("it is refused", () => thief.log.includes("a renewal needs the current gossip key"));
+
+  // A server that was removed long ago knew the replication token. That is said until the token is gone.
+  const words = ["authority", "replace", "-stolen=old", "-new-token-file=new.token", "-force"];
+  for (const _run of ["first", "repeat"]) {
+    const { code, out, err } = await s1.run(words, { env: { CONSUL_HTTP_TOKEN: token } });
+    assert.deepEqual(
+      [code, /can get in again.*\n.*Replication token of datacenter "dc2"/.test(out)],
+      [2, true],
+      out + err,
+    );
+  }
+  const { out } = await s1.run(["doctor", "-token-file=new.token"]);
+  assert.match(out, /CRITICAL certificates: A stolen server can get in again/);
 });

@@ -142,3 +142,9 @@ test("the leader treats a catalog node missing from gossip as failed, unless it 
   );
   assert.deepEqual(absentMembers([server, client], "dc1", state), []);
 });
+
+test("a member whose name is the start of another node's ID is not taken for that node", () => {
+  const state = storeAfter({ ...server, id: "db000002-1111-1111-1111-111111111111" });
+  assert.equal(reconcileMember({ ...client, name: "db", status: "left" }, state), null);
+  assert.equal(reconcileMember({ ...client, name: "db", status: "failed" }, state), null);
+});

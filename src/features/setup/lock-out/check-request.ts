@@ -6,7 +6,7 @@ import type { LockOutRequest } from "../../../types/lock-out.ts";
 import { isUuid } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
 import { machineTokensOf } from "../machine-tokens.ts";
-import { newTokenDescription } from "./evict.ts";
+import { newTokenDescription, servicesOf } from "./evict.ts";
 import { conflict, isAmong, PHASE, type Rotation } from "./rotation.ts";
 
 /** What to do. */
@@ -68,14 +68,22 @@ function checkNode(agent: Agent, { Node, ReplaceAuthority, Force }: LockOutReque
   if (role === null && !Force && !(ReplaceAuthority && hasTokens(agent, Node)))
     throw new OperationalError(
       "not-found",
-      `No member or node of ${agent.datacenter} has the name ${quote(Node)}. Compare "proconsul members". If the ` +
-        'machine was removed earlier, add -force. If it was a server, use "proconsul authority replace"',
+      `No member or node of ${agent.datacenter} has the name ${quote(Node)}. ${adviceFor(agent, Node, ReplaceAuthority)}`,
     );
   if (role === "server" && !ReplaceAuthority)
     throw conflict(
       `${Node} is a server, so it has the authority's key and every token. ` +
         `Run "proconsul authority replace -stolen=${Node} -new-token-file=FILE"`,
     );
+}
+
+function adviceFor({ wan, server }: Agent, node: string, replacesAuthority: boolean): string {
+  const byId = server.state.node(node).value;
+  if (byId !== null) return `If you mean the node with that ID, its name is ${quote(byId.Node)}`;
+  const far = wan?.pool?.members.find(({ name, tags }) => isAmong([node, `${node}.${tags.dc}`], name));
+  if (far !== undefined) return `If you mean ${far.name}, send the request to another server of ${far.tags.dc}`;
+  const advice = 'Compare "proconsul members". If the machine was removed earlier, add -force';
+  return replacesAuthority ? advice : `${advice}. If it was a server, use "proconsul authority replace"`;
 }
 
 const hasTokens = ({ server, datacenter }: Agent, node: string): boolean =>
@@ -85,7 +93,7 @@ const hasTokens = ({ server, datacenter }: Agent, node: string): boolean =>
 function roleOf(agent: Agent, node: string, last: Rotation | null): "server" | "client" | null {
   const { state } = agent.server;
   const isIt = (name: string): boolean => isAmong([node], name);
-  const services = state.nodeServices(node).value?.Services;
+  const services = servicesOf(agent, node);
   const areServers = [
     ...agent.lan.pool.members.flatMap(({ name, tags }) => (isIt(name) ? [isServer(tags)] : [])),
     ...(services ? [services.some(({ ID }) => ID === "consul")] : []),

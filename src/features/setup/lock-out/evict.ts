@@ -9,9 +9,11 @@ import { raftRemovePeer, raftTransferLeader } from "../../../endpoint/operator.t
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import type { AclToken } from "../../../types/acl.ts";
 import { OperationalError } from "../../../types/error.ts";
+import type { NodeService } from "../../../types/records.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { invitationDelete } from "../endpoints.ts";
 import { isReplicationToken, machineTokensOf } from "../machine-tokens.ts";
+import { NEW_TOKEN } from "./open-tokens.ts";
 import { isAmong } from "./rotation.ts";
 
 const PAUSE_MS = 250;
@@ -27,8 +29,12 @@ export interface Loot {
   readonly invitations: readonly string[];
 }
 
+/** The services of the node with exactly this name. Null if there is no such node. */
+export const servicesOf = ({ server: { state } }: Agent, node: string): readonly NodeService[] | null =>
+  state.nodeNamed(node) && (state.nodeServices(node).value?.Services ?? null);
+
 /** The description of the token that replaces all management tokens. */
-export const newTokenDescription = (node: string): string => `Management token, made when ${node} was locked out`;
+export const newTokenDescription = (node: string): string => `${NEW_TOKEN}${node} was locked out`;
 
 /** @param newToken the secret of the token that stays after a stolen server, or "" if no server was stolen */
 export async function lootOf(
@@ -151,7 +157,7 @@ export function expel(agent: Agent, node: string, asker: Asker): Promise<void> {
   return persist(agent, `remove ${node} from the members`, async () => {
     const member = lan.pool.members.find(({ name }) => isAmong([node], name));
     const inWan = wan?.pool?.members.find(({ name }) => isAmong([`${node}.${datacenter}`], name));
-    const inCatalog = server.state.node(node).value;
+    const inCatalog = server.state.nodeNamed(node);
     for (const id of [member?.tags.id, inCatalog?.ID]) if (id) ids.add(id);
     const peer = server.group.servers.find(({ id }) => ids.has(id));
     // A member that is leaving is forgotten once it is seen to have failed. The WAN pool takes a minute for that.

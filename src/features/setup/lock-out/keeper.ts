@@ -13,6 +13,7 @@ import type { SignedCertificate } from "../agent-ca.ts";
 import { FILES, parseOwn, readOwn } from "../init-files.ts";
 import { askProgress, askRotation, type Claim, machineKeyDigest } from "./catch-up-calls.ts";
 import { type Follower, followers, type Notice } from "./endpoints.ts";
+import { openTokens } from "./open-tokens.ts";
 import {
   hasDropped,
   identityOf,
@@ -121,7 +122,7 @@ export class RotationKeeper implements Part, Follower {
 
   facts(): LockOutFacts | null {
     if (this.#rotation === null) return null;
-    const { reloaded, platform } = this.#agent;
+    const { reloaded, platform, role } = this.#agent;
     const { phase, datacenter, nodes, retiring } = this.#rotation;
     return {
       Finished: phase === PHASE.done,
@@ -129,6 +130,7 @@ export class RotationKeeper implements Part, Follower {
       Nodes: nodes,
       ReplacesAuthority: retiring.length > 0,
       OutdatedFile: platform.tls?.hasRetiredRoot?.() === true ? reloaded.tls.internalRpc.caFile : "",
+      OpenTokens: openTokens(role.server?.state.aclTokens().value ?? []).length,
     };
   }
 

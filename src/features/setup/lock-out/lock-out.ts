@@ -13,8 +13,9 @@ import { encodeBase64 } from "../../../util/base64.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import { hasNewToken, planOf } from "./check-request.ts";
-import { createNewToken, destroy, expel, type Loot, lootOf, persist, takeLead } from "./evict.ts";
+import { createNewToken, destroy, expel, type Loot, lootOf, persist, servicesOf, takeLead } from "./evict.ts";
 import { LOCK_OUT_NEEDS, rotationStep, rotationSurvey, type Tally } from "./endpoints.ts";
+import { openTokens } from "./open-tokens.ts";
 import { conflict, identityOf, isAmong, PHASE, type Rotation, withRoster } from "./rotation.ts";
 import { secretOf, type Signer } from "./signer.ts";
 import { refuseWithoutQuorum } from "./step.ts";
@@ -57,7 +58,7 @@ class LockOut {
 
   async run(): Promise<LockOutReport> {
     const agent = this.#agent;
-    const { config, lan, server, datacenter, log } = agent;
+    const { config, lan, datacenter, log } = agent;
     const { ReplaceAuthority, NewToken, DryRun } = this.#request;
     const { keeper } = this.#signer;
     await keeper.catchUp(lan.servers.map(({ address }) => address).filter((each) => each !== serverAddress(config)));
@@ -69,7 +70,7 @@ class LockOut {
     // Tokens and invitations that were made after its end must stay.
     if (resumed?.phase === PHASE.done)
       return this.#report(nodes, DryRun ? survey.tallies : await this.#step(resumed), [], []);
-    const services = nodes.flatMap((node) => server.state.nodeServices(node).value?.Services ?? []);
+    const services = nodes.flatMap((node) => servicesOf(agent, node) ?? []);
     const Services = [...new Set(services.map(({ Service }) => Service))];
     const loot = (): Promise<Loot> => lootOf(agent, nodes, NewToken, ReplaceAuthority);
     if (DryRun) return this.#report(nodes, survey.tallies, [await loot()], Services);
@@ -186,6 +187,9 @@ class LockOut {
   ): LockOutReport {
     const missed = tallies.flatMap((each) => each.missed);
     const tokens = new Map(loots.flatMap((each) => each.tokens).map((token) => [token.AccessorID, named(token)]));
+    // Those of earlier lock-outs too, until they are replaced.
+    const left = [...loots.flatMap((each) => each.open), ...openTokens(this.#agent.server.state.aclTokens().value)];
+    const open = new Map(left.map((token) => [token.AccessorID, token]));
     return {
       Nodes,
       Updated: tallies.reduce((sum, { updated }) => sum + updated, 0),
@@ -194,7 +198,7 @@ class LockOut {
       Missed: missed.toSorted((a, b) => Number(a.Recovers) - Number(b.Recovers)).slice(0, LISTED_MAX),
       Skipped: this.#skipped,
       DeletedTokens: [...tokens.values()].slice(0, LISTED_MAX),
-      OpenTokens: loots.flatMap(({ open }) => open.map(named)).slice(0, LISTED_MAX),
+      OpenTokens: [...open.values()].slice(0, LISTED_MAX).map(named),
       DeletedInvitations: [...new Set(loots.flatMap(({ invitations }) => invitations))],
       Services: services.filter((name) => name !== "consul").slice(0, LISTED_MAX),
     };

@@ -134,6 +134,13 @@ export function keysOf(rotation: Rotation, isServer: boolean, present: readonly 
   return [...new Set(phase === PHASE.accept ? [...present, ...gossipKeys] : [...gossipKeys, ...present])];
 }
 
+/**
+ * The earlier authorities that a listed server may show: those that were replaced since it was first listed. Otherwise
+ * a stolen server could get its key listed later, and show the authority that it has.
+ */
+export const earlierFor = ({ since }: Listed, { earlier }: NonNullable<Rotation["server"]>): string[] =>
+  earlier.flatMap(({ secret, generation }) => (generation >= since ? [secret] : []));
+
 /** Why `keyring` and invitations must wait, or null. They would give away the new key. */
 export const whyClosed = (rotation: Progress | null): string | null =>
   progressOf(rotation).phase === PHASE.done

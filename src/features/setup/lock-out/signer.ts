@@ -15,7 +15,7 @@ import { digestOf } from "../invitation-text.ts";
 import { subjectOf } from "../issue-invitations.ts";
 import { machineKeyDigest, type readFetch } from "./catch-up-calls.ts";
 import { RotationKeeper } from "./keeper.ts";
-import { type Listed, PHASE, proofOf, type Rotation, whyClosed } from "./rotation.ts";
+import { earlierFor, type Listed, PHASE, proofOf, type Rotation, whyClosed } from "./rotation.ts";
 
 /** A server has no token that ends with it. So a disk that was thrown away must not be able to catch up for ever. */
 const SERVER_LISTED_MS = 30 * 24 * 3_600_000;
@@ -78,10 +78,10 @@ export class Signer {
     return rotation && { ...rotation, gossipKeys: this.#newKeys, server: isServer ? rotation.server : null };
   }
 
-  /** @throws OperationalError while a rotation is under way. */
-  refuseWhileClosed(): void {
+  /** @throws OperationalError while a rotation is under way. A joining machine tries again after `refused`. */
+  refuseWhileClosed(code: "refused" | "conflict" = "refused"): void {
     const why = whyClosed(this.keeper.rotation);
-    if (why !== null) throw new OperationalError("refused", why);
+    if (why !== null) throw new OperationalError(code, why);
   }
 
   /** A stolen server knew every token, so after a lock-out a token alone renews nothing. @throws OperationalError */
@@ -102,9 +102,7 @@ export class Signer {
       throw denied(`${quote(node)} was locked out, or was no member at the last lock-out. ${advice}`);
     const { publicKey, commonName } = await subjectOf(signature);
     const isProven = (secret: string): boolean => isSameSecret(proof, proofOf(secret, node));
-    // Otherwise a stolen server could get its key listed later, and show the authority that it has.
-    const earlier = server.earlier.flatMap(({ secret, generation }) => (generation >= entry.since ? [secret] : []));
-    const mayServe = !entry.isServer || [secretOf(this.authority), ...earlier].some(isProven);
+    const mayServe = !entry.isServer || [secretOf(this.authority), ...earlierFor(entry, server)].some(isProven);
     if (machineKeyDigest(publicKey) === entry.machineKey && commonName === digest && mayServe) return entry;
     throw denied(`this is not the machine that was ${quote(node)} at the last lock-out. ${advice}`);
   }
