@@ -12,7 +12,14 @@ for (const [runtime, rounds] of [
     `no acknowledged write is lost in ${rounds} rounds of kill -9 under write load on ${runtime}`,
     { timeout: 180_000 },
     async () => {
-      const result = await killRounds({ runtime, rounds, snapshotsMin: 1, writers: 4, seed: 1 });
+      const result = await killRounds({
+        runtime,
+        rounds,
+        snapshotsMin: 1,
+        acknowledgedMin: rounds * 5 + 1,
+        writers: 4,
+        seed: 1,
+      });
       assert.deepEqual(result.faults, []);
       assert.ok(result.rounds >= rounds);
       assert.ok(result.acknowledged > rounds * 5, `${result.acknowledged} writes were acknowledged`);

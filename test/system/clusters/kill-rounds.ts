@@ -26,6 +26,8 @@ export interface KillRoundsOptions {
   rounds: number;
   /** Adds rounds until this many snapshots were taken, for slow machines. The limit is 20 times `rounds`. */
   snapshotsMin?: number;
+  /** The same, for acknowledged writes. */
+  acknowledgedMin?: number;
   writers?: number;
   seed?: number;
   /** Called after about every 5% of the rounds. */
@@ -61,6 +63,7 @@ export async function killRounds({
   runtime,
   rounds,
   snapshotsMin = 0,
+  acknowledgedMin = 0,
   writers: count = 6,
   seed = 1,
   progress = () => {},
@@ -83,7 +86,8 @@ export async function killRounds({
   let keep = false;
   try {
     let round = 1;
-    for (; round <= rounds || (watched.snapshots < snapshotsMin && round <= rounds * 20); round++) {
+    const isTooFew = (): boolean => watched.snapshots < snapshotsMin || result(round).acknowledged < acknowledgedMin;
+    for (; round <= rounds || (isTooFew() && round <= rounds * 20); round++) {
       if (ports !== undefined && random.below(KILL_STARTING_ONE_IN) === 0) {
         await killWhileStarting(runtime, dir.path, ports, random);
         watched.killedStarting += 1;
