@@ -407,8 +407,9 @@ function writePid(path: string): void {
   try {
     writeFileSync(path, String(process.pid));
   } catch (error) {
-    const message = withoutSecret(`Could not write pid file ${path}: ${(error as Error).message}`, path);
-    throw new OperationalError("storage-failed", message, { cause: readableError(path, error).cause });
+    const readable = readableError(path, error);
+    const message = withoutSecret(`Could not write pid file ${path}: ${(error as Error).message}`, path, readable);
+    throw new OperationalError("storage-failed", message, { cause: readable.cause });
   }
 }
 

@@ -1,4 +1,5 @@
 // Readable messages for file system errors.
+import { existsSync } from "node:fs";
 import { withoutOwnSecret, withoutSecret } from "../../src/util/shown-path.ts";
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -10,12 +11,14 @@ const REASONS: Readonly<Record<string, string>> = {
 
 /**
  * The error with a readable message, such as `open x: no such file or directory`. It hides a path that may be a
- * secret.
+ * secret, unless it exists.
  * @param holdsSecret true for a file with a token or a key
  */
 export function readableError(path: string, error: unknown, holdsSecret: boolean = false): Error {
   const { code = "", message } = error as NodeJS.ErrnoException;
   const plain = `open ${path}: ${REASONS[code] ?? message}`;
+  if (code !== "ENOENT" && existsSync(path))
+    return Object.assign(new Error(plain, { cause: error }), { isOnDisk: true });
   const shown = (holdsSecret ? withoutOwnSecret : withoutSecret)(plain, path);
   // The system's error has the path too, and a program that prints an error also prints its cause.
   return new Error(shown, { cause: shown === plain ? error : Object.assign(new Error(code), { code }) });

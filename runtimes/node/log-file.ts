@@ -55,8 +55,10 @@ export class LogFile implements RotatedFile {
       return openSync(this.#path, "a", this.#options.mode);
     } catch (error) {
       const message = `failed to open log file ${this.#path}: ${(error as Error).message}`;
-      const { cause } = readableError(this.#path, error);
-      throw new OperationalError("storage-failed", withoutSecret(message, this.#path), { cause });
+      const readable = readableError(this.#path, error);
+      throw new OperationalError("storage-failed", withoutSecret(message, this.#path, readable), {
+        cause: readable.cause,
+      });
     }
   }
 

@@ -242,7 +242,7 @@ async function readText(io: ConnectionIo, path: string, what: string): Promise<s
     return asciiFileText(await io.readFile(path));
   } catch (error) {
     const { message } = error as Error;
-    const reason = /token|key/.test(what) ? withoutOwnSecret(message, path) : message;
+    const reason = /token|key/.test(what) ? withoutOwnSecret(message, path, error) : message;
     throw new CliError(`Error reading ${what}: ${reason}`, reason === message ? { cause: error } : {});
   }
 }

@@ -18,8 +18,8 @@ export async function readText(call: Invocation, path: string): Promise<string> 
 
 /** Reads a file that holds one secret. An error leaves out a path that may be the secret itself. @throws CliError */
 export async function readSecret(call: Invocation, path: string): Promise<string> {
-  const text = await readText(call, path).catch(({ message }: Error) => {
-    throw new CliError(path === "-" ? message : withoutOwnSecret(message, path));
+  const text = await readText(call, path).catch((error: Error) => {
+    throw new CliError(path === "-" ? error.message : withoutOwnSecret(error.message, path, error));
   });
   return text.trim();
 }

@@ -141,6 +141,6 @@ function readHiding(read: (path: string) => string, file: string): string {
   try {
     return read(file);
   } catch (error) {
-    throw new OperationalError("invalid-request", withoutOwnSecret((error as Error).message, file));
+    throw new OperationalError("invalid-request", withoutOwnSecret((error as Error).message, file, error));
   }
 }

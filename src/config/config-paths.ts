@@ -74,6 +74,6 @@ function* attempt(question: FileQuestion): Reading<FileAnswer> {
     return yield question;
   } catch (error) {
     const message = `config: Open failed on ${question.path}. ${(error as Error).message}`;
-    throw new Error(withoutSecret(message, question.path), { cause: error });
+    throw new Error(withoutSecret(message, question.path, error), { cause: error });
   }
 }

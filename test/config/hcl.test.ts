@@ -180,3 +180,12 @@ test("labelled config blocks are read the same from HCL and JSON", () => {
   assert.equal(labelledBlocks(parseHcl('key = "a"').root["key"] ?? null), null);
   assert.equal(labelledBlocks(parseHcl('key { a = "read" }').root["key"] ?? null), null);
 });
+
+test("a secret without quotes is not repeated", () => {
+  const rest = "f2a9c1e-77aa-4bcd-9e01-5ec2e7abcdef";
+  for (const source of [`backup{key_file=3${rest}}`, `token = a${rest}`, `token "3${rest}"`, `a = [3${rest}]`])
+    assert.throws(
+      () => parseHcl(source),
+      ({ message }: Error) => /<hidden>.*key = "value"/.test(message) && !message.includes("77aa"),
+    );
+});

@@ -2,7 +2,7 @@
 // and commands, so a new setting or flag is covered by itself.
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
-import { existsSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { inspect } from "node:util";
@@ -225,8 +225,27 @@ test("a path is still shown", () => {
     "dc1-server-consul-0-key.pem",
     "C:\\keys\\a",
     "/Volumes/keys/token",
+    "/etc/consul/tls/MyCompanyRootCA2024",
+    "/data/consul/tls/MyCompanyRootCA2024",
+    "management-token",
+    "consul_token",
+    "dc1-token",
+    "token",
+    "certs",
+    "$HOME/token",
   ];
   for (const path of paths)
     assert.equal(readableError(path, { code: "ENOENT" }, true).message, `open ${path}: no such file or directory`);
   assert.equal(readableError("config", { code: "ENOENT" }).message, "open config: no such file or directory");
+});
+
+test("a name that exists is shown, and for a hidden one the error says why", async () => {
+  for (const name of ["c1", "x7Kq2Zp9"]) {
+    mkdirSync(name);
+    assert.ok((await errorsOf(["kv", "get", `-token-file=${name}`, "a"])).includes(`open ${name}: is a directory`));
+    const login = ["login", "-method=web", "-token-sink-file=sink", `-bearer-token-file=${name}`];
+    assert.ok((await errorsOf(login)).includes(`open ${name}: is a directory`));
+  }
+  assert.match(await errorsOf(["kv", "get", `-token-file=${GENERATED[1]}`, "a"]), /because it looks like a token/);
+  assert.match(await errorsOf(["kv", "get", "-token-file=y7Kq2Zp9", "a"]), /<hidden>.*looks like a secret/);
 });

@@ -1,6 +1,7 @@
 // Parses HCL version 1 (https://github.com/hashicorp/hcl/tree/hcl1). When a key is repeated, blocks accumulate, lists
 // are concatenated, and the last scalar wins. Input that begins with `{` is parsed as JSON.
 import { quote } from "../../util/quote.ts";
+import { isWords } from "../../util/shown-path.ts";
 import { HclScanner, type Token } from "./hcl-scanner.ts";
 import { parseJson } from "./json.ts";
 import {
@@ -89,8 +90,9 @@ class HclParser {
       if (this.#tokenType() === "{") this.#addBlock(object, key, this.#object(depth), first.position);
       else this.#assign(object, key, this.#value(depth), first.position);
     } else {
-      const names = keys.map((each) => String(each.value)).join(" ");
-      throw new ConfigSyntaxError(position, `key '${names}' expected start of object ('{') or assignment ('=')`);
+      const names = keys.map(shown).join(" ");
+      const reason = `key '${names}' expected start of object ('{') or assignment ('=')`;
+      throw new ConfigSyntaxError(position, withAdvice(reason));
     }
     if (!positions.has(key)) positions.set(key, first.position);
   }
@@ -175,11 +177,22 @@ class HclParser {
   }
 
   #unexpected(wanted: string): ConfigSyntaxError {
-    const { type, value, position } = this.#token;
-    const got = type === "end" ? "the end of the text" : type === "string" ? "a string" : `'${value}'`;
-    return new ConfigSyntaxError(position, `expected ${wanted}, got ${got}`, type === "end");
+    const { type, position } = this.#token;
+    const got = type === "end" ? "the end of the text" : type === "string" ? "a string" : `'${shown(this.#token)}'`;
+    return new ConfigSyntaxError(position, withAdvice(`expected ${wanted}, got ${got}`), type === "end");
   }
 }
+
+const HIDDEN = "<hidden>";
+
+/** A token for a message. One that is out of place may be a secret without its quotes, or the rest of one. */
+function shown({ type, value }: Token): string {
+  const text = String(value);
+  return (type === "identifier" || type === "string") && !isWords(text) ? HIDDEN : text;
+}
+
+const withAdvice = (reason: string): string =>
+  reason.includes(HIDDEN) ? `${reason}; the word may be a secret: write a value as key = "value"` : reason;
 
 function mixed(key: string, position: Position): ConfigSyntaxError {
   return new ConfigSyntaxError(position, `key '${key}' is given both as a block and as a value`);

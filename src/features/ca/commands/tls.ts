@@ -160,7 +160,7 @@ function termsOf({ flags, io }: Invocation, defaultDays: number): Terms {
 async function readAuthority({ io }: Invocation, caPath: string, keyPath: string): Promise<Authority> {
   const read = (path: string, what: string): Promise<string> =>
     io.readFile(path).then(asciiFileText, (error: Error) => {
-      const reason = path === keyPath ? withoutOwnSecret(error.message, path) : error.message;
+      const reason = path === keyPath ? withoutOwnSecret(error.message, path, error) : error.message;
       throw new CliError(`Error reading ${what}: ${reason}\nRun "tls ca create" first, or set -ca and -key.`);
     });
   const pki = await loadPki();
