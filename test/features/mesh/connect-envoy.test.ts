@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FakeIo } from "../../cli/fake-io.ts";
+import { FakeIo, run as runLine } from "../../cli/fake-io.ts";
 import type { Answer } from "../../client/fake-agent.ts";
 import { runCli } from "../../support/commands.ts";
 
@@ -20,6 +20,7 @@ async function run(line: string, answers: Record<string, Answer> = {}, env: Reco
     "GET /v1/agent/services": { body: { p: PROXY, "web-1": { ID: "web-1" } } },
     "GET /v1/agent/service/p": { body: PROXY },
     "GET /v1/agent/service/web-1": { body: { ID: "web-1" } },
+    "POST /v1/acl/explain": { body: [{ Allow: false }] },
     ...answers,
   });
   io.env = env;
@@ -110,5 +111,44 @@ test("wrong input prints no bootstrap, and says what to do", async () => {
     const { code, out, err } = await run(line, answers);
     assert.deepEqual([code, out], [1, ""], line);
     assert.match(err, expected);
+  }
+});
+
+test("a token that could not be checked draws one line, unless ACLs are off or there is no token", async () => {
+  const err = async (flags: string, answer: Answer) =>
+    (await run(`-proxy-id=p ${flags}`, { "POST /v1/acl/explain": answer })).err;
+  const unchecked = /^Warning: could not check whether the token may write ACLs \(.*\n$/;
+  const blocked = { status: 403, body: "Endpoint is blocked\nby agent configuration" };
+  assert.match(await err("-token=t", blocked), unchecked);
+  assert.equal(await err("", blocked), "");
+  assert.equal(await err("-token=t", { status: 401, body: "ACL support disabled" }), "");
+  assert.match(await err("", { body: [{ Allow: true }] }), /default token applies, and that is a management token/);
+  for (const flags of ["-grpc-addr=127.0.0.1:1", "-envoy -poll"]) {
+    const line = `xds bootstrap ${flags}`;
+    const unreachable = () => Promise.reject(new Error("connection refused"));
+    const { code, err: said } = await runLine(`${line} -token=t`, unreachable);
+    assert.equal(code, 0);
+    assert.match(said, unchecked);
+    assert.equal((await runLine(line, unreachable)).err, "");
+  }
+});
+
+test("a key in place of its path is refused unseen, and a path need not exist", async () => {
+  const tls = "-grpc-addr=https://127.0.0.1:1 -grpc-ca-file=ca.pem";
+  const metrics = "-prometheus-ca-file=ca.pem -prometheus-cert-file=c -prometheus-key-file";
+  const ways = [
+    (value: string) => run(`-proxy-id=p ${tls} -grpc-client-cert=c -grpc-client-key=${value}`),
+    (value: string) => run(`-proxy-id=p ${metrics}=${value}`),
+    (value: string) => runLine(`xds bootstrap ${tls} -client-cert=c -client-key=${value}`),
+  ];
+  const uuid = "5b1e7f0a-1c2d-4e3f-8a9b-0c1d2e3f4a5b";
+  for (const way of ways) {
+    for (const key of ["-----BEGIN-hush", "hush\nhush", uuid, "/UqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="]) {
+      const { code, out, err } = await way(key);
+      assert.deepEqual([code, out, err.includes(key)], [1, "", false]);
+      assert.match(err, /give the path of a file/);
+    }
+    for (const path of ["k3y", `./${uuid}`, `/run/${uuid}`, "/etc/consul/tls/MyCompanyRootCA2024"])
+      assert.equal((await way(path)).code, 0, path);
   }
 });

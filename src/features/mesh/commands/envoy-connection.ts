@@ -8,6 +8,7 @@ import { asciiFileText } from "../../../config/file-text.ts";
 import { parseBool } from "../../../config/flag-parser.ts";
 import { joinHostPort } from "../../../util/ip-address.ts";
 import { type BootstrapInput, hostAndPort, type PairFiles } from "../xds/resources/envoy-bootstrap.ts";
+import { passedPath } from "./passed-paths.ts";
 
 const USUAL_PORT = 8502;
 
@@ -43,7 +44,7 @@ export async function agentForEnvoy(call: Invocation): Promise<Pick<BootstrapInp
   const hosts = "path" in agent ? [] : /^(?:127\.|::1$)/.test(agent.host) ? [agent.host, "localhost"] : [agent.host];
   const names = parseBool(env.CONSUL_HTTP_SSL_VERIFY ?? "") === false ? [] : serverName ? [serverName] : hosts;
   // Not -client-cert: Nomad passes its own, which a job's Envoy must not use.
-  return { agent, token, tls: { ca, names, own: pairOf(call, "grpc-client-cert", "grpc-client-key") } };
+  return { agent, token, tls: { ca, names, own: await pairOf(call, "grpc-client-cert", "grpc-client-key") } };
 }
 
 /** Returns the address of a gRPC listener, and whether it has TLS. */
@@ -80,15 +81,16 @@ export async function prometheusOf(call: Invocation): Promise<BootstrapInput["pr
   const [path, port] = [flags.string("prometheus-scrape-path") || "/metrics", flags.string("prometheus-backend-port")];
   if (!path.startsWith("/")) throw new UsageError("-prometheus-scrape-path must start with /");
   if (!/^\d*$/.test(port) || Number(port) > 65_535) throw new UsageError("-prometheus-backend-port must be a port");
-  const own = pairOf(call, "prometheus-cert-file", "prometheus-key-file");
+  const own = await pairOf(call, "prometheus-cert-file", "prometheus-key-file");
   const ca = await authorities(call, flags.string("prometheus-ca-file"), flags.string("prometheus-ca-path"));
   if ((own === null) !== (ca === ""))
     throw new UsageError("TLS for metrics needs -prometheus-cert-file, -prometheus-key-file and a CA, all together");
   return { path, backendPort: Number(port), tls: own && { ca, own } };
 }
 
-function pairOf({ flags }: Invocation, certFlag: string, keyFlag: string): PairFiles | null {
-  const [cert, key] = [flags.string(certFlag), flags.string(keyFlag)];
+async function pairOf(call: Invocation, certFlag: string, keyFlag: string): Promise<PairFiles | null> {
+  const cert = await passedPath(call, certFlag, call.flags.string(certFlag));
+  const key = await passedPath(call, keyFlag, call.flags.string(keyFlag));
   if ((cert === "") !== (key === "")) throw new UsageError(`Give both -${certFlag} and -${keyFlag}, or neither`);
   return cert === "" ? null : { cert, key };
 }

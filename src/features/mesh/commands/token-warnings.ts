@@ -1,39 +1,50 @@
 // Warns before a token is handed to a proxy, whose admin port shows it to every user of the machine.
 import type { Invocation } from "../../../cli/command.ts";
+import { errorText } from "../../../cli/error-text.ts";
+import { ClientError } from "../../../client/transport.ts";
 
 const TIMEOUT_MS = 2000;
+const REASON_CHARS_MAX = 200;
 
 /**
- * @param token the one that goes into the configuration
+ * @param token the one that goes into the configuration, or "" if the agent's default token will apply
  * @param mayAsk false if the token must not be sent to the HTTP API
  */
 export async function warnOfToken(call: Invocation, token: string, service: string, mayAsk = true): Promise<void> {
-  if (token === "") return;
   const { flags, io } = call;
   const overridden = flags.string("token") || (flags.string("token-file") === "" && io.env.CONSUL_HTTP_TOKEN);
-  if (overridden && overridden !== token)
+  if (token !== "" && overridden && overridden !== token)
     call.warn(
       flags.string("token") === ""
         ? "Warning: CONSUL_HTTP_TOKEN_FILE and CONSUL_HTTP_TOKEN hold different tokens, and the file's is used. Unset one of them, or give -token-file."
         : "Warning: -token-file and -token give different tokens, and the file's is used. Give only one of them.",
     );
-  if (mayAsk && (await mayManage(call)))
+  const manages = mayAsk ? await mayManage(call) : { unknown: "only a gRPC address is given, and no -http-addr" };
+  const remedy = `Use the service's own: proconsul acl token create -service-identity ${service}`;
+  if (manages === true)
     call.warn(
-      "Warning: this is a management token, and whoever can read the configuration or Envoy's admin port gets it. " +
-        `Use the service's own: proconsul acl token create -service-identity ${service}`,
+      token === ""
+        ? `Warning: no token is given, so the agent's default token applies, and that is a management token. ${remedy}`
+        : `Warning: this is a management token, and whoever can read the configuration or Envoy's admin port gets it. ${remedy}`,
+    );
+  else if (manages !== false && token !== "")
+    call.warn(
+      `Warning: could not check whether the token may write ACLs (${manages.unknown}). ` +
+        "Make sure that it is the service's own, because whoever can read the configuration gets it.",
     );
 }
 
-/** False if the agent does not say. A warning is no reason to fail. */
-async function mayManage(call: Invocation): Promise<boolean> {
+/** The agent's answer, or why there is none. A warning is no reason to fail. */
+async function mayManage(call: Invocation): Promise<boolean | { unknown: string }> {
   try {
     const { acl } = await call.client();
     // A token that may write ACLs can give itself every other right.
     const [answer] = await acl.explain([{ Resource: "acl", Access: "write" }], {
       signal: AbortSignal.timeout(TIMEOUT_MS),
     });
-    return answer?.Allow === true;
-  } catch {
-    return false;
+    return answer?.Allow ?? { unknown: "the agent did not say" };
+  } catch (error) {
+    if (error instanceof ClientError && error.body.includes("ACL support disabled")) return false;
+    return { unknown: `/v1/acl/explain: ${errorText(error).replace(/\s+/g, " ").slice(0, REASON_CHARS_MAX)}` };
   }
 }
