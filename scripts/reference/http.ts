@@ -63,8 +63,13 @@ and ACLs deny by default, anybody who reaches the port gets the web page's files
       ["route", "purpose"],
       uses.filter(({ isFiltered }) => !isFiltered).map((use) => [nameOf(use), plain(use.route.summary)]),
     ),
-    `These answer too, but leave out every row. Their headers may still show the index, and that rows were left out. The
-exception is a prepared query: anybody who knows its name or ID learns its service, and gets what the query's own token may read.`,
+    `These answer too, but leave out every row. Their headers may still show the index, and that rows were left out. There
+are two exceptions:
+
+- Anybody who knows a prepared query's name or ID learns its service, and gets what the query's own token may read.
+- Anybody may read the global entries \`proxy-defaults\` and \`mesh\`, and so their history and \`?at=\`, with old and deleted values and
+  the writer's accessor ID. With [\`journal.old_values = "write"\`](../history.md#secrets), which \`init\` sets, only the
+  current values and the times of changes are shown.`,
     uses
       .filter(({ isFiltered }) => isFiltered)
       .map(nameOf)

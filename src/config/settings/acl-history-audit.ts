@@ -88,7 +88,7 @@ class JournalRows {
   bytesMax: Row<number> = string("journal.max_size", { map: bytesMax });
   /** Prefixes of keys that have no history. */
   exclude: Row<string[]> = strings("journal.exclude", { map: plainPrefixes });
-  /** The access to a key that its deleted and overwritten values need: "read" or "write". */
+  /** The access to a key or a config entry that its deleted and overwritten values need: "read" or "write". */
   oldValues: Row<"read" | "write"> = string("journal.old_values", {
     default: "read",
     map: oneOf(["read", "write"], 'journal.old_values: use "read" or "write", not'),

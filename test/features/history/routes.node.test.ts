@@ -345,6 +345,57 @@ test('with old_values = "write", a read-only token cannot get an old value by an
     { settings: { journal: { old_values: "write" } } },
   ));
 
+test('with old_values = "write", an old config entry needs write access by any route', () =>
+  withServer(
+    async (agent) => {
+      const write = async (word: string) => {
+        for (const entry of [
+          { Kind: "proxy-defaults", Name: "global", Config: { word } },
+          { Kind: "service-resolver", Name: "web", Meta: { word }, Subsets: { [word]: {} }, DefaultSubset: word },
+          { Kind: "service-intentions", Name: "db", Sources: [{ Name: "web", Action: "deny", Description: word }] },
+        ])
+          await manage(agent, "PUT", "config", entry);
+      };
+      await manage(agent, "PUT", "config", { Kind: "service-defaults", Name: "web", Protocol: "tcp" });
+      await manage(agent, "PUT", "config", { Kind: "mesh", Meta: { word: "hunter2" } });
+      const Proxy = { DestinationServiceName: "web" };
+      const Service = { Kind: "connect-proxy", Service: "web-proxy", Port: 1, Proxy };
+      await manage(agent, "PUT", "catalog/register", { Node: "a", Address: "127.0.0.1", Service });
+      await write("hunter2");
+      const at = `at=${indexOf(agent)}`;
+      await write("new");
+      await manage(agent, "DELETE", "config/mesh/mesh");
+      const ways = (token: string, paths: string[]) =>
+        Promise.all(paths.map((path) => get(agent, path, token))).then((replies) =>
+          replies.map(({ status, text }) => (text.includes("hunter2") ? "shown" : status)),
+        );
+      const global = ["proxy-defaults/global", "proxy-defaults", "mesh/mesh"].map((name) => `config/${name}?${at}`);
+      global.push("history", "history/config/mesh/mesh");
+      const derived = ["discovery-chain/web?", "connect/intentions?"]
+        .concat(["catalog/service", "health/service"].map((area) => `${area}/web-proxy?merge-central-config&`))
+        .concat("catalog/node-services/a?merge-central-config&")
+        .map((path) => path + at);
+      assert.deepEqual(await ways("", global), [403, 403, 403, 200, 200]);
+      const [row] = (await get(agent, "history/config/proxy-defaults/global", "")).json().Rows;
+      assert.deepEqual([row.Before.Withheld, row.After.Config, row.By], ["permission", { word: "new" }, undefined]);
+      assert.doesNotMatch(JSON.stringify(await clientOf(agent, "").changes.recent()), /hunter2/);
+      const nodes = 'node_prefix "" { policy = "read" }';
+      const reader = await newToken(agent, `${nodes} service_prefix "web" { policy = "read" }`);
+      assert.deepEqual(await ways(reader.secret, derived), Array(5).fill(403));
+      const harmless = ["config/service-defaults/web", "catalog/service/web-proxy", "internal/ui/services"];
+      assert.deepEqual(
+        await ways(
+          reader.secret,
+          harmless.map((path) => `${path}?${at}`),
+        ),
+        [200, 200, 200],
+      );
+      await reader.setRules(`${nodes} mesh = "write" service_prefix "" { policy = "write" intentions = "write" }`);
+      assert.deepEqual(await ways(reader.secret, [...global, ...derived]), Array(10).fill("shown"));
+    },
+    { settings: { journal: { old_values: "write" } } },
+  ));
+
 test("undoing a folder skips and reports forgotten and excluded keys", () =>
   withServer(
     async (agent) => {

@@ -41,6 +41,7 @@ function changeText({ Kind, Before, After }: JournalRow): string {
   if (Kind === "kv") return keyChange(Before, After);
   if (Kind === "check")
     return `${Before === null ? "created," : `${Before["Status"] as string} →`} ${After["Status"] as string}  ${clipped(After["Output"] as string)}`;
+  if (Before !== null && (Before["Withheld"] || After["Withheld"])) return "changed, not shown";
   return Before === null ? "created" : shortChange(recordLines(Before), recordLines(After)) || "changed";
 }
 

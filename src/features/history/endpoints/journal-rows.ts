@@ -3,6 +3,7 @@ import { type Resource, type Rights, toList, toRead } from "../../../acl/rights.
 import { entryNeeds } from "../../../endpoint/config-entries.ts";
 import { seesAlert, seesCheck, seesKey, seesNode, seesService, withFields } from "../../../endpoint/acl-filter.ts";
 import type { Author } from "../../../state/command.ts";
+import { sameData } from "../../../state/deep-equal.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { JournalAuthor, JournalKind, JournalRow } from "../../../types/journal.ts";
 import type { ConfigEntry, HealthCheck, KVEntry, Node, NodeService, Session } from "../../../types/records.ts";
@@ -187,7 +188,37 @@ export function isGuarded(key: string, value: Uint8Array, rights: Rights, presen
   return entry === null || !equal(entry.Value, value);
 }
 
-/** A page without the values that `isGuarded` names. */
+const mayWriteEntry = ({ Kind, Name }: ConfigEntry, rights: Rights): boolean =>
+  entryNeeds(Kind, Name, "write").every((need) => rights.meets(need));
+
+/** The same for a config entry. `omitted` are the fields that it was stripped of. */
+export function isGuardedEntry(
+  entry: ConfigEntry,
+  rights: Rights,
+  present: StateStore,
+  omitted: readonly string[] = [],
+): boolean {
+  const now = present.configEntry(entry.Kind, entry.Name).value;
+  if (now === entry || mayWriteEntry(entry, rights)) return false;
+  const ignored = ["CreateIndex", "ModifyIndex", ...omitted];
+  return now === null || !sameData(without(now, ignored), without(entry, ignored));
+}
+
+function withoutOldEntries(row: JournalRow, rights: Rights, present: StateStore): JournalRow {
+  const shown = (side: JournalRow["After"]): JournalRow["After"] => {
+    if (side === null || !isGuardedEntry(side as ConfigEntry, rights, present, SHOWN.get("config")![2])) return side;
+    const { Kind, Name, CreateIndex, ModifyIndex } = side;
+    return { Kind, Name, CreateIndex, ModifyIndex, Withheld: "permission" };
+  };
+  const { Kind, Name } = (row.After ?? row.Before) as ConfigEntry;
+  // Anybody may read the global entries, which is no reason to learn who writes them.
+  const isStranger =
+    entryNeeds(Kind, Name, "read").length === 0 && !rights.allows("mesh", "", "read") && !seesAcls(rights);
+  const { By: _by, ...unsigned } = row;
+  return { ...(isStranger ? unsigned : row), Before: shown(row.Before), After: shown(row.After) };
+}
+
+/** A page without the values that `isGuarded` and `isGuardedEntry` name. */
 export function withoutOldValues<P extends { readonly rows: readonly JournalRow[] }>(
   page: P,
   rights: Rights,
@@ -199,9 +230,10 @@ export function withoutOldValues<P extends { readonly rows: readonly JournalRow[
     if (!isGuarded(key, value, rights, present)) return side;
     return { ...without(side, ["Value"]), Size: value.length, Withheld: "permission" };
   };
-  const rows = page.rows.map((row) =>
-    row.Kind === "kv" ? { ...row, Before: shown(row.Key, row.Before), After: shown(row.Key, row.After) } : row,
-  );
+  const rows = page.rows.map((row) => {
+    if (row.Kind === "config") return withoutOldEntries(row, rights, present);
+    return row.Kind === "kv" ? { ...row, Before: shown(row.Key, row.Before), After: shown(row.Key, row.After) } : row;
+  });
   return { ...page, rows };
 }
 

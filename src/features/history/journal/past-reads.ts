@@ -22,6 +22,7 @@ import { type PastRead, pastReadOf } from "../endpoints/past-queries.ts";
 import type { SearchEndpoint } from "../endpoints/journal-query.ts";
 import { heldBytesMax, type JournalHost, pause, turnRows } from "./host.ts";
 import type { Journal } from "./journal.ts";
+import { EntryReads } from "./old-entries.ts";
 import { PastStore } from "./past-store.ts";
 import { beforeJournal, JOURNAL_TOPICS, type JournalView, notKept } from "./rows.ts";
 
@@ -119,7 +120,9 @@ export class PastReads {
       await gate.load(request);
       // In memory, a whole list only points to the store's rows.
       const takesRest = request.read.takesRest === true && this.#server.state.isStored;
-      const read = gate.read({ ...request, endpoint, read: { ...READ_NOW, takesRest } }, past, {
+      const isGuarding = wanted.tables && this.#host.journal.oldValues === "write";
+      const entries = isGuarding ? new EntryReads(past, this.#server.state, endpoint.name) : null;
+      const read = gate.read({ ...request, endpoint, read: { ...READ_NOW, takesRest } }, entries?.view ?? past, {
         run: (state, source, args) => unshared(source.run(state, args)),
         wide: (state, asked, rights) =>
           past.onlyScans ||
@@ -127,13 +130,21 @@ export class PastReads {
             ? uncachedWide(state, asked, rights, turns)
             : null,
       });
-      return await soon(turns, this.#answered(past, wanted, read), { asker: request.asker, name: endpoint.name });
+      return await soon(turns, this.#answered(past, wanted, read, entries), {
+        asker: request.asker,
+        name: endpoint.name,
+      });
     });
     return { ...answer, index: shared.read.index, shared };
   }
 
   /** Does a read's work, unless it needs a value that the journal lacks or that the asker may not have. */
-  *#answered<R>(past: PastStore, { hasValues }: PastRead, shared: SharedRead<R>): Work<SharedRead<R>> {
+  *#answered<R>(
+    past: PastStore,
+    { hasValues }: PastRead,
+    shared: SharedRead<R>,
+    entries: EntryReads | null,
+  ): Work<SharedRead<R>> {
     const index = Math.max(1, past.lastIndex);
     const { rights = ALL_RIGHTS, work } = shared;
     const [forgotten] = hasValues ? yield* filtered(past.forgotten, (key) => seesKey(rights, key)) : [];
@@ -143,6 +154,7 @@ export class PastReads {
       );
     if (hasValues && this.#guardsOldValues(rights)) yield* this.#refuseOldValues(past, rights);
     if (work !== undefined) yield* work.join();
+    if (this.#guardsOldValues(rights)) entries?.guard(rights);
     const { value, rest } = shared.read;
     // A first page that is not full is the whole list.
     const { rowsAtOnce } = turnsOf(this.#host.timers);
