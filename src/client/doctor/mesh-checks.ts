@@ -8,13 +8,23 @@ const FINDINGS_MAX = 10;
 const severityOf = (rows: readonly XdsUnobeyed[]): Finding["Severity"] =>
   rows.some(({ Problems }) => Problems[0]?.Effect === "denied") ? "critical" : "warning";
 
+/** Suites are a matter of writing the entry differently. Anything else is beyond sidecars. */
+function remedyOf({ Kind, Problems }: XdsUnobeyed): string {
+  const ofSuites = Problems.filter(({ Message }) => /^TLS\.\w+\.CipherSuites /.test(Message)).length;
+  const suites =
+    "List an ECDSA suite that TLS.Incoming and TLS.Outgoing share and allow TLS 1.2, or remove CipherSuites.";
+  if (ofSuites === Problems.length) return suites;
+  const remove = `Enforce it elsewhere, and remove it from the ${Kind === "proxy" ? "registration" : "entry"}.`;
+  return ofSuites === 0 ? `Do not rely on this. ${remove}` : `${suites} Do not rely on the rest. ${remove}`;
+}
+
 function findingOf(row: XdsUnobeyed): Finding {
   const { Kind, Name, Problems } = row;
   const isProxy = Kind === "proxy";
   return {
     Severity: severityOf([row]),
     Problem: `${Kind}/${Name}: ${Problems.map(({ Message }) => Message).join(". ")}.`,
-    Remedy: `Do not rely on this. Enforce it elsewhere, and remove it from the ${isProxy ? "registration" : "entry"}.`,
+    Remedy: remedyOf(row),
     Commands: isProxy ? [] : [`proconsul config read -kind ${forShell(Kind)} -name ${forShell(Name)}`],
   };
 }

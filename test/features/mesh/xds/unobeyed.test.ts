@@ -102,3 +102,27 @@ test("an entry is judged without the entries that it relies on", () => {
   assert.match(tls(only("RSA_WITH_AES_256_GCM_SHA384")), /no ECDSA suite/);
   assert.match(tls(strong, only("ECDSA_WITH_AES_128_GCM_SHA256")), /shares no suite/);
 });
+
+test("a gateway mode is named once", () => {
+  const MeshGateway = { Mode: "local" };
+  const said = (entry: object) => unobeyedInEntry(readConfigEntry(entry)).map(({ message }) => message);
+  for (const entry of [
+    { Kind: "service-defaults", Name: "web" },
+    { Kind: "proxy-defaults", Name: "global" },
+  ])
+    assert.deepEqual(said({ ...entry, MeshGateway }), [
+      "MeshGateway.Mode is not supported, so other datacenters are called directly",
+    ]);
+  const UpstreamConfig = { Overrides: [{ Name: "db", MeshGateway }] };
+  assert.match(said({ Kind: "service-defaults", Name: "web", UpstreamConfig }).join("\n"), /^.*"db".*MeshGateway.*$/);
+});
+
+test("`doctor` says how to mend suites that the directions do not share", () =>
+  withServer(async (server) => {
+    const only = (bits: string) => ({ CipherSuites: [`TLS_ECDHE_ECDSA_WITH_AES_${bits}`] });
+    const TLS = { Incoming: only("256_GCM_SHA384"), Outgoing: only("128_GCM_SHA256") };
+    await manage(server, "PUT", "config", { Kind: "mesh", TLS });
+    const { out } = await cli(server, `doctor -format=json -token=${ROOT}`);
+    assert.match(out, /List an ECDSA suite/);
+    assert.doesNotMatch(out, /Enforce it elsewhere/);
+  }));

@@ -27,6 +27,7 @@ const ONLY_STORED: ReadonlyMap<string, string> = new Map([
 const [HERE, THERE] = ["here", "elsewhere"];
 /** Where a sidecar's report says that a field is, which the caller knows already. */
 const PLACE = /^(?:Proxy\.|mesh entry: |service-\w+ "(?:[^"\\]|\\.)*"[:,] )+/;
+const OF_TARGET = /\btarget "/;
 
 const loaded = <T>(value: T): Reading<T> => ({ state: "loaded", value });
 const LOADING = { state: "loading" } as const;
@@ -70,7 +71,14 @@ function problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null)
     problems = [{ effect: "warning", message: `No sidecar can be built from it: ${(error as Error).message}` }];
   }
   const plain = (message: string): string => message.replace(PLACE, "").replace(`?dc=${THERE}"`, '"');
-  return [...new Map(problems.map(({ effect, message }) => [plain(message), effect]))]
+  // A gateway mode passes from an entry to the upstreams assumed here, and from an upstream to its targets.
+  const modes = problems.filter(({ message }) => message.includes("MeshGateway.Mode is not supported"));
+  const hasOwnMode = entry !== null && modes.some(({ message }) => plain(message).startsWith("MeshGateway."));
+  const hasSource = modes.some(({ message }) => !OF_TARGET.test(message));
+  const isInherited = ({ message }: Problem): boolean =>
+    OF_TARGET.test(message) ? hasSource : hasOwnMode && !plain(message).startsWith("MeshGateway.");
+  const written = problems.filter((problem) => !(modes.includes(problem) && isInherited(problem)));
+  return [...new Map(written.map(({ effect, message }) => [plain(message), effect]))]
     .map(([message, effect]) => ({ effect, message }))
     .sort((a, b) => Number(b.effect === "denied") - Number(a.effect === "denied"))
     .slice(0, PROBLEMS_MAX);

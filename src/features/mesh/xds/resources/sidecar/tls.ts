@@ -34,6 +34,13 @@ const fitsLeaves = (cipher: string): boolean => cipher.includes("ECDSA");
 /** Those of Envoy's own suites that fit them. */
 const isDefault = (cipher: string): boolean => /GCM|CHACHA/.test(cipher);
 
+/** False if a direction's own limit, or its list of suites, keeps it below TLS 1.3. */
+function speaksTls13({ TLSMinVersion, TLSMaxVersion, CipherSuites = [] }: TlsSettings, other: TlsSettings): boolean {
+  if (/^TLSv1_[0-2]$/.test(TLSMaxVersion ?? "")) return false;
+  const isAskedFor = [TLSMinVersion, TLSMaxVersion, other.TLSMinVersion].includes("TLSv1_3");
+  return isAskedFor || !CipherSuites.flatMap(cipherOf).some(fitsLeaves);
+}
+
 /** The versions and suites of one direction. Sidecars meet each other, so the opposite one matters too. */
 export function tlsParameters(
   both: { Incoming?: TlsSettings; Outgoing?: TlsSettings } | undefined,
@@ -50,12 +57,16 @@ export function tlsParameters(
   for (const suite of CipherSuites)
     if (cipherOf(suite).length === 0) report.warn("CipherSuites", `names ${quote(suite)}, which Envoy does not have`);
   const usable = ciphers.filter(fitsLeaves);
+  const onlyTls13 = (why: string): void =>
+    most === "TLSv1_3" && speaksTls13(opposite, both?.[direction] ?? {})
+      ? report.warn("CipherSuites", `${why}, so sidecars use TLS 1.3 with Envoy's own suites`)
+      : report.deny("CipherSuites", `${why}, and the entry rules out TLS 1.3, so sidecars cannot connect`);
   // An empty list would bring back Envoy's own suites. TLS 1.3 does not use the list.
   if (ciphers.length === 0 && CipherSuites.length > 0) {
     least = "TLSv1_3";
-    report.deny("CipherSuites", "has no suite that Envoy knows, so versions before TLS 1.3 are refused");
+    onlyTls13("has no suite that Envoy knows");
   } else if (ciphers.length > 0 && usable.length === 0) {
-    report.deny("CipherSuites", "has no ECDSA suite, as services' certificates need, so only TLS 1.3 can work");
+    onlyTls13("has no ECDSA suite, as services' certificates need");
   } else if (
     ciphers.length > 0 &&
     most === "TLSv1_3" &&

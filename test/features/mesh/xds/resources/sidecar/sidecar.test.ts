@@ -252,5 +252,19 @@ test("two upstreams with different limits get a cluster each", () => {
 test("a list of unknown suites does not bring back the default ones", () => {
   const built = build({}, [{ Kind: "mesh", Name: "mesh", TLS: { Incoming: { CipherSuites: ["ROT13"] } } }])!;
   assert.match(JSON.stringify(built.resources), /"tls_minimum_protocol_version":"TLSv1_3"/);
-  assert.match(built.said, /denied: mesh entry: TLS.Incoming.CipherSuites/);
+  assert.match(built.said, /warning: mesh entry: TLS.Incoming.CipherSuites has no suite.*use TLS 1.3/);
+});
+
+test("suites that cannot apply count as a denial only if TLS 1.3 cannot work either", () => {
+  const said = (TLS: object): string => build({}, [{ Kind: "mesh", Name: "mesh", TLS }])!.said;
+  for (const suite of ["ROT13", "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"]) {
+    const Incoming = { CipherSuites: [suite] };
+    assert.doesNotMatch(said({ Incoming }), /denied/);
+    for (const TLS of [
+      { Incoming: { ...Incoming, TLSMaxVersion: "TLSv1_2" } },
+      { Incoming, Outgoing: { TLSMaxVersion: "TLSv1_2" } },
+      { Incoming, Outgoing: { CipherSuites: ["TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"] } },
+    ])
+      assert.match(said(TLS), /denied: mesh entry: TLS.Incoming.CipherSuites/);
+  }
 });
