@@ -1,6 +1,7 @@
 // `validate`: checks configuration files as the agent would, without starting one.
 import { buildConfig } from "../../config/agent-config.ts";
 import type { ConfigFormat } from "../../config/agent-flags.ts";
+import { idleSettingWarnings } from "../../config/idle-settings.ts";
 import { tlsSettingInUse } from "../../config/tls-config.ts";
 import { OperationalError } from "../../types/error.ts";
 import { CliError, type Command, type Invocation, UsageError } from "../command.ts";
@@ -65,5 +66,5 @@ async function judge(call: Invocation, format: ConfigFormat | null): Promise<str
   if (isForHere) warnings.push(...((await call.io.checkRuntime?.(result.config)) ?? []));
   if (isForHere && tlsSettingInUse(result.config) !== null)
     warnings.push(...((await call.io.checkCertificates?.(result.config)) ?? []));
-  return [...warnings, ...result.warnings];
+  return [...warnings, ...result.warnings, ...idleSettingWarnings(result.config)];
 }

@@ -26,6 +26,14 @@ export function ports({ Exposure }: AgentFacts): Verdict {
   return [{ Severity: "critical", Problem: open.problem, Remedy, Commands: ["proconsul init"] }];
 }
 
+/** Settings that seem to protect, but do not. Null if the agent names none. */
+export function idleSettings({ IdleSettings }: AgentFacts): Verdict | null {
+  const Remedy = "Change the agent's configuration as it says, or remove the setting. Then restart the agent.";
+  return (
+    IdleSettings?.map((text) => ({ Severity: "warning", Problem: `${text}.`, Remedy, Commands: [RESTART] })) ?? null
+  );
+}
+
 /** A Worker's secrets. Null for any other agent. */
 export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
   const finding = (name: string): Finding => ({

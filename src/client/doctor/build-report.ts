@@ -5,6 +5,7 @@ import {
   disk,
   dnsToken,
   heap,
+  idleSettings,
   lockOut,
   openFiles,
   ports,
@@ -36,6 +37,7 @@ const ofAgent =
 const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
   "worker-secrets": ({ agent }) => (agent instanceof Unknown ? null : workerSecrets(agent)),
+  "idle-settings": ({ agent }) => (agent instanceof Unknown ? null : idleSettings(agent)),
   disk: ofAgent(disk),
   heap: ofAgent(heap),
   certificates: ofAgent((agent) => [...lockOut(agent), ...certificates(agent)]),

@@ -55,6 +55,8 @@ export interface AgentFacts {
   /** Only from a Worker: the names of its secrets that could be guessed. */
   WeakSecrets?: string[];
   Exposure: Exposure | null;
+  /** A warning for each setting that would keep somebody out, but has no effect. Absent if there is none. */
+  IdleSettings?: string[];
   Tokens: { Agent: TokenState; DNS: TokenState };
   /** The first 100 services and checks that the agent cannot update in the catalog. Older agents do not say. */
   Unsynced?: { Kind: "service" | "check"; ID: string; Reason: string }[];

@@ -5,6 +5,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { tokenFor } from "../../../agent/local/catalog-diff.ts";
 import type { AgentFacts, ServerClock, TokenState } from "../../../client/doctor/facts.ts";
 import { exposureOf } from "../../../config/exposed-ports.ts";
+import { idleSettingWarnings } from "../../../config/idle-settings.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
@@ -98,6 +99,8 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     ]);
     const [heap, disk] = [host?.heap?.(), usage?.disk];
     const LockOut = followers.get(agent)?.facts();
+    // A Worker's settings are not its owner's words.
+    const idle = isWorker ? [] : idleSettingWarnings(config);
     return {
       Node: config.nodeName,
       Datacenter: config.datacenter,
@@ -108,6 +111,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       OnWorkers: isWorker || config.anchor !== "",
       ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
+      ...(idle.length > 0 && { IdleSettings: idle }),
       Tokens: { Agent: own, DNS: dns },
       Unsynced,
       Certificates: (platform.tls?.expiries() ?? []).map(({ kind, file, expiresAtMs }) => ({
