@@ -44,7 +44,9 @@ export function tlsAcceptor(certificates: Certificates, options: AcceptorOptions
     if (tls.rejectUnauthorized)
       server.on("keylog", (_line, socket) => Object.assign(socket, { _rejectUnauthorized: false }));
     return trustingIntermediates(server).on("tlsClientError", (error, socket) => {
-      failed(socket.remoteAddress ?? "", String(socket.authorizationError ?? tlsReason(error)));
+      const why = String(socket.authorizationError ?? tlsReason(error));
+      // A caller that gives up, such as a probe that is late, was not refused.
+      if (why !== "socket hang up") failed(socket.remoteAddress ?? "", why);
       socket.destroy();
     });
   };
