@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { Resolver } from "node:dns/promises";
 import { once } from "node:events";
 import { readdirSync, readFileSync, statSync } from "node:fs";
-import { createServer } from "node:http";
+import { createServer, get } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { join } from "node:path";
 import { eventually } from "../../support/eventually.ts";
@@ -156,6 +156,13 @@ export const apiCases = (certificate: Flat): Case[] => [
     ["192.0.2.0/24"],
     async (trial, settings) => (await (await trial.start(settings)).ask("PUT kv/a")).ok,
   ),
+  keyCase("http_config.allowed_hosts", ["consul.example.com"], undefined, async (trial, settings) => {
+    const { ports } = await trial.start(settings);
+    const headers = { host: "consul.example.com", "sec-fetch-site": "same-origin" };
+    const asked = get(`http://127.0.0.1:${ports.http}/v1/status/leader`, { headers, agent: false });
+    const [reply] = await once(asked, "response");
+    return reply.resume().statusCode === 200;
+  }),
   keyCase("http_config.response_headers", { "Access-Control-Allow-Origin": "*" }, undefined, async (trial, settings) =>
     (await (await trial.start(settings)).ask("GET kv/a")).headers.has("access-control-allow-origin"),
   ),
