@@ -11,7 +11,7 @@ import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checker-pr
 import { SqlLogStore } from "./storage/log-store.ts";
 import type { ObjectNamespace, ObjectStorage } from "./object-state.ts";
 import { noPeers, toObject } from "./datacenter/datacenter-calls.ts";
-import { probes } from "./checker/probes.ts";
+import { OutgoingCalls } from "./outgoing-calls.ts";
 import { writeMeta } from "./storage/schema.ts";
 import { SqlTables } from "./storage/tables.ts";
 
@@ -26,7 +26,7 @@ export interface ObjectPlatformOptions {
   checkers: Pick<ObjectCheckersOptions, "objects" | "datacenter" | "regions"> | null;
   /** Called when the timer goes off. */
   wake(): void;
-  /** Called when `busy` changes. */
+  /** Called when `calls.busy` changes. */
   busyChanged(): void;
 }
 
@@ -37,6 +37,7 @@ export class ObjectPlatform implements Platform {
   readonly tables: SqlTables;
   readonly peers: Platform["peers"] = noPeers;
   readonly anchor: Anchor;
+  readonly calls: OutgoingCalls;
   readonly http: HttpProbe;
   readonly tcp: TcpProbe;
   readonly checkers?: Checkers;
@@ -54,7 +55,6 @@ export class ObjectPlatform implements Platform {
   #timer: ReturnType<typeof setTimeout> | undefined;
   #at: number | null = null;
   #isAwake = true;
-  #calls = 0;
   #barriers = 0;
   /** When the alarm is set to go off, in epoch milliseconds; undefined until that is known. */
   #alarmAt: number | null | undefined;
@@ -66,13 +66,12 @@ export class ObjectPlatform implements Platform {
     this.log = new SqlLogStore(storage);
     this.blobs = new SqlBlobs(storage);
     this.tables = new SqlTables(storage);
-    // Checks always use the network, never a direct call to another object.
-    const { http, tcp } = probes((request) => this.#underWay(() => fetch(request)));
-    this.http = http;
-    this.tcp = { connect: (...given) => this.#underWay(() => tcp.connect(...given)) };
+    this.calls = new OutgoingCalls(() => options.busyChanged());
+    this.http = this.calls.http;
+    this.tcp = this.calls.tcp;
     const { checkers } = options;
     if (checkers !== null)
-      this.checkers = new ObjectCheckers({ ...checkers, underWay: (call) => this.#underWay(call) });
+      this.checkers = new ObjectCheckers({ ...checkers, underWay: (call) => this.calls.underWay(call) });
     this.report = (event) => {
       if (event.type === "log" && atLeast(event.level, this.logLevel)) console.log(formatText(event, Date.now()));
     };
@@ -122,24 +121,8 @@ export class ObjectPlatform implements Platform {
     this.#alarmAt = null;
   }
 
-  /** Whether outgoing calls are in flight. */
-  get busy(): boolean {
-    return this.#calls > 0;
-  }
-
   fetch(request: Request): Promise<Response> {
-    return this.#underWay(() => toObject(this.#options.objects, request, this.hasAcls) ?? fetch(request));
-  }
-
-  async #underWay<T>(call: () => Promise<T>): Promise<T> {
-    this.#calls += 1;
-    if (this.#calls === 1) this.#options.busyChanged();
-    try {
-      return await call();
-    } finally {
-      this.#calls -= 1;
-      if (this.#calls === 0) this.#options.busyChanged();
-    }
+    return this.calls.underWay(() => toObject(this.#options.objects, request, this.hasAcls) ?? fetch(request));
   }
 
   /** Whether work is waiting for its next turn. */

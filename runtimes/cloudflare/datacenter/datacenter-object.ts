@@ -59,8 +59,6 @@ export class DatacenterObject {
   #backup: ContinuousBackup | null = null;
   #inFlight = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
-  /** Called when the last outgoing call has finished. */
-  #quiet: (() => void) | null = null;
 
   /** Must stay cheap: it runs on every wake-up, before the first request. */
   constructor(state: ObjectState, environment: Environment, purposes: readonly SocketPurpose[] = PURPOSES) {
@@ -98,7 +96,7 @@ export class DatacenterObject {
       try {
         this.#platform?.alarmRang();
         agent.wake();
-        await this.#untilQuiet();
+        await this.#platform?.calls.untilQuiet(ALARM_MS_MAX);
         await this.#backup?.drain(ALARM_MS_MAX);
       } finally {
         agent.timers.setAlarm();
@@ -245,27 +243,13 @@ export class DatacenterObject {
   #checkIdle(): void {
     clearTimeout(this.#idleTimer);
     const platform = this.#platform;
-    if (platform?.busy !== true) this.#quiet?.();
-    if (this.#inFlight > 0 || platform === null || platform.busy) return;
+    if (this.#inFlight > 0 || platform === null || platform.calls.busy) return;
     this.#idleTimer = setTimeout(() => {
       this.#backup?.flush();
       // A socket's answer is made in turns, after the event that asked for it has ended.
       if (this.#backup?.isBusy === true || platform.isDue) this.#checkIdle();
       else platform.pause();
     }, IDLE_MS);
-  }
-
-  /** Waits for this alarm's outgoing calls to finish. */
-  #untilQuiet(): Promise<void> {
-    if (this.#platform?.busy !== true) return Promise.resolve();
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, ALARM_MS_MAX);
-      this.#quiet = () => {
-        clearTimeout(timer);
-        this.#quiet = null;
-        resolve();
-      };
-    });
   }
 
   /** Counts the request as in flight until its reply body has ended, failed or been given up. */
