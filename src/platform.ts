@@ -11,6 +11,7 @@ import type { ListenAddress, StatsdAddress } from "./config/config-types.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
+import type { MemoryBudget } from "./util/memory-budget.ts";
 
 export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/stored-tables.ts";
@@ -28,6 +29,10 @@ export interface Platform {
    * that no alarm is needed. Absent on platforms that never put idle agents to sleep.
    */
   alarmAt?(at: number | null): void;
+  /** When the alarm that this agent found at its start is due (monotonic ms). Null if it found none. */
+  readonly inheritedAlarm?: number | null;
+  /** Absent if the agent has a machine's memory. */
+  readonly memory?: MemoryBudget | undefined;
   /** How many rows one turn of the event loop handles for long requests. The default is 8,192. */
   readonly turnRows?: number;
   /** Counts accepted connections, on a runtime that accepts only one in each turn of the event loop. */
@@ -248,6 +253,8 @@ export interface Blobs {
   open(name: string): Promise<AsyncIterable<Uint8Array> | null>;
   /** Writes a large blob in chunks. Nothing is visible before `commit`. */
   create(name: string): Promise<BlobWriter>;
+  /** The blobs directly in a folder (`checks/`), by name. Absent if that is no cheaper than reading each. */
+  readFolder?(folder: string): Iterable<readonly [name: string, bytes: Uint8Array<ArrayBuffer>]>;
   /** How many more bytes fit on the storage. Null or absent if that is not known. */
   freeBytes?(): Promise<number | null>;
 }

@@ -45,6 +45,9 @@ export class ObjectPlatform implements Platform {
   openArchive?: NonNullable<Platform["openArchive"]>;
   /** Set by a datacenter object. */
   weakSecrets: readonly string[] = [];
+  /** Set by a datacenter object. */
+  memory: Platform["memory"];
+  inheritedAlarm: number | null = null;
   readonly checkRefusal: (spec: CheckSpec) => string | null = checkRefusal;
   readonly report: (event: ReportEvent) => void;
   /** The lowest level that is logged. */
@@ -114,6 +117,7 @@ export class ObjectPlatform implements Platform {
   /** Loads the alarm time from storage. */
   async readAlarm(): Promise<void> {
     this.#alarmAt = await this.#options.storage.getAlarm();
+    if (this.#alarmAt !== null) this.inheritedAlarm = this.#alarmAt - this.wall() + this.now();
   }
 
   /** Records that the alarm has fired and is no longer set. */

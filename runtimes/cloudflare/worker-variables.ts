@@ -20,6 +20,8 @@ export interface Environment extends Bindings {
   readonly CORS_ORIGIN?: string;
   /** Where new objects are created (`weur`, `enam`, …). Defaults to a location near the first client. */
   readonly LOCATION_HINT?: string;
+  /** The megabytes that one datacenter may count on. The default is an isolate's 128. */
+  readonly MEMORY_MB?: string;
   /** Objects that run checks; without them the datacenter's object runs its own. */
   readonly CHECKER?: ObjectNamespace;
   /** The regions that checkers run in (`weur,enam`). If unset, the datacenter object runs the checks. */

@@ -30,6 +30,8 @@ export interface DnsServiceOptions {
   source: DnsSource;
   /** Shuffles answers and recursors, and generates the ids of forwarded questions. */
   random: Random;
+  /** The size of the cache of replies. The default suits a machine. */
+  cacheBytes?: number | undefined;
   /** Milliseconds since the epoch, used for the SOA serial. */
   wall(): number;
   /** Called for each question about the catalog, cached or not. If it returns false, the reply is SERVFAIL. */
@@ -81,7 +83,7 @@ export class DnsService {
   constructor(options: DnsServiceOptions) {
     this.#options = options;
     this.#zones = zones(options.domain, options.altDomain);
-    this.#cache = new ReplyCache(options.random);
+    this.#cache = new ReplyCache(options.random, options.cacheBytes);
     this.#context = this.#contextOf(options.config);
   }
 

@@ -48,9 +48,11 @@ export type Found = { encoded: Encoded } | { answer: DnsAnswer; slot: number };
 export class ReplyCache {
   readonly #entries = new Map<number, Entry>();
   readonly #random: Random;
+  readonly #bytesMax: number;
   #bytes = 0;
 
-  constructor(random: Random) {
+  constructor(random: Random, bytesMax: number = BYTES_MAX) {
+    this.#bytesMax = bytesMax;
     this.#random = random;
   }
 
@@ -113,14 +115,14 @@ export class ReplyCache {
     entry.uses[slot] = 1;
     entry.bytes += change;
     this.#bytes += change;
-    if (this.#entries.size > ENTRIES_MAX || this.#bytes > BYTES_MAX) this.#evict(entry);
+    if (this.#entries.size > ENTRIES_MAX || this.#bytes > this.#bytesMax) this.#evict(entry);
   }
 
   /** Second-chance eviction: drops the oldest entries, but requeues those used since the last pass. */
   #evict(keep: Entry): void {
     let chances = this.#entries.size;
     for (const [key, entry] of this.#entries) {
-      if (this.#entries.size <= ENTRIES_MAX && this.#bytes <= BYTES_MAX) return;
+      if (this.#entries.size <= ENTRIES_MAX && this.#bytes <= this.#bytesMax) return;
       if (entry === keep) continue;
       if (entry.used && chances > 0) {
         chances -= 1;

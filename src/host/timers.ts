@@ -34,6 +34,8 @@ class PendingTimer implements Timer {
 export class Timers {
   /** The platform's `turnRows`, for `long-work-turns.ts`. */
   readonly turnRows: number | undefined;
+  /** The platform's `memory`, for those who have only the timers. */
+  readonly memory: Platform["memory"];
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "accepted">;
   readonly #heap = new Heap<PendingTimer>();
   /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
@@ -41,9 +43,10 @@ export class Timers {
   #armed: number | null = null;
   #firing = false;
 
-  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted">) {
+  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted" | "memory">) {
     this.#platform = platform;
     this.turnRows = platform.turnRows;
+    this.memory = platform.memory;
   }
 
   /** Monotonic milliseconds. */

@@ -2,7 +2,7 @@
 // as one JSON array, by encoding a few at a time and joining the arrays.
 import type { Timers } from "../host/timers.ts";
 import { type TurnScheduler, turnsOf } from "../host/long-work-turns.ts";
-import { rowsWorth } from "../rpc/answer-weight.ts";
+import { measuredWorth, rowsWorth, rowWorth } from "../rpc/answer-weight.ts";
 import type { Rest } from "../rpc/answer.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";
@@ -10,6 +10,7 @@ import { concat, longUtf8, utf8 } from "../util/bytes.ts";
 import { andThen } from "../util/and-then.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
 import { SharedWork, type Work } from "../util/interruptible-work.ts";
+import { cacheSize } from "../util/memory-budget.ts";
 import { acceptsGzip } from "./gzip.ts";
 import type { Encoding } from "./json-encoding.ts";
 import type { QueryString } from "./query-string.ts";
@@ -26,6 +27,8 @@ const WRITTEN_BYTES_A_ROW = 512;
 const ROWS_A_PLACE = 128 * 1024;
 /** When places are short, a stream ends if its reader has taken nothing for this long. */
 const STALLED_MS = 30_000;
+/** What an ordinary row takes in a body that is kept. */
+const KEPT_ROW_BYTES = 2048;
 /** The name of this work in the log. */
 const NAME = "encoding a list";
 
@@ -38,6 +41,10 @@ export interface ListRequest {
   readonly query: QueryString;
   readonly agent: { readonly timers: Timers };
 }
+
+/** Where memory is short, a few large records must count as a long list too. */
+const worthIn = ({ agent }: ListRequest): typeof rowWorth =>
+  agent.timers.memory === undefined ? rowWorth : measuredWorth;
 
 /**
  * Replies with a value that no other request shares.
@@ -92,7 +99,8 @@ export class LongList {
     if (rows === null) return null;
     if (
       rest === undefined &&
-      (rows.length < 2 || rowsWorth(rows, 0, turnsOf(asked.agent.timers).rowsAtOnce).end === rows.length)
+      (rows.length < 2 ||
+        rowsWorth(rows, 0, turnsOf(asked.agent.timers).rowsAtOnce, worthIn(asked)).end === rows.length)
     )
       return null;
     const list = new LongList(value, encoding as Encoding<unknown>, asked, rest);
@@ -102,7 +110,11 @@ export class LongList {
 
   /** True if the reply is too large to keep, so that each reader gets a stream of its own. */
   get isHuge(): boolean {
-    return this.#rest !== undefined || rowsWorth(this.#rows, 0, this.#turns.rowsMax).end < this.#rows.length;
+    const max = Math.min(
+      this.#turns.rowsMax,
+      cacheSize(this.#asked.agent.timers.memory, "answers", KEPT_ROW_BYTES) ?? Infinity,
+    );
+    return this.#rest !== undefined || rowsWorth(this.#rows, 0, max, worthIn(this.#asked)).end < this.#rows.length;
   }
 
   /**
@@ -189,7 +201,7 @@ export class LongList {
   *#texts(): Generator<Text> {
     const stepRows = Math.min(STEP_ROWS, this.#turns.rowsAtOnce);
     for (let at = 0; at < this.#rows.length;) {
-      const { end, worth } = rowsWorth(this.#rows, at, stepRows);
+      const { end, worth } = rowsWorth(this.#rows, at, stepRows, worthIn(this.#asked));
       const spaced = (this.#encode(at, end, []).body as string).slice(this.#head.length, -this.#tail.length);
       const items = spaced.trimEnd();
       at = end;

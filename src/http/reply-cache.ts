@@ -2,6 +2,7 @@
 // The entries of different tokens share one reply if nothing in it is hidden from them.
 import type { Agent } from "../agent/agent.ts";
 import type { Consistency, SharedRead } from "../rpc/answer.ts";
+import { cacheSize } from "../util/memory-budget.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { Context } from "./handler-context.ts";
 import type { Reply } from "./reply.ts";
@@ -31,9 +32,12 @@ const KEPT_TARGET_LENGTH_MAX = 512;
 /** The cached replies of one agent. */
 export class HttpReplyCache {
   readonly #agent: Pick<Agent, "gate" | "tokens">;
-  readonly #replies = new TwoGenerationCache<string, KeptReply>(KEPT_REPLIES_MAX, undefined, weigh);
+  readonly #replies: TwoGenerationCache<string, KeptReply>;
 
-  constructor(agent: Pick<Agent, "gate" | "tokens">) {
+  constructor(agent: Pick<Agent, "gate" | "tokens" | "platform">) {
+    // An entry also keeps the answer behind its reply in memory.
+    const size = cacheSize(agent.platform.memory, "replies", 2 * KEPT_REPLY_BYTES) ?? KEPT_REPLIES_MAX;
+    this.#replies = new TwoGenerationCache(size, undefined, weigh);
     this.#agent = agent;
   }
 

@@ -19,6 +19,8 @@ export interface AnswerCacheOptions {
   /** Whether a blocking query may stay open in this datacenter. False if it sleeps when idle. */
   canFollow(datacenter: string): boolean;
   fetchLimit(): FetchLimit | null;
+  /** The capacity, in small answers. */
+  readonly weightMax?: number | undefined;
 }
 
 interface Place {
@@ -96,7 +98,7 @@ export class AnswerCache {
 
   #makeRoom(): void {
     for (const key of this.#places.keys()) {
-      if (this.#weight <= WEIGHT_MAX) return;
+      if (this.#weight <= (this.#options.weightMax ?? WEIGHT_MAX)) return;
       this.#drop(key);
     }
   }

@@ -1,7 +1,8 @@
 // Estimates the memory use of an answer, so that caches can limit their size.
+import { heapBytes } from "../util/memory-budget.ts";
 
 /** Bytes per unit of weight. This allows for each answer also being cached as text. */
-const BYTES_AN_ANSWER = 16 * 1024;
+export const BYTES_AN_ANSWER: number = 16 * 1024;
 /** The approximate size of a record, excluding a KV value. */
 const RECORD_BYTES = 1024;
 
@@ -24,6 +25,10 @@ function bytesOf(record: unknown): number {
 /** How many ordinary rows a record is worth. */
 export const rowWorth = (record: unknown): number => bytesOf(record) / RECORD_BYTES;
 
+/** Like `rowWorth`, but it looks at every field. In the heap, a record takes about twice the size of its text. */
+export const measuredWorth = (record: unknown): number =>
+  Math.max(rowWorth(record), heapBytes(record) / (2 * RECORD_BYTES));
+
 /** The weight of an answer: its size in units of one small answer. At least 1. */
 export function answerWeight(value: unknown): number {
   if (value instanceof Map) return weightOfRows(value.size);
@@ -33,6 +38,12 @@ export function answerWeight(value: unknown): number {
   return 1 + bytes / BYTES_AN_ANSWER;
 }
 
+/** A cached answer is held as records, as text and as the bytes of a reply. */
+const COPIES = 4;
+
+/** Like `answerWeight`, but it looks at every field. That is slower, and right for large records too. */
+export const measuredWeight = (value: unknown): number => 1 / 4 + (COPIES * heapBytes(value)) / BYTES_AN_ANSWER;
+
 /** The weight of an answer with this many ordinary rows. */
 export const weightOfRows = (rows: number): number => 1 + (rows * RECORD_BYTES) / BYTES_AN_ANSWER;
 
@@ -40,8 +51,13 @@ export const weightOfRows = (rows: number): number => 1 + (rows * RECORD_BYTES) 
  * Takes rows from a position on, until they are worth `max` ordinary ones. A row with a large value is worth several.
  * @returns where they end, which is after at least one row, and what they are worth
  */
-export function rowsWorth(rows: readonly unknown[], from: number, max: number): { end: number; worth: number } {
+export function rowsWorth(
+  rows: readonly unknown[],
+  from: number,
+  max: number,
+  worthOf: (row: unknown) => number = rowWorth,
+): { end: number; worth: number } {
   let [end, worth] = [from, 0];
-  while (end < rows.length && worth < max) worth += rowWorth(rows[end++]);
+  while (end < rows.length && worth < max) worth += worthOf(rows[end++]);
   return { end, worth };
 }

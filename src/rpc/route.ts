@@ -31,6 +31,8 @@ import {
 import { retry } from "./retry-loop.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
 import { WriteBatcher } from "./write-batcher.ts";
+import { cacheSize } from "../util/memory-budget.ts";
+import { BYTES_AN_ANSWER } from "./answer-weight.ts";
 
 /** The dependencies of a route. */
 export interface RouteOptions extends UpstreamHost {
@@ -99,7 +101,8 @@ export class Route {
     this.#turns = turnsOf(timers);
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
     const fetchLimit = (): FetchLimit | null => options.limits.settings.cacheFetch;
-    this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit });
+    const weightMax = cacheSize(timers.memory, "remoteAnswers", 4 * BYTES_AN_ANSWER);
+    this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit, weightMax });
   }
 
   get limits(): RequestLimits {

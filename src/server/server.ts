@@ -46,7 +46,7 @@ export class Server implements Authority {
   readonly gate: Gate;
   readonly instruments: ServerInstruments;
   readonly watches: Watches = new Watches();
-  readonly cache: ReadCache = new ReadCache(this.watches, SHARED_ANSWERS_MAX);
+  readonly cache: ReadCache;
   readonly store: AppliedStore;
   readonly group: RaftMembers;
   readonly federation: Federation;
@@ -77,6 +77,7 @@ export class Server implements Authority {
     this.#options = options;
     this.timers = timers;
     this.gate = options.gate;
+    this.cache = new ReadCache(this.watches, SHARED_ANSWERS_MAX, platform.memory);
     this.#answers = new Answers(this);
     this.random = new Random(seedOf(platform.random(4)));
     const instruments = (this.instruments = new ServerInstruments(meter, now));

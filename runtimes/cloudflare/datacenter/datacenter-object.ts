@@ -13,6 +13,7 @@ import { givenToken, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";
 import { readReports } from "../checker/checker-protocol.ts";
 import { answerDns } from "../dns-over-https.ts";
 import { startedByAlarm, startRefusal } from "../failed-start.ts";
+import { memoryOf } from "../memory.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
 import { ObjectPlatform } from "../platform.ts";
@@ -194,6 +195,7 @@ export class DatacenterObject {
     const settings = configOf(this.#environment, datacenter);
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
+    platform.memory = memoryOf(this.#environment);
     platform.weakSecrets = weakSecretsOf(this.#environment);
     platform.openArchive = async (backup) =>
       (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup);

@@ -27,7 +27,7 @@ export class TokenDns {
     const { config, platform, timers, random, metrics, route, log } = this.#agent;
     const acl = { ...config.acl, enableTokenPersistence: false, tokens: { ...config.acl.tokens, dns } };
     const tokens = new AgentTokens(acl, platform.blobs, log);
-    const service = new AgentDns({ config, platform, timers, random, metrics, route, tokens });
+    const service = new AgentDns({ config, platform, timers, random, metrics, route, tokens }, 2 * DNS_SERVICES_MAX);
     this.#services.set(dns, service);
     return service;
   }

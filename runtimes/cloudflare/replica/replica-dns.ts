@@ -11,6 +11,9 @@ import { Random, seedOf } from "../../../src/util/random.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import type { Kept } from "./replica.ts";
 
+/** A replica has such a cache for each token, in an isolate of 128 MB. */
+const CACHE_BYTES = 512 * 1024;
+
 const RCODE_MASK = 15;
 const RCODE_AT = 3;
 
@@ -47,6 +50,7 @@ export class ReplicaDns {
     this.#service = new DnsService({
       config: dnsConfig(config),
       domain: config.domain,
+      cacheBytes: CACHE_BYTES,
       altDomain: config.altDomain,
       datacenter: options.datacenter,
       source: this.#source(maxStaleMs),

@@ -13,6 +13,8 @@ type Storage = Pick<ObjectStorage, "sql" | "transactionSync">;
 const PIECE_BYTES = 64 * 1024;
 /** https://developers.cloudflare.com/durable-objects/platform/limits/ */
 const DATABASE_BYTES_MAX = 10_000_000_000;
+const PAGE_BYTES = 256 * 1024;
+const AFTER = "SELECT name, data, parts FROM blob WHERE name > ? AND name < ? ORDER BY name";
 const SET =
   "INSERT INTO blob (name, data, parts) VALUES (?, ?, ?) " +
   "ON CONFLICT (name) DO UPDATE SET data = excluded.data, parts = excluded.parts";
@@ -62,6 +64,31 @@ export class SqlBlobs implements Blobs {
       `${prefix}\x7f`,
     );
     return Array.from(rows.raw(), ([name]) => name as string);
+  }
+
+  /** Each page is one statement, so that the caller may write between two blobs. */
+  *readFolder(folder: string): Generator<[string, Uint8Array<ArrayBuffer>]> {
+    const end = `${folder}\x7f`;
+    for (let after = folder; after < end;) {
+      const page: [string, Uint8Array<ArrayBuffer>][] = [];
+      const rows = this.#sql.exec(AFTER, after, end).raw();
+      let size = 0;
+      after = end;
+      for (const [column, data, id] of rows) {
+        const name = column as string;
+        const slash = name.indexOf("/", folder.length);
+        if (slash >= 0) {
+          after = `${name.slice(0, slash)}/\x7f`;
+          break;
+        }
+        const bytes = id === null ? bytesOf(data) : concat([...this.#parts(id as number)]);
+        page.push([name, bytes]);
+        if ((size += bytes.length) < PAGE_BYTES) continue;
+        after = name;
+        break;
+      }
+      yield* page;
+    }
   }
 
   async delete(name: string): Promise<void> {

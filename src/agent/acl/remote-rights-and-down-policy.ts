@@ -24,6 +24,7 @@ export const INACTIVE_ACCESSOR = "acls-not-active";
 export interface RemoteRightsHost extends RightsClock {
   readonly acl: AclConfig;
   readonly seed: number;
+  readonly tokensMax?: number | undefined;
   /** Resolves to null if ACLs are not active on the other agent. @throws OperationalError */
   fetch(secret: string): Promise<ResolvedToken | null>;
   compile(token: ResolvedToken): TokenRights;
@@ -69,7 +70,7 @@ export class RemoteRights {
 
   constructor(host: RemoteRightsHost) {
     this.#host = host;
-    this.#tokens = new SecretCache(TOKENS_MAX, host.seed);
+    this.#tokens = new SecretCache(host.tokensMax ?? TOKENS_MAX, host.seed);
     this.#unresolved = new SecretCache(UNRESOLVED_MAX, host.seed);
     this.#fetches = new SecretCache(Infinity, host.seed);
     this.#defaultRules = defaultRules(host.acl);

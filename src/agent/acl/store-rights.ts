@@ -23,6 +23,7 @@ export interface StoreRightsHost {
   readonly server: Server;
   readonly replicatesTokens: boolean;
   readonly seed: number;
+  readonly tokensMax?: number | undefined;
   compile(token: ResolvedToken): TokenRights;
   /** `isInitialized` or `primary` has changed. */
   sourceChanged(): void;
@@ -41,7 +42,7 @@ export class StoreRights {
 
   constructor(host: StoreRightsHost) {
     this.#host = host;
-    this.#cache = new SecretCache(TOKENS_MAX, host.seed);
+    this.#cache = new SecretCache(host.tokensMax ?? TOKENS_MAX, host.seed);
     this.#changes = new ChangeSignal(host.server.timers);
     this.#findSource();
     host.server.watches.onTouch([FEDERATION_TOPIC, aclTokenTopic(ANONYMOUS_ACCESSOR_ID)], () => this.#checkSource());

@@ -5,6 +5,7 @@ import type { QueryOptions } from "../../rpc/answer.ts";
 import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
 import { type DnsAgent, dnsSource, type ExtraLookups } from "./dns-lookups.ts";
 import { DnsTiming } from "./dns-metrics.ts";
+import { cacheSize } from "../../util/memory-budget.ts";
 
 /** The DNS interface of one agent. */
 export class AgentDns {
@@ -13,7 +14,8 @@ export class AgentDns {
   readonly #timing: DnsTiming;
   #read: QueryOptions;
 
-  constructor(agent: DnsAgent) {
+  /** @param sharers how many services share the platform's budget for cached replies. */
+  constructor(agent: DnsAgent, sharers = 2) {
     const { config, platform, random, metrics } = agent;
     const { limits } = agent.route;
     const { domain, altDomain, datacenter } = config;
@@ -25,6 +27,7 @@ export class AgentDns {
       datacenter,
       source: dnsSource(agent, () => this.#read, this.extra),
       random,
+      cacheBytes: cacheSize(platform.memory, "dns", sharers),
       wall: () => platform.wall(),
       // `rpc_rate` protects the servers, so it does not apply to a client agent that answers from its cache.
       admit: () => (!config.server && this.#read.cache !== undefined) || limits.refusal("read", "dns") === null,

@@ -4,12 +4,13 @@ import type { Rights } from "../../acl/rights.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
 import type { TurnScheduler } from "../../host/long-work-turns.ts";
-import { answerWeight, weightOfRows } from "../../rpc/answer-weight.ts";
+import { answerWeight, BYTES_AN_ANSWER, measuredWeight, weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
+import { cacheSize, type MemoryBudget } from "../../util/memory-budget.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { SharedWork, type Work } from "../../util/interruptible-work.ts";
 import { inPages } from "./lazy-list-pages.ts";
@@ -94,12 +95,14 @@ export function uncachedWide<A, R>(
 export class ReadCache {
   readonly #watches: Watches;
   readonly #kept: TwoGenerationCache<string, CachedRead<unknown>>;
+  readonly #weigh: (value: unknown) => number;
 
-  /** @param answersMax the capacity, in small answers. The least recently used are evicted first. */
-  constructor(watches: Watches, answersMax: number) {
+  /** @param answersMax the capacity without a budget, in small answers. The least recently used are evicted first. */
+  constructor(watches: Watches, answersMax: number, budget?: MemoryBudget) {
     this.#watches = watches;
+    this.#weigh = budget === undefined ? answerWeight : measuredWeight;
     this.#kept = new TwoGenerationCache(
-      answersMax,
+      cacheSize(budget, "answers", BYTES_AN_ANSWER) ?? answersMax,
       (kept) => kept.drop(),
       ({ weight }) => weight,
     );
@@ -113,7 +116,7 @@ export class ReadCache {
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
     const read = endpoint.run(state, args);
-    return this.#keep(key, new CachedRead(read, answerWeight(read.value), key));
+    return this.#keep(key, new CachedRead(read, this.#weigh(read.value), key));
   }
 
   /** Like `run`, for one asker's rights and without doing the work yet. Null if the query is small enough for `run`. */

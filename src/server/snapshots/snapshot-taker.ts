@@ -9,6 +9,7 @@ import type { ServerPart } from "../server-part.ts";
 import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
+import { cacheSize } from "../../util/memory-budget.ts";
 
 /** At this multiple of a threshold, take a snapshot without waiting for the interval. */
 const THRESHOLD_FACTOR_MAX = 8;
@@ -22,7 +23,7 @@ const ENTRY_BYTES = 512;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
-  readonly platform: Pick<Platform, "now" | "blobs" | "sha256">;
+  readonly platform: Pick<Platform, "now" | "blobs" | "sha256" | "memory">;
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
@@ -85,7 +86,9 @@ export class SnapshotTaker implements ServerPart {
 
   commandDone(bytes: number): void {
     this.#logBytes += bytes;
-    if (!this.#hasFailed && this.#isDue(THRESHOLD_FACTOR_MAX)) void this.take();
+    // Each entry is judged alone, because a server that sleeps forgets the sum, and loads its log when it wakes.
+    const isLarge = bytes > (cacheSize(this.#host.platform.memory, "log", this.#host.snapshotThreshold) ?? Infinity);
+    if (!this.#hasFailed && (isLarge || this.#isDue(THRESHOLD_FACTOR_MAX))) void this.take();
   }
 
   /** Takes a snapshot now, unless one is in progress. Failures are logged. */

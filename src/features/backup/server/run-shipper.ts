@@ -94,7 +94,8 @@ export class Shipping {
       entries: raft.baseIndex < appliedIndex ? raft.entriesBetween(raft.baseIndex + 1, appliedIndex) : [],
     };
     this.#lastWrite = this.#before.entries.findLast(({ kind }) => kind === "command")?.index ?? raft.baseIndex;
-    this.#machine = new Shipper(config, platform.now());
+    const waitingBytesMax = Math.min(config.waitingBytesMax, timers.memory?.cacheBytes ?? Infinity);
+    this.#machine = new Shipper({ ...config, waitingBytesMax }, platform.now());
     this.#driver = new MachineHost({
       machine: this.#machine,
       platform,

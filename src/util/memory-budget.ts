@@ -1,0 +1,53 @@
+// How a platform with little memory divides it. A machine sets no budget, and its caches keep their own sizes.
+
+/** The memory that an agent may use, in bytes. */
+export interface MemoryBudget {
+  /** For all caches together. */
+  readonly cacheBytes: number;
+  /** For the tables that are loaded whole, and the agent's own services and checks. Writes beyond it are refused. */
+  readonly heldBytes: number;
+}
+
+type CacheName = "answers" | "replies" | "remoteAnswers" | "rows" | "log" | "dns" | "tokens" | "rules";
+
+/** Each cache's part of `cacheBytes`. They add up to 1. */
+const SHARES: Readonly<Record<CacheName, number>> = {
+  answers: 4 / 16,
+  replies: 3 / 16,
+  remoteAnswers: 1 / 16,
+  /** Keys, tombstones, topics and tokens have a quarter each. */
+  rows: 3 / 16,
+  log: 1 / 16,
+  dns: 2 / 16,
+  tokens: 1 / 16,
+  rules: 1 / 16,
+};
+
+/** How many entries of `entryBytes` fit in a cache's share. Undefined without a budget. */
+export function cacheSize(budget: MemoryBudget | undefined, cache: CacheName, entryBytes = 1): number | undefined {
+  return budget && Math.ceil((budget.cacheBytes * SHARES[cache]) / entryBytes);
+}
+
+const STRING_BYTES = 16;
+const ARRAY_BYTES = 32;
+const OBJECT_BYTES = 32;
+const SLOT_BYTES = 8;
+/** An object without a prototype is a hash table, and its keys are its own. */
+const MAP_BYTES = 96;
+const MAP_ENTRY_BYTES = 48;
+const BUFFER_BYTES = 192;
+const WIDE = /[\u0100-\uffff]/;
+
+/** Estimates what plain data takes in V8's heap. `bench/worker-memory.ts` compares it with the real heap. */
+export function heapBytes(value: unknown): number {
+  if (typeof value === "string") return value === "" ? 0 : STRING_BYTES + value.length * (WIDE.test(value) ? 2 : 1);
+  if (typeof value !== "object" || value === null) return 0;
+  if (value instanceof Uint8Array) return BUFFER_BYTES + value.length;
+  if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + SLOT_BYTES + heapBytes(item), ARRAY_BYTES);
+  if (value instanceof Map) return heapBytes([...value]);
+  const fields = value as Record<string, unknown>;
+  const isMap = Object.getPrototypeOf(value) === null;
+  let bytes = isMap ? MAP_BYTES : OBJECT_BYTES;
+  for (const key in fields) bytes += (isMap ? MAP_ENTRY_BYTES + key.length : SLOT_BYTES) + heapBytes(fields[key]);
+  return bytes;
+}
