@@ -133,6 +133,23 @@ function becomeLeader(core: RaftCore): void {
   broadcast(core, lead);
 }
 
+/**
+ * Goes on leading the term from before a restart, which needs no write. A restarted leader must otherwise begin a new
+ * term, because it may have sent entries that it has lost. A server that is alone in its group has sent none.
+ * @returns false if this server is not alone, did not lead this term, or has entries left to commit.
+ */
+export function resumeTerm(core: RaftCore): boolean {
+  const { log } = core;
+  const isAlone = core.isSoleVoter && core.configuration.servers.length === 1;
+  if (!isAlone || core.vote !== core.id || log.lastTerm !== core.term || core.commitIndex < log.lastIndex) return false;
+  core.role = "leader";
+  core.electionDeadlineMs = Infinity;
+  core.leader = core.id;
+  core.leadership = new Leadership(core, log.lastIndex);
+  core.leadership.rounds.begin(core.now);
+  return true;
+}
+
 /** Handles a vote or pre-vote request. */
 export function onRequestVote(core: RaftCore, from: string, message: RequestVote): void {
   const { term, preVote } = message;

@@ -38,8 +38,9 @@ export class Leadership {
   /** Scratch space for one number per voter. */
   readonly #values: number[] = [];
 
-  constructor(core: RaftCore) {
-    this.termStart = core.log.lastIndex + 1;
+  /** @param termStart for a term that is resumed, any committed entry of it. */
+  constructor(core: RaftCore, termStart: number = core.log.lastIndex + 1) {
+    this.termStart = termStart;
     this.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
     this.leaseFromMs = core.promiseUntilMs;
     this.awaited = { index: this.termStart, sinceMs: core.now };

@@ -6,7 +6,15 @@ import type { PlacedConfiguration } from "./configuration.ts";
 import { decodeConfiguration, encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
 import { RaftCore } from "./core.ts";
 import { restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
-import { campaign, onElectionTimeout, onRequestVote, onTimeoutNow, onVoteDurable, onVoteResponse } from "./election.ts";
+import {
+  campaign,
+  onElectionTimeout,
+  onRequestVote,
+  onTimeoutNow,
+  onVoteDurable,
+  onVoteResponse,
+  resumeTerm,
+} from "./election.ts";
 import { onAppendEntries } from "./follower.ts";
 import { canReadLocally, hearsQuorum } from "./lease.ts";
 import { onChange } from "./membership.ts";
@@ -73,7 +81,7 @@ export class Raft {
     const core = this.#core;
     switch (input.type) {
       case "start":
-        return this.#start();
+        return this.#start(input.resumes === true);
       case "bootstrap":
         return this.#bootstrap(input.configuration);
       case "recover":
@@ -115,7 +123,7 @@ export class Raft {
     }
   }
 
-  #start(): void {
+  #start(resumes: boolean): void {
     const core = this.#core;
     assert(!core.isStarted, "the machine has already started");
     core.isStarted = true;
@@ -125,6 +133,7 @@ export class Raft {
       core.promiseUntilMs = core.now + core.timings.electionTimeoutMs;
     }
     restartElectionTimer(core);
+    if (resumes && resumeTerm(core)) return;
     if (core.isSoleVoter) campaign(core);
   }
 

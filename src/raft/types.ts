@@ -188,8 +188,11 @@ export type ConfigurationChange =
   | { kind: "remove"; id: string };
 
 export type RaftInput =
-  /** The first input, sent once. It starts the timers. A sole voter becomes leader in this step. */
-  | { type: "start" }
+  /**
+   * The first input, sent once. It starts the timers. A sole voter becomes leader in this step. With `resumes`, a server
+   * that is alone in its group keeps its term, and writes nothing (`resumeTerm`).
+   */
+  | { type: "start"; resumes?: boolean }
   /** Creates a group. All initial voters must use the same configuration. Dropped if the log is not empty. */
   | { type: "bootstrap"; configuration: Configuration }
   /**

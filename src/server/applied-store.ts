@@ -45,6 +45,11 @@ export interface AppliedStoreHost {
 export class AppliedStore {
   /** Set before the start by the feature that keeps the store's past. */
   recorder: Recorder | null = null;
+  /**
+   * True if the start need not apply an entry. A server on table storage starts at each wake-up, and pays for each
+   * write. But if its recorder was turned on or off, the stored mark must say so.
+   */
+  isResumable = false;
   readonly #host: AppliedStoreHost;
   readonly #restoring = new RestoreReader();
   /** Null if the store lives in memory only. */
@@ -99,7 +104,9 @@ export class AppliedStore {
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
     else this.#replace(store, point.index);
-    this.recorder?.start(otherMarks?.[this.recorder.markName]);
+    const recorded = this.recorder === null ? undefined : otherMarks?.[this.recorder.markName];
+    this.recorder?.start(recorded);
+    this.isResumable = this.isStored && (recorded !== undefined) === (this.recorder?.isOn === true);
     this.#lateUntil = base.index + entries.length;
     return { loaded: { hardState: stored.hardState, base, entries: [...entries] }, snapshot: point };
   }

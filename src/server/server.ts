@@ -209,7 +209,7 @@ export class Server implements Authority {
       leadership: this.#leadership,
       failed: (error) => this.#fail(error),
     });
-    this.#consensus.start(this.#options.bootstrap);
+    this.#consensus.start(this.#options.bootstrap, this.store.isResumable);
     for (const part of this.parts) part.started?.();
   }
 

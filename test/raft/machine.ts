@@ -33,6 +33,7 @@ export interface Alone {
   /** If false, writes wait for `write()`, including those at start-up. */
   writes?: boolean;
   seed?: number;
+  resumes?: boolean;
 }
 
 /** A machine with its clock and its output. Writes complete immediately unless `writes` is false. */
@@ -60,7 +61,7 @@ export class Machine {
       limits: { ...RAFT_DEFAULTS.limits, ...options.limits },
     });
     this.writes = options.writes ?? true;
-    this.step({ type: "start" });
+    this.step({ type: "start", resumes: options.resumes === true });
   }
 
   /** Applies an input and returns all its effects, including those that follow completed writes. */

@@ -48,9 +48,20 @@ const TABLES: readonly string[] = [
   "CREATE TABLE IF NOT EXISTS blob_part (id INTEGER, part INTEGER, data BLOB, PRIMARY KEY (id, part))",
 ];
 
+/** Reads no row. `CREATE TABLE IF NOT EXISTS` counts as a write, so it may be refused when a quota is used up. */
+function hasTable(sql: SqlStorage, name: string): boolean {
+  try {
+    first(sql, `SELECT 1 FROM ${name} LIMIT 0`);
+    return true;
+  } catch (error) {
+    if (String(error).includes("no such table")) return false;
+    throw error;
+  }
+}
+
 /** @throws OperationalError, without changing anything, if a newer version wrote the tables. */
 function createMeta(sql: SqlStorage): void {
-  sql.exec(META);
+  if (!hasTable(sql, "meta")) sql.exec(META);
   const format = readMeta(sql, FORMAT) ?? FORMAT_KNOWN;
   if (format !== FORMAT_KNOWN) {
     const known = `it has format ${String(format)}, and this version knows ${FORMAT_KNOWN}`;
@@ -64,6 +75,8 @@ function createMeta(sql: SqlStorage): void {
 /** Creates any missing tables. Cheap if they all exist. @throws see `createMeta` */
 export function createTables(sql: SqlStorage): void {
   createMeta(sql);
+  // It is the last to be created, and the newest.
+  if (hasTable(sql, LIVE.large)) return;
   for (const table of TABLES) sql.exec(table);
   createShelf(sql, LIVE);
 }
@@ -71,6 +84,7 @@ export function createTables(sql: SqlStorage): void {
 /** Creates a checker's tables: its tasks, each check's saved state, and whether that has been reported. */
 export function createCheckerTables(sql: SqlStorage): void {
   createMeta(sql);
+  if (hasTable(sql, "task")) return;
   sql.exec(
     "CREATE TABLE IF NOT EXISTS task " +
       "(id TEXT PRIMARY KEY, revision INTEGER, spec TEXT, kept TEXT, told INTEGER) WITHOUT ROWID",

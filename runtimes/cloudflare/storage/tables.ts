@@ -133,6 +133,7 @@ class SqlTable implements StoredTable {
   }
 
   clear(): void {
+    if (first(this.#sql, `SELECT 1 FROM ${this.#rows} WHERE t = ? LIMIT 1`, this.#name) === undefined) return;
     if (this.#rest.size > 0) this.#rest.clear();
     this.#shelf.deleteLarge("t = ?", this.#name);
     this.#sql.exec(`DELETE FROM ${this.#rows} WHERE t = ?`, this.#name);

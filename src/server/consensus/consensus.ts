@@ -98,8 +98,8 @@ export class Consensus {
   }
 
   /** Starts from the stored state, or bootstraps with `configuration` if there is none. */
-  start(configuration: Configuration | null): void {
-    this.#driver.dispatch({ type: "start" });
+  start(configuration: Configuration | null, resumes = false): void {
+    this.#driver.dispatch({ type: "start", resumes });
     if (configuration !== null && this.#machine.lastIndex === 0 && this.#machine.term === 0)
       this.#driver.dispatch({ type: "bootstrap", configuration });
   }

@@ -89,6 +89,7 @@ export class LeaderDuties implements ServerPart {
   /** Updates timers and lock delays after an entry is applied. */
   changed(changes: readonly Change[]): void {
     if (!this.#leading) return;
+    this.#reaper.changed();
     let ended = false;
     for (const change of changes) {
       if (change.table !== "sessions") continue;

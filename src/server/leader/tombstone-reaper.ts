@@ -13,7 +13,8 @@ export interface ReaperHost {
   readonly times: StoredTimes | null;
   readonly timers: Timers;
   now(): number;
-  tombstones(): { count: number; maxIndex: number };
+  /** The index is 0 if there are none. */
+  tombstones(): { maxIndex: number };
   /** Proposes reaping at most `limit` tombstones up to `index`. Resolves to the number reaped. */
   reap(index: number, limit: number): Promise<unknown>;
 }
@@ -47,6 +48,11 @@ export class TombstoneReaper {
     this.#seen.length = 0;
   }
 
+  /** The store has changed. A server that sleeps may be gone before it would look by itself. */
+  changed(): void {
+    if (this.#host.times !== null && this.#seen.length === 0) this.#look();
+  }
+
   #schedule(): void {
     this.#timer = this.#host.timers.after(GRANULARITY_MS, () => {
       this.#look();
@@ -56,17 +62,17 @@ export class TombstoneReaper {
 
   #look(): void {
     const now = this.#host.now();
-    const { count, maxIndex } = this.#host.tombstones();
-    const last = this.#seen.at(-1);
     const { times, timers } = this.#host;
-    if (count > 0 && (last === undefined || last.index < maxIndex)) {
-      this.#seen.push({ index: maxIndex, at: now });
-      times?.set(String(maxIndex), now);
-    }
     let due = 0;
     while (this.#seen[0] !== undefined && this.#seen[0].at + TTL_MS <= now) {
       due = (this.#seen.shift() as { index: number }).index;
       times?.delete(String(due));
+    }
+    // A stored sample costs rows and a wake-up, so there is one at a time. Tombstones then live up to twice as long.
+    const maxIndex = times === null || this.#seen.length === 0 ? this.#host.tombstones().maxIndex : 0;
+    if (maxIndex > (this.#seen.at(-1)?.index ?? due)) {
+      this.#seen.push({ index: maxIndex, at: now });
+      times?.set(String(maxIndex), now);
     }
     timers.cancel(this.#alarm);
     const [next] = this.#seen;

@@ -194,12 +194,14 @@ test("Worker: a Durable Object reset during a restore leaves either the old or t
   let written = Infinity;
   const watched = <T>(run: () => T): T => {
     depth++;
-    const result = run();
-    if (--depth === 0 && storage.written > written) {
-      ({ written } = storage);
-      copies.push(copyOf(storage));
+    try {
+      return run();
+    } finally {
+      if (--depth === 0 && storage.written > written) {
+        ({ written } = storage);
+        copies.push(copyOf(storage));
+      }
     }
-    return result;
   };
   const exec = (query: string, ...values: SqlValue[]) => watched(() => storage.sql.exec(query, ...values));
   const agent = await start({
