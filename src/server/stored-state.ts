@@ -8,6 +8,7 @@ import { STATE_TABLES } from "../state/schema.ts";
 import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
 import type { StagedTables, StateStorage, StoredTable, TableStorage } from "../state/stored-tables.ts";
+import type { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import type { Chunks } from "../util/chunks.ts";
 import type { AccessRewrite } from "./acl/rewrite-restored-access.ts";
@@ -44,6 +45,8 @@ export class StoredState {
   readonly #marks: StoredTable;
   /** A whole, validated store that waits for its log entry. */
   #staged: (StreamedStore & { readonly tables: StagedTables }) | null = null;
+  /** The store in use, as it was last saved. Null while a change is applied. */
+  #saved: StartingState | null = null;
 
   /** Null where the platform has no tables. */
   static of({ tables }: Pick<Platform, "tables">): StoredState | null {
@@ -52,7 +55,7 @@ export class StoredState {
 
   private constructor(tables: TableStorage) {
     this.#tables = tables;
-    this.#storage = { tables, encode, decode };
+    this.#storage = { tables, encode, decode, learned: () => this.#saveAgain() };
     this.#marks = tables.table("mark");
   }
 
@@ -61,7 +64,7 @@ export class StoredState {
     const bytes = this.#marks.get(MARK);
     if (bytes === undefined) return null;
     const { point, state, ...otherMarks } = decode(bytes) as Mark;
-    return { point, otherMarks, store: new StateStore(this.#storage, state) };
+    return (this.#saved = { point, otherMarks, store: new StateStore(this.#storage, state) });
   }
 
   /** An empty store. */
@@ -71,11 +74,25 @@ export class StoredState {
 
   /** Applies a change atomically. `after` returns the resulting store and log position. */
   apply(change: () => void, after: () => StartingState & { point: SnapshotPoint }): void {
-    this.#tables.transaction(() => {
+    this.#saved = null;
+    this.#saved = this.#tables.transaction(() => {
       change();
-      const { store, point, otherMarks } = after();
+      const saved = after();
+      const { store, point, otherMarks } = saved;
       this.#marks.set(MARK, encode({ point, state: store.mark(), ...otherMarks } satisfies Mark), 0);
+      return saved;
     });
+  }
+
+  /** Saves what a read has learned. If the storage takes no writes, a later read learns it again. */
+  #saveAgain(): void {
+    if (this.#saved === null) return;
+    const mark = decode(this.#marks.get(MARK) as Uint8Array) as Mark;
+    try {
+      this.#marks.set(MARK, encode({ ...mark, state: this.#saved.store.mark() } satisfies Mark), 0);
+    } catch (error) {
+      if ((error as OperationalError).code !== "disk-full") throw error;
+    }
   }
 
   /** Copies a stored state to memory. Returns null if it is larger than about `bytesMax`. */

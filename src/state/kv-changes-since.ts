@@ -3,7 +3,6 @@
 // its current state, however often it changed.
 
 import type { KVEntry } from "../types/records.ts";
-import { prefixEnd } from "./row-key.ts";
 import type { Tables } from "./tables.ts";
 
 /** Asks for the changes after `index`, or for all entries if it is 0. */
@@ -68,9 +67,9 @@ export function changesAfter(tables: Tables, { key, recurse, index }: SinceArgs,
   };
   const withDeletions = index > 0;
   if (recurse) {
-    const [from, to] = [key === "" ? null : key, prefixEnd(key)];
-    tables.kv.entries.visitAbove(from, to, index, (entry, name) => note(name, entry.ModifyIndex, entry));
-    if (withDeletions) tables.kv.tombstones.visitAbove(from, to, index, (at, name) => note(name, at, null));
+    const { kv } = tables;
+    kv.visitChanged(kv.entries, key, index, (entry, name) => note(name, entry.ModifyIndex, entry));
+    if (withDeletions) kv.visitChanged(kv.tombstones, key, index, (at, name) => note(name, at, null));
   } else {
     const entry = tables.kv.entries.get(key);
     const buried = tables.kv.tombstones.get(key) ?? 0;

@@ -93,9 +93,9 @@ export function changesSince(tables: Tables, args: ChangesArgs, lastIndex: numbe
   const note = (at: number, key: string): void => {
     if (at > index || key > after) found.add({ index: at, key });
   };
-  tables.kv.entries.visitAbove(from, to, above, ({ ModifyIndex }, key) => note(ModifyIndex, key));
+  tables.kv.visitChanged(tables.kv.entries, prefix, above, ({ ModifyIndex }, key) => note(ModifyIndex, key));
   if (head.Stamped) tables.stamps.records.visitAbove(from, to, above, ({ Index }, key) => note(Index, key));
-  else tables.kv.tombstones.visitAbove(from, to, above, note);
+  else tables.kv.visitChanged(tables.kv.tombstones, prefix, above, note);
   const all = found.sorted();
   const Versions = cut(args, all, ({ key }) => version(tables, key));
   const last = all[Versions.length - 1];

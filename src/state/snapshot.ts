@@ -110,6 +110,7 @@ export class SnapshotLoader {
         return;
       default:
         this.#addRow(record.table, record.record);
+        if (record.table === "kv") tables.kv.summary?.note(record.record.Key, record.record.ModifyIndex);
     }
     this.#count++;
   }

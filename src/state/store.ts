@@ -20,6 +20,7 @@ import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
 import { federationRestored } from "./federation.ts";
 import { isFrozen } from "./source-of-truth-fence.ts";
+import { KeySummary } from "./key-summary.ts";
 import { fold } from "./row-key.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import type { Read, ResolvedQuery, Usage } from "./read-results.ts";
@@ -76,14 +77,16 @@ export class StateStore extends AclReads {
     this.tables.hash.load(mark.hash);
     this.tables.level = readableLevel(mark.level ?? 1, "the stored state");
     this.#writes.load(mark.writes ?? []);
-    this.appliedIndex = this.keysChangedBy = mark.index;
+    this.appliedIndex = mark.index;
+    if (storage !== null) this.tables.kv.summary = new KeySummary(mark.keys ?? mark.index);
   }
 
   /** The metadata that must be written to storage with every change. */
   mark(): StateMark {
-    const { floor, hash, level } = this.tables;
+    const { floor, hash, level, kv } = this.tables;
     const writes = this.#writes.marked();
-    return { index: this.appliedIndex, floor: floor.index, hash: hash.toString(), writes, ...(level > 1 && { level }) };
+    const optional = { ...(level > 1 && { level }), ...(kv.summary !== null && { keys: kv.summary.save() }) };
+    return { index: this.appliedIndex, floor: floor.index, hash: hash.toString(), writes, ...optional };
   }
 
   /**
@@ -191,10 +194,7 @@ export class StateStore extends AclReads {
         continue;
       }
       const change = changes[at++]!;
-      if (change.table === "kv") {
-        this.tables.kv.settle(change.key, change.before, change.after, index);
-        this.keysChangedBy = index;
-      }
+      if (change.table === "kv") this.tables.kv.settle(change.key, change.before, change.after, index);
       if (trees.length > 0) singles.push(change);
     }
     const topics = topicsOfAll(trees.length > 0 ? singles : changes);
@@ -310,10 +310,13 @@ export class StateStore extends AclReads {
 
   /** The number of queued tombstones and their highest index. The leader checks this before it proposes a reap. */
   tombstones(): { count: number; maxIndex: number } {
-    const { queue } = this.tables.kv;
+    const [keys, topics] = [this.tables.kv.queue, this.topics.queue];
     return {
-      count: queue.size + this.topics.queue.size,
-      maxIndex: Math.max(queue.lastIndex, this.topics.queue.lastIndex),
+      // On storage, counting reads every row.
+      get count() {
+        return keys.size + topics.size;
+      },
+      maxIndex: Math.max(keys.lastIndex, topics.lastIndex),
     };
   }
 
@@ -391,7 +394,7 @@ function usageOf(tables: Tables): Usage {
     billableServiceInstances: services.billable,
     checks: tables.checks.records.size,
     sessions: tables.sessions.records.size,
-    kvEntries: tables.kv.entries.size,
+    kvEntries: tables.kv.count,
     queries: tables.queries.records.size,
     configEntries: new Map(tables.config.kinds),
   };

@@ -184,12 +184,17 @@ class StoredView<V> implements OrderedMapSnapshot<V> {
   readonly #source: StoredMap<V>;
   readonly #edition: number | undefined;
   readonly #before = new Map<string, V | undefined>();
-  readonly size: number;
 
   constructor(map: StoredMap<V>) {
     this.#source = map;
     this.#edition = map.edition;
-    this.size = map.size;
+  }
+
+  /** Counted only on demand, because that may read every row. */
+  get size(): number {
+    let { size } = this.#map;
+    for (const [key, before] of this.#before) size += Number(before !== undefined) - Number(this.#map.has(key));
+    return size;
   }
 
   get #map(): StoredMap<V> {

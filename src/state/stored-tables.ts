@@ -55,6 +55,8 @@ export interface StateStorage {
   readonly tables: Pick<TableStorage, "table">;
   /** True while empty tables are filled from a snapshot. Nothing is then looked up or cached. */
   readonly isLoading?: boolean;
+  /** A read has added to the store's mark what took a long scan to find, so the mark is worth saving again. */
+  learned?(): void;
   encode(value: unknown): Uint8Array;
   decode(bytes: Uint8Array): unknown;
 }

@@ -44,7 +44,7 @@ export interface Interval {
 
 /** Dependencies of `Metrics`. */
 export interface MetricsOptions {
-  platform: Pick<Platform, "now" | "wall">;
+  platform: Pick<Platform, "now" | "wall" | "tables">;
   timers: Timers;
   telemetry: TelemetryConfig;
   /** Included in gauge names unless `disable_hostname` is set; "" if unknown. */
@@ -214,7 +214,17 @@ export class Metrics implements Meter {
       const figures = figuresOf(one.instrument);
       if (figures.count > 0 && this.#isAllowed(one.name)) series.push({ series: one, figures });
     }
-    return { startMs: this.#startMs, gauges: this.readGauges(), series };
+    const startMs = this.#startMs;
+    if (this.#options.platform.tables === undefined) return { startMs, gauges: this.readGauges(), series };
+    // The gauges of a stored state read rows, which are billed. So they wait until somebody looks.
+    const read = (): GaugeReading[] => this.readGauges();
+    return {
+      startMs,
+      series,
+      get gauges() {
+        return read();
+      },
+    };
   }
 
   /** Applies `prefix_filter`. The longest matching prefix wins. */

@@ -13,8 +13,6 @@ export class BaseReads {
   protected readonly tables: Tables;
   protected readonly topics: IndexTable;
   protected appliedIndex = 0;
-  /** No key has changed after this index. A store that resumes from storage begins with its own index. */
-  protected keysChangedBy = 0;
 
   constructor(storage: StateStorage | null) {
     this.tables = new Tables(storage);

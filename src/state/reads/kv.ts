@@ -53,7 +53,7 @@ export class KVReads extends BaseReads {
 
   /** The number of keys. */
   kvCount(): number {
-    return this.#kv.entries.size;
+    return this.#kv.count;
   }
   /** The locked keys. It costs one step per session, however many keys there are. */
   kvLocks(): Read<readonly Lock[]> {
@@ -103,6 +103,6 @@ export class KVReads extends BaseReads {
   }
   /** The index of the last change to any key. On storage it may be later, because finding it would read every row. */
   kvLatest(): number {
-    return this.#kv.isStored ? this.keysChangedBy : this.#kv.touched("");
+    return this.#kv.summary?.latest ?? this.#kv.touched("");
   }
 }

@@ -4,6 +4,7 @@ import type { KVEntry } from "../../types/records.ts";
 import { bytes, optional, record, text, uint64 } from "../../util/shape-check.ts";
 import type { BPlusTree } from "../bplus-tree.ts";
 import { GroupIndex, type Groups } from "../group-index.ts";
+import { KeySummary } from "../key-summary.ts";
 import { prefixEnd } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import type { Read } from "../read-results.ts";
@@ -14,18 +15,26 @@ import { INDEX_FIELDS, type Table, type TableDescriptor, type TableSnapshot } fr
 import { type Floor, type Queue, ReapQueue } from "../tombstone.ts";
 import { kvPrefixTopic, kvTopic } from "../topic.ts";
 
+/** The result of a scan is worth a write once it has read this many rows. */
+const LONG_SCAN_ROWS = 128;
+
 /** Entries, tombstones of deleted keys, and which keys a session holds. */
 export class KVTable implements Table<KVEntry> {
   readonly entries: OrderedMap<KVEntry>;
   readonly tombstones: OrderedMap<number>;
   readonly queue: Queue;
   readonly isStored: boolean;
+  /** Null in memory, where the trees know all this. */
+  summary: KeySummary | null;
+  readonly #storage: StateStorage | null;
   readonly #bySession: Groups<string>;
   readonly #floor: Floor;
 
   constructor(floor: Floor, storage: StateStorage | null = null) {
     this.#floor = floor;
     this.isStored = storage !== null;
+    this.#storage = storage;
+    this.summary = storage === null ? null : new KeySummary(0);
     const weight = (entry: KVEntry): number => entry.ModifyIndex;
     const itself = (index: number): number => index;
     this.entries = storage === null ? createOrderedMap(weight) : new StoredMap(storage, "kv", weight);
@@ -38,6 +47,8 @@ export class KVTable implements Table<KVEntry> {
   write(key: string, before: KVEntry | null, after: KVEntry | null): void {
     if (after === null) this.entries.delete(key);
     else this.entries.set(key, after);
+    const { summary } = this;
+    if (summary !== null && summary.count !== null) summary.count += Number(after !== null) - Number(before !== null);
     if (before?.Session === after?.Session) return;
     if (before?.Session !== undefined) this.#bySession.delete(before.Session, key);
     if (after?.Session !== undefined) this.#bySession.set(after.Session, key, key);
@@ -75,13 +86,41 @@ export class KVTable implements Table<KVEntry> {
 
   /** Updates the key's tombstone once its change at `index` is final. */
   settle(key: string, before: KVEntry | null, after: KVEntry | null, index: number): void {
-    if (after === null) this.bury(key, index);
-    else if (before === null) this.tombstones.delete(key);
+    if (after === null) return this.bury(key, index);
+    if (before === null) this.tombstones.delete(key);
+    this.summary?.note(key, after.ModifyIndex);
   }
 
   bury(key: string, index: number): void {
     this.tombstones.set(key, index);
     this.queue.push(key, index);
+    this.summary?.note(key, index);
+  }
+
+  /** The number of keys. */
+  get count(): number {
+    const { summary } = this;
+    if (summary === null) return this.entries.size;
+    if (summary.count === null) {
+      summary.count = this.entries.size;
+      if (summary.count >= LONG_SCAN_ROWS) this.#storage?.learned?.();
+    }
+    return summary.count;
+  }
+
+  /** Like `visitAbove` on the entries or the tombstones under a prefix. On storage it avoids a scan where it can. */
+  visitChanged<V>(
+    rows: OrderedMap<V>,
+    prefix: string,
+    index: number,
+    visit: (value: V, key: string) => boolean | void,
+  ): void {
+    const keys = index === 0 ? null : (this.summary?.changedAfter(prefix, index) ?? null);
+    if (keys === null) return rows.visitAbove(prefix === "" ? null : prefix, prefixEnd(prefix), index, visit);
+    for (const key of keys) {
+      const value = rows.get(key);
+      if (value !== undefined && visit(value, key) === false) return;
+    }
   }
 
   /** Removes at most `limit` tombstones up to `index`, oldest first. Returns how many it removed. */
@@ -111,13 +150,28 @@ export class KVTable implements Table<KVEntry> {
 
   /** Like `prefixIndex`, but ignores the floor. Returns 0 if the prefix has no entries or tombstones. */
   touched(prefix: string): number {
+    const known = this.summary?.indexOf(prefix) ?? 0;
+    return known > this.#floor.index ? known : this.#maxIndex(prefix);
+  }
+
+  #maxIndex(prefix: string): number {
     const [from, to] = [prefix === "" ? null : prefix, prefixEnd(prefix)];
     return Math.max(this.entries.maxWeight(from, to), this.tombstones.maxWeight(from, to));
   }
 
   /** The index of the last write or deletion under the prefix, and at least the floor. */
   prefixIndex(prefix: string): number {
-    return Math.max(1, this.touched(prefix), this.#floor.index);
+    return Math.max(1, this.summary?.indexOf(prefix) ?? this.#findIndex(prefix), this.#floor.index);
+  }
+
+  #findIndex(prefix: string): number {
+    const index = this.#maxIndex(prefix);
+    if (this.summary === null || index === 0) return index;
+    let rows = 0;
+    for (const map of [this.entries, this.tombstones])
+      map.visitKeys(prefix, prefixEnd(prefix), () => ++rows < LONG_SCAN_ROWS);
+    if (rows >= LONG_SCAN_ROWS && this.summary.learn(prefix, index)) this.#storage?.learned?.();
+    return index;
   }
 
   get(key: string): Read<KVEntry | null> {

@@ -34,12 +34,18 @@ function counts(store: StateStore): string {
 
 function sameStores(stored: StateStore, memory: StateStore): void {
   assert.equal(canonical([...stored.snapshot().records()]), canonical([...memory.snapshot().records()]));
-  assert.deepEqual(stored.mark(), memory.mark());
+  const { keys: _, ...mark } = stored.mark();
+  assert.deepEqual(mark, memory.mark());
   assert.equal(counts(stored), counts(memory));
   for (const prefix of PREFIXES) {
     assert.deepEqual(stored.kvKeys(prefix, "/"), memory.kvKeys(prefix, "/"));
     assert.deepEqual(stored.kvKeys(prefix, ""), memory.kvKeys(prefix, ""));
     assert.equal(canonical(stored.kvList(prefix)), canonical(memory.kvList(prefix)));
+    assert.equal(stored.kvTouched(prefix), memory.kvTouched(prefix));
+    for (const back of [1, 5, 50]) {
+      const since = { key: prefix, recurse: true, index: Math.max(1, memory.lastIndex - back) };
+      assert.equal(canonical(stored.kvSince(since)), canonical(memory.kvSince(since)));
+    }
   }
   for (const id of SESSIONS) assert.equal(canonical(stored.session(id)), canonical(memory.session(id)));
 }

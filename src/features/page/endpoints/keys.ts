@@ -41,7 +41,7 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
     rows: (state, _args, max) => state.kvCountInMemory("", max),
     read(state, _args, rights) {
       const locks = state.kvLocks();
-      return { ...locks, value: counted(state.kvSnapshot(), locks.value, rights) };
+      return { ...locks, value: counted(state.kvSnapshot(), state.kvCount(), locks.value, rights) };
     },
   },
   key: () => "ui.key-counts",
@@ -49,13 +49,14 @@ export const uiKeyCounts: QueryEndpoint<null, { Keys: number; Locks: number }> =
 
 function* counted(
   keys: OrderedMapView<unknown>,
+  count: number,
   locks: readonly Lock[],
   rights: Rights,
 ): Work<Shown<{ Keys: number; Locks: number }>> {
-  const value = { Keys: keys.size, Locks: visibleLocks(locks, rights).length };
+  const value = { Keys: count, Locks: visibleLocks(locks, rights).length };
   for (const key of seesTree(rights, "") ? [] : keysOf(keys, "", null)) {
     if (!seesKey(rights, key)) value.Keys -= 1;
     yield 1;
   }
-  return { value, isFiltered: value.Keys < keys.size || value.Locks < locks.length };
+  return { value, isFiltered: value.Keys < count || value.Locks < locks.length };
 }
