@@ -189,8 +189,8 @@ export type ConfigurationChange =
 
 export type RaftInput =
   /**
-   * The first input, sent once. It starts the timers. A sole voter becomes leader in this step. With `resumes`, a server
-   * that is alone in its group keeps its term, and writes nothing (`resumeTerm`).
+   * The first input, sent once. It starts the timers. A sole voter becomes leader in this step. With `resumes`, a
+   * server that is alone in its group keeps its term, and writes nothing (`resumeTerm`).
    */
   | { type: "start"; resumes?: boolean }
   /** Creates a group. All initial voters must use the same configuration. Dropped if the log is not empty. */

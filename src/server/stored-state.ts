@@ -8,7 +8,7 @@ import { STATE_TABLES } from "../state/schema.ts";
 import type { StateMark } from "../state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../state/store.ts";
 import type { StagedTables, StateStorage, StoredTable, TableStorage } from "../state/stored-tables.ts";
-import type { OperationalError } from "../types/error.ts";
+import { isOverQuota } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
 import type { Chunks } from "../util/chunks.ts";
 import type { AccessRewrite } from "./acl/rewrite-restored-access.ts";
@@ -91,7 +91,7 @@ export class StoredState {
     try {
       this.#marks.set(MARK, encode({ ...mark, state: this.#saved.store.mark() } satisfies Mark), 0);
     } catch (error) {
-      if ((error as OperationalError).code !== "disk-full") throw error;
+      if (!isOverQuota(error)) throw error;
     }
   }
 

@@ -39,7 +39,9 @@ export type ErrorSubcode =
   /** With `unreachable`: the server has not caught up since its start. */
   | "not-caught-up"
   /** With `refused`: the reply is a redirect, whose status the runtime hides. */
-  | "redirected";
+  | "redirected"
+  /** With `rate-limited`: the storage has used up a quota, and takes nothing more until that is renewed. */
+  | "quota";
 
 export interface ErrorOptions {
   cause?: unknown;
@@ -51,6 +53,8 @@ export interface ErrorOptions {
   isRefused?: boolean;
   /** The remote agent returned this error; it is not a transport failure. */
   isAnswer?: boolean;
+  /** With `rate-limited`: how long to wait, in seconds. Other agents are not told. */
+  retryAfterS?: number;
 }
 
 export class OperationalError extends Error {
@@ -58,6 +62,7 @@ export class OperationalError extends Error {
   readonly code: ErrorCode;
   // Optional, so that the errors of released versions still fit this type.
   readonly subcode?: ErrorSubcode | undefined;
+  readonly retryAfterS?: number | undefined;
   readonly status: number | undefined;
   readonly isRefused: boolean;
   readonly isAnswer: boolean;
@@ -65,11 +70,16 @@ export class OperationalError extends Error {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
     this.code = code;
     this.subcode = options.subcode;
+    this.retryAfterS = options.retryAfterS;
     this.status = options.status;
     this.isRefused = options.isRefused === true;
     this.isAnswer = options.isAnswer === true;
   }
 }
+
+/** True if the storage refused a call because a quota is used up. */
+export const isOverQuota = (error: unknown): error is OperationalError =>
+  error instanceof OperationalError && error.subcode === "quota";
 
 /** A client error for which Consul returns 500. */
 export const refused = (message: string): OperationalError => new OperationalError("refused", message);
