@@ -95,6 +95,11 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
   "/v1/agent/metrics": { format: [wordsOf("prometheus"), "Returns Prometheus's text format."] },
   "/v1/agent/service/": { "{service}": [STRING, "The instance's ID."] },
   "/v1/agent/token/": { "{kind}": [STRING, "The token's purpose, such as default, agent, dns or replication."] },
+  "/v1/batch": {
+    read: [STRINGS, "The reads, each as its path below /v1/ with its own parameters.", "required"],
+    stale: [FLAG, "Says that the reads are stale ones, so that a region's replica on Cloudflare may answer."],
+    tag: [STRINGS, "The Tag of each read's last answer, in the same order. An unchanged body is left out."],
+  },
   "/v1/config/": {
     "{kind}": [wordsOf(...CONFIG_ENTRY_KINDS), "The kind of entry."],
     "{name}": [STRING, "The entry's name."],

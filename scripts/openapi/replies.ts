@@ -18,6 +18,7 @@ import type { ShownInvitation } from "../../src/types/invitation.ts";
 import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
+import type { BatchAnswer } from "../../src/types/read-batch.ts";
 import type { Restored } from "../../src/types/restore-access.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
@@ -128,6 +129,7 @@ export interface Replies {
   "GET /v1/config/{kind}/{name}": api.ConfigEntry;
   "DELETE /v1/config/{kind}/{name}": boolean | UserMap<never>;
 
+  "GET /v1/batch": BatchAnswer[];
   "GET /v1/status/leader": string;
   "GET /v1/status/peers": string[];
   "GET /v1/snapshot": Media<"application/x-gzip">;

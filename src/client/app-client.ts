@@ -94,17 +94,35 @@ export interface Client extends AsyncDisposable {
 
 /** Creates a client. This sends no requests and starts no background work. */
 export function createClient(options: ClientOptions = {}): Client {
+  return clientWith(discover, options, new Transport(options));
+}
+
+/**
+ * Builds a client around a `discover`. A bundle then holds only the one that its client uses.
+ * @param reader makes the reads of replicas
+ * @param closing closes what `find` keeps in a feed
+ */
+export function clientWith<D extends Discovery>(
+  find: (...given: Parameters<typeof discover>) => D,
+  options: ClientOptions,
+  reader: Transport,
+  closing?: (feed: Feed<unknown>) => unknown,
+): Omit<Client, "discover"> & { discover(service: string, options?: DiscoverOptions): D } {
   const transport = new Transport(options);
   const clock: Clock = { ...systemClock, ...options.clock };
   const { storage, waitUntil, watchSource = streamsOrPolls } = options;
   const feeds = new Map<string, Feed<unknown>>();
-  const feedOf = sharedFeeds(feeds, transport, clock, watchSource, storage);
+  const feedOf = sharedFeeds(feeds, reader, clock, watchSource, storage);
   const registrations = new Set<Registration>();
   const close = async (): Promise<void> => {
-    await Promise.all([...feeds.values(), ...registrations].map((each) => each.close()));
+    const open = [...feeds.values()];
+    await Promise.all([
+      ...open.map((feed) => closing?.(feed)),
+      ...[...open, ...registrations].map((each) => each.close()),
+    ]);
   };
-  const client: Client = {
-    discover: (name, given) => discover(feedOf, clock, waitUntil, name, given),
+  const client: ReturnType<typeof clientWith<D>> = {
+    discover: (name, given) => find(feedOf, clock, waitUntil, name, given),
     lock: ((key, given) => acquireLock(client, key, { ...clock, ...given })) as Client["lock"],
     register: (service, given) => register(client, clock, registrations, service, given),
     registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),

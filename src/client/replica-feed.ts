@@ -12,14 +12,15 @@ import { stringifyJson } from "./json.ts";
 import { INTERVAL_MS, JOIN_MS, KEEP_MS, WAIT_GRACE_MS, WAIT_MAX_MS, WAIT_MS } from "./retries-and-timeouts.ts";
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import type { Kept } from "./replica-storage.ts";
-import type { Read } from "./transport.ts";
+import { LEFT_OUT, type Rider } from "./refresh-together.ts";
+import type { Read, RideOptions, Via } from "./transport.ts";
 import type { Watched, WatchSource, WatchTarget } from "./blocking-watch.ts";
 
 /** Decodes an answer. Passes partial failures to `report`, and throws on total failure. `before` is the old value. */
 export type Decode<W, T> = (wire: W, before: T, report: (error: unknown) => void) => T;
 
 /** The shared part of the replicas of one question. */
-export interface Feed<W> {
+export interface Feed<W> extends Rider {
   readonly background: boolean;
   /**
    * Returns a new replica, and a function that reads it without starting a refresh. Replicas with the same `codec`
@@ -40,7 +41,10 @@ export interface Feed<W> {
   close(): Promise<void>;
 }
 
-/** Starts a feed. `kept` is its slot in the storage, and `onClose` is called once when it closes. */
+/**
+ * Starts a feed. `kept` is its slot in the storage, and `onClose` is called once when it closes.
+ * @param together refreshes this feed, along with others that have been looked up since `sinceMs`
+ */
 export function openFeed<W>(
   target: WatchTarget<W>,
   { background, freshMs = 5_000, youngMs = 60_000, timeoutMs = 5_000 }: ReplicaOptions & { background: boolean },
@@ -48,6 +52,7 @@ export function openFeed<W>(
   watchSource: WatchSource,
   kept: Kept | undefined,
   onClose: () => void,
+  together: (sinceMs: number, signal?: AbortSignal) => Promise<unknown>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
   const stop = background ? new AbortController() : null;
@@ -74,6 +79,7 @@ export function openFeed<W>(
   let askedAt = -Infinity;
   let retryAt = -Infinity;
   let keptAt = -Infinity;
+  let usedAt = -Infinity;
   let keeping: Promise<void> | null = null;
   let hasWarned = false;
 
@@ -84,10 +90,11 @@ export function openFeed<W>(
   const age = (): number => now() - confirmedAt;
   /** A refresh older than the timeout counts as cancelled. */
   const isAsking = (): boolean => now() - askedAt <= timeoutMs;
-  const isDue = (): boolean => !background && (!wire || age() > freshMs) && now() >= retryAt && !isAsking();
+  const isDue = (ageMs = freshMs): boolean =>
+    !background && (!wire || age() > ageMs) && now() >= retryAt && !isAsking();
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> =>
     within(sleep, timeoutMs, signal, task);
-  const read = (signal: AbortSignal): Promise<Read<W>> => target.read({ signal });
+  const read = (signal: AbortSignal, via?: Via): Promise<Read<W>> => target.read({ signal, via } as RideOptions);
 
   /** Resolves at the next change. If the signal aborts first, it never does. */
   const change = (signal: AbortSignal): Promise<void> =>
@@ -146,12 +153,12 @@ export function openFeed<W>(
     take(answer.wire as W);
   };
 
-  const refresh = async (signal?: AbortSignal): Promise<void> => {
+  const ride: Rider["ride"] = async (via, signal) => {
     // The last refresh never ended, so the runtime has cancelled it.
     if (askedAt > -Infinity) lagMs = age();
     const start = (askedAt = now());
     try {
-      const answer = await inTime(read, signal);
+      const answer = await inTime((inner) => read(inner, via), signal);
       // Do not wait for another request's storage write. It may have been cancelled along with that request.
       keeping = null;
       filtered = answer.filteredByAcls;
@@ -160,10 +167,13 @@ export function openFeed<W>(
       await keeping;
     } catch (failure) {
       // If the caller aborted, the server did not fail, so no backoff applies.
-      if (!signal?.aborted) failed(failure);
+      if (!signal?.aborted && failure !== LEFT_OUT) failed(failure);
     }
     if (askedAt === start) askedAt = -Infinity;
   };
+  /** A first read goes alone, so that keys which are read only once cause no other work. */
+  const refresh = (signal?: AbortSignal): Promise<unknown> =>
+    wire ? together(confirmedAt - youngMs, signal) : ride(undefined, signal);
 
   const follow = async (signal: AbortSignal): Promise<void> => {
     const poll: Watched<W> = (options) => {
@@ -237,6 +247,7 @@ export function openFeed<W>(
       return { value, ageMs, stale, error: trouble, index, source };
     };
     const lookup = ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): Lookup<T> => {
+      usedAt = now();
       if (!isOpen() || !isDue()) return peek();
       if (!waitUntil && isEdgeRuntime()) {
         const obstacle = new Error("lookup() needs waitUntil to refresh here: pass it, or await ready()");
@@ -254,6 +265,7 @@ export function openFeed<W>(
       // During an outage, one request waits for the server and the others take the old value.
       const mustJoin = (): boolean => isAsking() && mustWait() && !(wire && error) && !signal?.aborted;
       let timeout: unknown;
+      usedAt = now();
       if (!background) {
         if (!wire) await recall();
         while (mustJoin()) await systemClock.sleep(JOIN_MS);
@@ -302,6 +314,9 @@ export function openFeed<W>(
     background,
     open,
     shared,
+    // From half of its time on. Feeds that began at different times then fall into step within one round.
+    wants: (sinceMs) => !!wire && usedAt >= sinceMs && isDue(freshMs / 2),
+    ride,
     filteredByAcls() {
       // A stream does not tell, so ask. Only a failing call needs this.
       if (background && !isAsking()) {

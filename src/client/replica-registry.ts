@@ -1,6 +1,7 @@
 // A client's feeds, one for each question, so that a handler can ask for a replica in every request.
 import type { Clock } from "./clock.ts";
 import { isEdgeRuntime } from "./clock.ts";
+import { batches } from "./refresh-together.ts";
 import type { Feed } from "./replica-feed.ts";
 import { openFeed } from "./replica-feed.ts";
 import { FEEDS_MAX, WATCHES_MAX } from "./retries-and-timeouts.ts";
@@ -22,6 +23,9 @@ export function sharedFeeds(
   storage: ClientStorage | undefined,
 ): FeedOf {
   let watches = 0;
+  const together = batches(transport, clock.now);
+  /** Feeds share a request only if they have one asker, and none would keep the others waiting. */
+  const groups = new WeakMap<object, string>();
   return <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W) => {
     const id = JSON.stringify([path, query, options]);
     let feed = feeds.get(id);
@@ -37,10 +41,18 @@ export function sharedFeeds(
       const settled = { ...options, consistency, background };
       const slot = storage && kept(storage, JSON.stringify([place, path, query, filter, near, nodeMeta]), token);
       watches += +background;
-      feed = openFeed(watchTarget(transport, path, query, settled, missing), settled, clock, source, slot, () => {
+      const group = JSON.stringify([place, token, consistency, options.timeoutMs]);
+      const closed = (): void => {
         watches -= +background;
-        if (feeds.get(id) === feed) feeds.delete(id);
-      });
+        if (feeds.get(id) === made) feeds.delete(id);
+      };
+      const refresh = (sinceMs: number, signal?: AbortSignal): Promise<unknown> => {
+        const others = [...feeds.values()].filter((each) => groups.get(each) === group);
+        return together(made, others, sinceMs, { datacenter: place.datacenter, token, consistency }, signal);
+      };
+      const target = watchTarget(transport, path, query, settled, missing);
+      const made: Feed<unknown> = openFeed(target, settled, clock, source, slot, closed, refresh);
+      groups.set((feed = made), group);
     }
     feeds.delete(id);
     feeds.set(id, feed);

@@ -21,6 +21,14 @@ export const JOIN_MS = 5;
 export const WATCHES_MAX = 150;
 /** Beyond this many feeds without a watch, the least recently used one is forgotten. Its replicas keep working. */
 export const FEEDS_MAX = 1_000;
+/** One request refreshes at most this many feeds. */
+export const BATCH_MAX = 32;
+/** Their encoded paths are at most this long in all, so that proxies take the URL. */
+export const BATCH_CHARS_MAX = 6_000;
+/** After such a request fails, or an answer does not fit in it, feeds refresh alone for this long. */
+export const BATCH_PAUSE_MS = 60_000;
+/** A server that does not know such requests is asked again after this time, since it may have been upgraded. */
+export const BATCH_UNKNOWN_MS = 3_600_000;
 
 /** `watch` retries after 5 s, 20 s, 45 s and so on. It also polls this often if a query does not block. */
 export const WATCH_RETRY_MS = 5_000;

@@ -94,6 +94,11 @@ export type Query = Record<string, string | Uint64 | boolean | readonly string[]
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 
+/** Answers a read in the network's place, or leaves it to the network. `target` is its path and query below "/v1/". */
+export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | undefined>) | undefined;
+/** The options of a read that may be part of a batch. */
+export type RideOptions = ReadOptions & { via?: Via };
+
 /** A request. `path` is relative to "/v1/" and already encoded. */
 export interface ClientRequest {
   method: Method;
@@ -128,16 +133,19 @@ export class Transport {
   /** @throws ClientError if the agent is unreachable or returns an error, or the signal's reason if aborted. */
   async send({ method, path, query, options = {}, body, outcomes }: ClientRequest): Promise<Response> {
     const { base, datacenter, token } = this.identity(options);
-    const url = `${base}${path}${queryString(query, options, datacenter)}`;
+    const target = path + queryString(query, options, datacenter);
+    const url = base + target;
     // The command line brings a lighter class, which loads faster than Node's.
     const headers = new ((this.#defaults as { Headers?: typeof Headers }).Headers ?? Headers)(this.#defaults.headers);
     if (token) headers.set("X-Consul-Token", token);
-    const { signal } = options;
+    const { signal, via } = options as RideOptions;
     const init = { method, headers, body: body as BodyInit, signal };
-    const response = await callFetch(this.#defaults.fetch, url, init).catch((cause: unknown) => {
-      const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(cause)}`;
-      throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
-    });
+    const response =
+      (via && (await via(target, signal))) ??
+      (await callFetch(this.#defaults.fetch, url, init).catch((cause: unknown) => {
+        const message = `${method[0]}${method.slice(1).toLowerCase()} "${url}": ${reason(cause)}`;
+        throw signal?.aborted ? cause : new ClientError(0, "", message, { cause });
+      }));
     if (!response.ok && !outcomes?.includes(response.status))
       throw new ClientError(response.status, (await response.text()).trim());
     // Consul and version 0.1.0 ignore `at`, and answer for the present.

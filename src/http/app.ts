@@ -201,6 +201,7 @@ export class HttpApp {
           tail,
         );
         context.startedMs = startedMs;
+        context.api = this;
         refuseEnterprise(context);
         if (resolver !== null && question >= 0 && context.query.has("token")) resolver.warnings.tokenInQuery();
         const run = (): Reply | Promise<Reply> => turns.timed(name, () => row.handle(context));

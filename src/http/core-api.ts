@@ -3,6 +3,7 @@ import { commonEndpoints } from "../endpoint/endpoint-list.ts";
 import { lazy } from "../util/lazy.ts";
 import { agentCheckRoutes } from "./agent-checks.ts";
 import { agentServiceRoutes } from "./agent-services.ts";
+import { batchRoutes } from "./batch.ts";
 import { catalogRoutes } from "./catalog.ts";
 import type { Api, Feature } from "./feature.ts";
 import { healthRoutes } from "./health.ts";
@@ -24,6 +25,7 @@ export const core: Feature = {
     ...sessionRoutes,
     ...txnRoutes,
     ...statusRoutes,
+    ...batchRoutes,
   ],
   watches: coreWatches,
   endpoints: commonEndpoints,

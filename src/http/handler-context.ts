@@ -70,6 +70,8 @@ export class Context implements Origin {
   readonly query: QueryString;
   /** The rest of the path after a row's `/*`, percent-decoded; "" for other rows. */
   readonly tail: string;
+  /** Answers further requests that this one consists of. The app sets it. */
+  api!: { handle(request: HttpRequest): Reply | Promise<Reply> };
   /** When the request arrived, on the monotonic clock. */
   startedMs = 0;
   /** Set by a read whose reply the app may cache by target. Each reuse must satisfy `consistency`. */
@@ -98,6 +100,7 @@ export class Context implements Origin {
   nested(query: QueryString, tail: string): Context {
     const context = new Context(this.agent as Agent, this.request, query, tail);
     context.#body = this.#body;
+    context.api = this.api;
     return context;
   }
 

@@ -79,6 +79,7 @@ const ENDINGS: Record<string, string[]> = {
   "history/undo/restore": ["?of=1&cas=1"],
   "watch/kv/*": ["hush", "?recurse"],
   "watch/health/state/*": ["any"],
+  batch: ["?read=kv/%3Frecurse", "?read=catalog/services&read=health/state/any"],
   watch: ["?of=kv/", "?of=changes"],
   "health/state/*": ["any"],
   "GET query/*": ["{id}", "hush/explain", "hush/execute"],

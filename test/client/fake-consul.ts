@@ -55,10 +55,10 @@ export class FakeConsul {
       return this.#answer(asked);
     }) as unknown as FakeConsul["agent"];
   }
-  /** Returns 404 for streams, as Consul does. Those requests are not recorded. */
+  /** Returns 404 for streams and batches, as Consul does. Those requests are not recorded. */
   get fetch(): FakeAgent["fetch"] {
     return (url, init) =>
-      this.gone === null && url.includes("/v1/watch/")
+      this.gone === null && /\/v1\/(watch\/|batch)/.test(url)
         ? Promise.resolve(new Response("Invalid URL path: not a recognized HTTP API endpoint\n", { status: 404 }))
         : this.agent.fetch(url, init);
   }

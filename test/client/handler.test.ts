@@ -186,7 +186,8 @@ test("each lookup passes its background refresh to its own waitUntil callback", 
   for (const name of ["first", "second"]) {
     const waitUntil = (promise: Promise<unknown>): void => void (calls.push(name), pending.push(promise));
     client.kv.follow("flag", json(), { ...onDemand, waitUntil }).lookup();
-    client.discover("web", { ...onDemand, waitUntil }).pick();
+    // With another timeout, it has a refresh of its own.
+    client.discover("web", { ...onDemand, waitUntil, timeoutMs: 1000 }).pick();
     await Promise.all(pending);
     await clock.advance(6_000);
   }

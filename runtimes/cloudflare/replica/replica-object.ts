@@ -10,7 +10,8 @@ import { ReplicaDns } from "./replica-dns.ts";
 import { openLink, SILENT_MS } from "./replica-link.ts";
 import { type Environment, objectOf } from "../worker-variables.ts";
 import { addressOf } from "../datacenter/socket-request.ts";
-import { staleQuestionOf } from "../worker/stale-reads.ts";
+import { isStaleBatch, staleQuestionOf } from "../worker/stale-reads.ts";
+import { BATCH_READS_MAX, batchAnswers } from "../../../src/http/batch-answers.ts";
 import type { AgentConfig } from "../../../src/config/config-types.ts";
 import { TwoGenerationCache } from "../../../src/util/two-generation-cache.ts";
 import { givenToken, marking, TOKEN_HEADER, unmarked } from "../acl-mismatch.ts";
@@ -39,7 +40,6 @@ export class ReplicaObject {
     const request = unmarked(sent, config.acl.enabled);
     if (request instanceof Response) return request;
     const token = givenToken(request);
-    const object = (): ObjectStub => this.#object(config);
     const url = new URL(request.url);
     if (url.pathname === DNS_PATH) {
       const dns = this.#dns.get(token) ?? this.#createDns(config, token);
@@ -47,8 +47,20 @@ export class ReplicaObject {
       response.headers.set(REPLICA_HEADER, this.#region);
       return response;
     }
-    const question = staleQuestionOf(url, config.datacenter);
-    const answer = question === null ? null : await this.#of(config).ask(question, token);
+    const reads = isStaleBatch(url, config.datacenter) ? url.searchParams.getAll("read") : [];
+    // The datacenter refuses a batch of the wrong size.
+    if (reads.length === 0 || reads.length > BATCH_READS_MAX) return this.#read(config, request);
+    const answers = await batchAnswers(reads, url.searchParams.getAll("tag"), async (target) => {
+      const { status, headers, body } = await this.#read(config, new Request(url.origin + target, request));
+      return { status, headers: [...headers].flat(), body };
+    });
+    return Response.json(answers, { headers: { [REPLICA_HEADER]: this.#region } });
+  }
+
+  async #read(config: AgentConfig, request: Request): Promise<Response> {
+    const object = (): ObjectStub => this.#object(config);
+    const question = staleQuestionOf(new URL(request.url), config.datacenter);
+    const answer = question === null ? null : await this.#of(config).ask(question, givenToken(request));
     return answer === null ? (held(request, request, object) ?? object().fetch(request)) : this.#response(answer);
   }
 

@@ -4,7 +4,7 @@ import { DNS_PATH, REPLICA_HEADER, replicaName } from "../object-protocol.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Environment, replicaRegionOf } from "../worker-variables.ts";
 import { together } from "./shared-reads.ts";
-import { staleQuestionOf } from "./stale-reads.ts";
+import { isStaleBatch, staleQuestionOf } from "./stale-reads.ts";
 
 /** Sends a stale read to a replica. Returns null if no replica applies or the call fails. */
 export async function askReplica(
@@ -19,7 +19,8 @@ export async function askReplica(
   const url = new URL(inner.url);
   const isDns = url.pathname === DNS_PATH;
   const question = inner.method === "GET" ? staleQuestionOf(url, datacenter) : null;
-  if (question === null && !isDns) return null;
+  const isBatch = inner.method === "GET" && isStaleBatch(url, datacenter);
+  if (question === null && !isDns && !isBatch) return null;
   let region: string | null;
   try {
     region = replicaRegionOf(environment, from);

@@ -8,6 +8,10 @@ const OTHERS: readonly string[] = ["at", "consistent", "cached", "datacenter"];
 /** Longer queries go straight to the datacenter. */
 const TARGET_CHARS_MAX = 2000;
 
+/** Whether this is a batch of stale reads of this datacenter. Each read still has its own options. */
+export const isStaleBatch = ({ pathname, searchParams }: URL, datacenter: string): boolean =>
+  pathname === "/v1/batch" && searchParams.has("stale") && (searchParams.get("dc") || datacenter) === datacenter;
+
 /** A stale read, with its blocking and staleness options separated from the target. */
 export interface StaleQuestion {
   /** The normalized path and query string, identical for equivalent reads. */

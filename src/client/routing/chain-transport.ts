@@ -1,6 +1,6 @@
 // Reads discovery chains, also from an agent that has no mesh: version 0.1.0, or `connect.enabled = false`.
 import type { DiscoveryChain } from "../../types/discovery-chain.ts";
-import type { Query, Read, ReadOptions } from "../transport.ts";
+import type { Query, Read, ReadOptions, RideOptions } from "../transport.ts";
 import { ClientError, Transport } from "../transport.ts";
 import { RoutingError } from "./routing-error.ts";
 
@@ -13,10 +13,10 @@ export class ChainTransport extends Transport {
   override async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     if (!path.startsWith(CHAINS)) return super.read(path, options, query, missing);
     // The options that select instances mean nothing to a chain.
-    const { datacenter, token, signal, consistency, index, wait } = options ?? {};
+    const { datacenter, token, signal, consistency, index, wait, via }: RideOptions = options ?? {};
     const asker = { datacenter, token, signal, consistency };
     try {
-      return await super.read(path, { ...asker, index, wait });
+      return await super.read(path, { ...asker, index, wait, via } as RideOptions);
     } catch (error) {
       if (!(error instanceof ClientError && error.body.includes("Connect must be enabled"))) throw error;
     }

@@ -146,3 +146,14 @@ test("a replica answers without waking an evicted datacenter, and sees the next 
   await worker.put("/v1/kv/kept", "after");
   await until("/v1/kv/kept?stale&raw", "after");
 });
+
+test("a Worker's replica answers a batch of stale reads, and passes on those that it cannot hold", async () => {
+  await worker.put("/v1/kv/batched", "one");
+  const reads = ["kv/batched?stale", "kv/absent?stale", "kv/batched?consistent", "agent/self"];
+  const path = `/v1/batch?${new URLSearchParams(reads.map((read) => ["read", read]))}`;
+  const [near, far] = [await ask(`${path}&stale`), await ask(path)];
+  const shown = ({ body }: Answer) => JSON.parse(body, (name, value) => (name === "Headers" ? undefined : value));
+  assert.deepEqual([near.region, far.region], ["enam", null]);
+  assert.deepEqual(shown(near), shown(far));
+  assert.equal((await ask("/v1/batch?stale")).status, 400);
+});

@@ -1,0 +1,82 @@
+// Answers several reads in one reply. Each is a request of its own inside the agent, so its rights, limits, audit lines
+// and errors are those of a single read. The reads are not one snapshot: a transaction gives that.
+import { OperationalError } from "../types/error.ts";
+import type { BatchAnswer } from "../types/read-batch.ts";
+import { concat, text, utf8 } from "../util/bytes.ts";
+import { crc32c } from "../util/crc32c.ts";
+import type { Reply, ReplyBody } from "./reply.ts";
+
+/** The most reads in one batch. */
+export const BATCH_READS_MAX = 32;
+/** The largest body of one read, and of all that a reply carries. */
+export const BATCH_BYTES_MAX: number = 1024 * 1024;
+
+const READS = /^\/v1\/(?:kv|catalog|health|discovery-chain)\//;
+/** These would hold up the other reads, change the asker, or give a body that is not text. */
+const REFUSED = ["index", "token", "raw"];
+
+const LEFT_OUT: BatchAnswer = { Status: 413, Headers: {}, Tag: "", Body: "The answer does not fit: read it alone" };
+
+/**
+ * @param reads paths below `/v1/`, with their queries
+ * @param tags the tag that the client has for each read, in the same order
+ * @param read answers a GET of a whole path and query
+ * @throws OperationalError `invalid-request` if there are no reads, or too many
+ */
+export async function batchAnswers(
+  reads: readonly string[],
+  tags: readonly string[],
+  read: (target: string) => Reply | Promise<Reply>,
+): Promise<BatchAnswer[]> {
+  if (reads.length === 0 || reads.length > BATCH_READS_MAX)
+    throw new OperationalError("invalid-request", `A batch takes 1 to ${BATCH_READS_MAX} reads, each as ?read=kv/a`);
+  let roomBytes = BATCH_BYTES_MAX;
+  return Promise.all(
+    reads.map(async (path, at): Promise<BatchAnswer> => {
+      // This resolves dots, so the path that is checked is the path that is read.
+      const { pathname, search, searchParams } = new URL(`http://agent/v1/${path}`);
+      if (!READS.test(pathname) || REFUSED.some((name) => searchParams.has(name))) {
+        const Body = `A batch reads kv/, catalog/, health/ and discovery-chain/, without ${REFUSED.join(", ")}`;
+        return { Status: 400, Headers: {}, Tag: "", Body };
+      }
+      const { status: Status, headers, body } = await read(pathname + search);
+      const bytes = await bytesOf(body);
+      if (bytes === null) return LEFT_OUT;
+      const Headers = consulHeaders(headers);
+      // The index alone would not do: a change of rights changes the body, but no index.
+      const Tag = `${Headers["x-consul-index"] ?? 0}-${bytes.length}-${crc32c(bytes).toString(36)}`;
+      if (Tag === tags[at]) return { Status, Headers, Tag };
+      if (bytes.length > roomBytes) return LEFT_OUT;
+      roomBytes -= bytes.length;
+      return { Status, Headers, Tag, Body: text(bytes) };
+    }),
+  );
+}
+
+/** Null if the body is too large, or breaks off. */
+async function bytesOf(body: ReplyBody): Promise<Uint8Array | null> {
+  if (!(body instanceof ReadableStream)) {
+    if ((body?.length ?? 0) > BATCH_BYTES_MAX) return null;
+    return body instanceof Uint8Array ? body : utf8(body ?? "");
+  }
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  try {
+    for await (const chunk of body) {
+      if ((bytes += chunk.length) > BATCH_BYTES_MAX) return null;
+      chunks.push(chunk);
+    }
+  } catch {
+    return null;
+  }
+  return concat(chunks);
+}
+
+function consulHeaders(headers: readonly string[]): Record<string, string> {
+  const named: Record<string, string> = {};
+  for (let at = 0; at < headers.length; at += 2) {
+    const name = (headers[at] as string).toLowerCase();
+    if (name.startsWith("x-consul-")) named[name] = headers[at + 1] as string;
+  }
+  return named;
+}
