@@ -10,10 +10,10 @@ export interface Measured {
   readonly pid: number;
 }
 
-/** Starts a Worker. Must not be called concurrently. */
+/** Starts a Worker, without the wrapper of limits unless `options` has some. Must not be called concurrently. */
 export async function start(options: LocalWorkerOptions): Promise<Measured> {
   const before = children();
-  const worker = await LocalWorker.start(options);
+  const worker = await LocalWorker.start({ limits: null, ...options });
   return { worker, pid: children().find((pid) => !before.includes(pid)) as number };
 }
 

@@ -1,4 +1,5 @@
-// Runs a Worker in workerd, built as wrangler would deploy it, for tests that call it over HTTP.
+// Runs a Worker in workerd, built as wrangler would deploy it, for tests that call it over HTTP. It runs inside
+// Cloudflare's limits (test/system/cloudflare-limits).
 import assert from "node:assert/strict";
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -8,6 +9,8 @@ import { convertV4MiniflareOptions, Miniflare, type V4WorkerOptions } from "mini
 import type { BoundBucket } from "../../../runtimes/cloudflare/object-state.ts";
 import { buildWorker } from "../../../scripts/worker.ts";
 import { madeOnce } from "../../support/built.ts";
+import { FREE_PLAN, type Limits, type Usage } from "../../system/cloudflare-limits/account.ts";
+import { limitedCode, WRAPPER_FLAG } from "../../system/cloudflare-limits/wrap-code.ts";
 
 /** The Worker as it is deployed. */
 export const PRODUCT = "runtimes/cloudflare/index.ts";
@@ -45,6 +48,8 @@ export interface LocalWorkerOptions {
   dir?: string;
   /** The default is a free port. */
   port?: number;
+  /** What differs from the free plan. Null runs the Worker bare, to measure its speed. */
+  limits?: Partial<Limits> | null;
   /** Opens the inspector, on loopback. */
   isInspected?: boolean;
   /** Objects of these classes (`ReplicaObject`) run another version, as they may for minutes after a deployment. */
@@ -58,24 +63,29 @@ const CLASSES = {
   WITNESS: "WitnessObject",
 };
 
+const FLAGS = ["global_fetch_strictly_public", "enable_request_signal", "new_module_registry"];
+
 /** Describes one version of the Worker. The classes in `elsewhere` are served by the script "others". */
-function workerOf(
+async function workerOf(
   name: string,
-  { "index.js": main = "", ...modules }: WorkerCode,
+  code: WorkerCode,
   bindings: Record<string, string>,
   elsewhere: readonly string[],
-): V4WorkerOptions {
+  limits: Limits | null,
+): Promise<V4WorkerOptions> {
+  const modules =
+    limits === null ? { "index.js": "", ...code } : await limitedCode(code, Object.values(CLASSES), limits);
   const scriptOf = (className: string): string => (elsewhere.includes(className) ? "others" : "worker");
   return {
     name,
     // The first is the entry.
-    modules: Object.entries({ "index.js": main, ...modules }).map(([path, contents]) => ({
+    modules: Object.entries(modules).map(([path, contents]) => ({
       type: "ESModule" as const,
       path,
       contents,
     })),
     compatibilityDate: "2026-04-01",
-    compatibilityFlags: ["global_fetch_strictly_public", "enable_request_signal", "new_module_registry"],
+    compatibilityFlags: limits === null ? FLAGS : [...FLAGS, WRAPPER_FLAG],
     durableObjects: Object.fromEntries(
       Object.entries(CLASSES).map(([binding, className]) => {
         const scriptName = scriptOf(className);
@@ -85,6 +95,28 @@ function workerOf(
     r2Buckets: bindings.CONFIG?.includes("r2://") === true ? ["BACKUP"] : [],
     bindings,
   };
+}
+
+let lastStart: Promise<unknown> = Promise.resolve();
+
+/** Starts workerd, with a heap of `heapMb` if that is given. Miniflare takes V8's flags from the environment only. */
+export function startMiniflare(
+  options: Parameters<typeof convertV4MiniflareOptions>[0],
+  heapMb: number | undefined,
+): Promise<Miniflare> {
+  const start = async (): Promise<Miniflare> => {
+    const { MINIFLARE_WORKERD_V8_FLAGS: flags = "" } = process.env;
+    if (heapMb !== undefined) process.env.MINIFLARE_WORKERD_V8_FLAGS = `--max-old-space-size=${heapMb} ${flags}`.trim();
+    try {
+      // `cf: false` uses fake `request.cf` data instead of fetching it from Cloudflare.
+      const miniflare = new Miniflare(convertV4MiniflareOptions({ cf: false, host: "127.0.0.1", ...options }));
+      await miniflare.ready;
+      return miniflare;
+    } finally {
+      process.env.MINIFLARE_WORKERD_V8_FLAGS = flags;
+    }
+  };
+  return (lastStart = lastStart.then(start, start));
 }
 
 /** An object that is still busy this long after its last request has left a timer or a connection open. */
@@ -112,22 +144,22 @@ export class LocalWorker {
     port = 0,
     others,
     isInspected,
+    limits: changed = {},
   }: LocalWorkerOptions): Promise<LocalWorker> {
     const ownDir = dir === undefined ? mkdtempSync(join(tmpdir(), "proconsul-objects-")) : null;
     const variables = { DATACENTERS: "dc1", ...bindings };
-    const workers = [workerOf("worker", code, variables, others?.classes ?? [])];
+    const limits = changed === null ? null : { ...FREE_PLAN, ...changed };
+    const workers = [await workerOf("worker", code, variables, others?.classes ?? [], limits)];
     if (others !== undefined)
-      workers.push(workerOf("others", others.code, { ...variables, ...others.bindings }, others.classes));
-    const miniflare = new Miniflare(
-      convertV4MiniflareOptions({
+      workers.push(await workerOf("others", others.code, { ...variables, ...others.bindings }, others.classes, limits));
+    const miniflare = await startMiniflare(
+      {
         workers,
-        // Use fake `request.cf` data instead of fetching it from Cloudflare.
-        cf: false,
-        host: "127.0.0.1",
         port,
         ...(isInspected === true && { inspectorPort: 0 }),
         resourcePersistencePath: dir ?? (ownDir as string),
-      }),
+      },
+      limits?.heapMb,
     );
     const url = await miniflare.ready;
     return new LocalWorker(miniflare, url.origin, ownDir);
@@ -153,6 +185,21 @@ export class LocalWorker {
 
   put(path: string, body: unknown = ""): Promise<Response> {
     return this.fetch(path, { method: "PUT", body: typeof body === "string" ? body : JSON.stringify(body) });
+  }
+
+  /** What the Worker and its objects have used since the start, or since `resetUsage`. */
+  usage(): Promise<Usage> {
+    return this.json("/test/limits");
+  }
+
+  /** Midnight: the daily counts start again. */
+  async resetUsage(): Promise<void> {
+    await this.json("/test/limits", { method: "DELETE" });
+  }
+
+  /** Changes limits from now on. */
+  async setLimits(limits: Partial<Omit<Limits, "heapMb">>): Promise<void> {
+    await this.json("/test/limits", { method: "POST", body: JSON.stringify(limits) });
   }
 
   /** The bucket for backups, which exists if CONFIG names one. */
