@@ -2,6 +2,7 @@
 // the simulator. Agent code uses no global clock, timer, fetch or randomness.
 import type { Sha256 } from "./codec/snapshot-frame.ts";
 import type { CheckOutcome } from "./check/alias.ts";
+import type { CheckQueue } from "./check/check-queue.ts";
 import type { CheckerAnswer, CheckerOrder } from "./check/checker-orders.ts";
 import type { CheckSpec, CheckTls, SystemCheckSpec } from "./check/spec.ts";
 import type { RotatedFileOptions } from "./config/audit.ts";
@@ -29,6 +30,8 @@ export interface Platform {
    * that no alarm is needed. Absent on platforms that never put idle agents to sleep.
    */
   alarmAt?(at: number | null): void;
+  /** For when the alarm is set, or was if it rings now; null if unknown. Earlier lasting timers have fired. */
+  alarmWasAt?(): number | null;
   /** When the alarm that this agent found at its start is due (monotonic ms). Null if it found none. */
   readonly inheritedAlarm?: number | null;
   /** Absent if the agent has a machine's memory. */
@@ -74,6 +77,8 @@ export interface Platform {
    * runs its own checks.
    */
   readonly checkers?: Checkers;
+  /** Gives HTTP and TCP checks their turns. Absent if connections are not scarce. */
+  readonly checkQueue?: CheckQueue<{ http: HttpProbe; tcp: TcpProbe }>;
   /** Runs a UDP, Docker or OS service check once, within its timeout. A rejection makes the check critical. */
   systemCheck?(spec: SystemCheckSpec, signal: AbortSignal): Promise<CheckOutcome>;
   /** Returns why a check can never run here, or null. If absent, such checks are accepted and turn critical. */
@@ -275,7 +280,7 @@ export interface Checkers {
 
 export interface TcpProbe {
   /** Resolves once connected, or rejects with a readable message. @param tls if set, also performs a TLS handshake. */
-  connect(host: string, port: number, timeoutMs: number, tls?: CheckTls): Promise<void>;
+  connect(host: string, port: number, timeoutMs: number, tls?: CheckTls, signal?: AbortSignal): Promise<void>;
 }
 
 /** Each call opens and closes its own connection. Both methods reject with a readable message. */

@@ -30,6 +30,12 @@ export interface ObjectStorage {
   deleteAlarm(): Promise<void>;
 }
 
+/** What Cloudflare passes to an alarm's handler. */
+export interface AlarmInfo {
+  /** Epoch milliseconds. Older runtimes lack it. */
+  readonly scheduledTime?: number;
+}
+
 /** An object's end of a WebSocket. */
 export interface ObjectSocket {
   /** 1 while it is open. */

@@ -4,16 +4,19 @@
 import { atLeast, formatText } from "../../src/agent/telemetry/logger.ts";
 import type { CheckSpec } from "../../src/check/spec.ts";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
-import type { Anchor, Checkers, HttpProbe, LogLevel, Platform, ReportEvent, TcpProbe } from "../../src/platform.ts";
+import type { Anchor, Checkers, HttpProbe, LogLevel, Platform, ReportEvent } from "../../src/platform.ts";
 import { SqlBlobs } from "./storage/blobs.ts";
 import { checkRefusal } from "./datacenter/check-refusal.ts";
 import { ObjectCheckers, type ObjectCheckersOptions } from "./checker/checker-protocol.ts";
 import { SqlLogStore } from "./storage/log-store.ts";
-import type { ObjectNamespace, ObjectStorage } from "./object-state.ts";
+import type { AlarmInfo, ObjectNamespace, ObjectStorage } from "./object-state.ts";
 import { noPeers, toObject } from "./datacenter/datacenter-calls.ts";
 import { OutgoingCalls } from "./outgoing-calls.ts";
 import { writeMeta } from "./storage/schema.ts";
 import { SqlTables } from "./storage/tables.ts";
+
+/** An alarm that comes at most this much too early waits for its time. Another alarm would cost more. */
+const EARLY_MS = 1000;
 
 /** Options for `ObjectPlatform`. */
 export interface ObjectPlatformOptions {
@@ -39,7 +42,7 @@ export class ObjectPlatform implements Platform {
   readonly anchor: Anchor;
   readonly calls: OutgoingCalls;
   readonly http: HttpProbe;
-  readonly tcp: TcpProbe;
+  readonly checkQueue: OutgoingCalls["checks"];
   readonly checkers?: Checkers;
   /** Set by a datacenter object. */
   openArchive?: NonNullable<Platform["openArchive"]>;
@@ -61,6 +64,8 @@ export class ObjectPlatform implements Platform {
   #barriers = 0;
   /** When the alarm is set to go off, in epoch milliseconds; undefined until that is known. */
   #alarmAt: number | null | undefined;
+  /** Set while the alarm's handler runs, with the time for which the alarm was set. */
+  #ringing: { at: number | null } | null = null;
 
   constructor(options: ObjectPlatformOptions) {
     this.#options = options;
@@ -69,9 +74,12 @@ export class ObjectPlatform implements Platform {
     this.log = new SqlLogStore(storage);
     this.blobs = new SqlBlobs(storage);
     this.tables = new SqlTables(storage);
-    this.calls = new OutgoingCalls(() => options.busyChanged());
+    this.calls = new OutgoingCalls(storage.sql, () => {
+      this.#alarmForCalls();
+      options.busyChanged();
+    });
     this.http = this.calls.http;
-    this.tcp = this.calls.tcp;
+    this.checkQueue = this.calls.checks;
     const { checkers } = options;
     if (checkers !== null)
       this.checkers = new ObjectCheckers({ ...checkers, underWay: (call) => this.calls.underWay(call) });
@@ -107,7 +115,7 @@ export class ObjectPlatform implements Platform {
 
   /** Sets the alarm to `at` (monotonic ms) unless it is set earlier already. An early alarm is harmless. */
   alarmAt(at: number | null): void {
-    if (at === null || this.#alarmAt === undefined) return;
+    if (at === null || this.#alarmAt === undefined || this.#ringing !== null) return;
     const wall = Math.max(Date.now() + 1, Math.ceil(Date.now() + at - performance.now()));
     if (this.#alarmAt !== null && this.#alarmAt <= wall) return;
     this.#alarmAt = wall;
@@ -120,13 +128,43 @@ export class ObjectPlatform implements Platform {
     if (this.#alarmAt !== null) this.inheritedAlarm = this.#alarmAt - this.wall() + this.now();
   }
 
-  /** Records that the alarm has fired and is no longer set. */
-  alarmRang(): void {
+  alarmWasAt(): number | null {
+    const at = (this.#ringing === null ? this.#alarmAt : this.#ringing.at) ?? null;
+    return at === null ? null : at - Date.now() + performance.now();
+  }
+
+  /**
+   * Records that the alarm has fired and is no longer set. Until `alarmEnded` no other is set, which saves rows:
+   * Cloudflare repeats an alarm whose handler is cut short.
+   */
+  alarmRang(info: AlarmInfo): void {
+    this.#ringing ??= { at: this.#alarmAt ?? info.scheduledTime ?? null };
     this.#alarmAt = null;
   }
 
+  /** Waits for the time of an alarm that came a little early. */
+  async untilAlarmIsDue(): Promise<void> {
+    const earlyMs = (this.#ringing?.at ?? 0) - Date.now();
+    if (earlyMs > 0 && earlyMs <= EARLY_MS) await new Promise((resolve) => setTimeout(resolve, earlyMs));
+  }
+
+  /** The alarm's handler ends. Calls that are not done go on in another alarm. */
+  alarmEnded(): void {
+    this.#ringing = null;
+    this.calls.checks.interrupt();
+    if (this.calls.checks.isBusy) this.alarmAt(this.now() + (this.calls.alarmInMs ?? 0));
+    else this.#alarmForCalls();
+  }
+
+  #alarmForCalls(): void {
+    const { alarmInMs } = this.calls;
+    if (alarmInMs !== null) this.alarmAt(this.now() + alarmInMs);
+  }
+
   fetch(request: Request): Promise<Response> {
-    return this.calls.underWay(() => toObject(this.#options.objects, request, this.hasAcls) ?? fetch(request));
+    return this.calls.underWay(
+      () => toObject(this.#options.objects, request, this.hasAcls) ?? this.calls.fetch(request),
+    );
   }
 
   /** Whether work is waiting for its next turn. */

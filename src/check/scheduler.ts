@@ -5,29 +5,28 @@
 // - A TTL check turns critical unless it is renewed.
 // - An output-only change is synced to the catalog after a random 0.5 to 1.5 times `check_update_interval`.
 // - A service that stays critical for `deregister_critical_service_after` is removed at the next 30-second sweep.
+// An agent that sleeps pays for each wake-up and each write. It runs its checks in rounds (round-clock.ts), and stores
+// their state when that changes (kept-check.ts).
 import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
+import { isSameKept, type KeptCheck, outputPaidAt, renewedExpiry } from "./kept-check.ts";
 import { expiredOutput, pushedOutput } from "./output.ts";
+import { hasRun, RoundClock, type Waking } from "./round-clock.ts";
 import { type CheckSpec, isSameSpec } from "./spec.ts";
 import { ResultCounter } from "./status-and-thresholds.ts";
 
 /** Time between sweeps for `deregister_critical_service_after`. */
 const reapIntervalMs = 30_000;
 
-/** When a check next runs or its TTL expires, and when it turned critical. */
-export interface CheckTimes {
-  dueAt: number | null;
-  criticalSince: number | null;
-}
-
 export type CheckInput =
   /**
    * Adds or replaces a check. `spec` must come from `boundedSpec`. `status` and `output` apply until the first result.
-   * Re-adding an unchanged check keeps its schedule but resets a TTL. `times` restores the schedule after a sleep. With
-   * `isElsewhere`, the check does not run here and gets its status from `told` inputs.
+   * Re-adding an unchanged check keeps its schedule but resets a TTL. `kept` restores the state after a sleep, and
+   * `isDue` makes the first run start at once. With `isElsewhere`, the check does not run here and gets its status from
+   * `told` inputs.
    */
   | {
       type: "add";
@@ -36,7 +35,8 @@ export type CheckInput =
       spec: CheckSpec;
       status: CheckStatus;
       output: string;
-      times?: CheckTimes;
+      kept?: KeptCheck | undefined;
+      isDue?: boolean;
       isElsewhere?: boolean;
     }
   | { type: "remove"; id: string }
@@ -46,7 +46,7 @@ export type CheckInput =
    * A run has ended. `run` is the id from the effect, and results of cancelled runs are dropped. `bypass` skips the
    * thresholds, for a script that was killed or failed to start.
    */
-  | { type: "result"; id: string; run: number; status: CheckStatus; output: string; bypass: boolean }
+  | { type: "result"; id: string; run: number; status: CheckStatus; output: string; bypass: boolean; isSlow?: boolean }
   /** The application reports its status. */
   | { type: "ttl-update"; id: string; status: CheckStatus; output: string }
   /** The current checks of an alias's target. Sent at the start and after each change. */
@@ -57,15 +57,15 @@ export type CheckInput =
 
 export type CheckEffect =
   /** Run the check and report `result`. For an alias, watch the target and report `alias-target` until `cancel`. */
-  | { type: "run"; id: string; run: number; spec: CheckSpec }
+  | { type: "run"; id: string; run: number; spec: CheckSpec; isSlow?: true }
   /** Stop the run or the alias watch. Its result is no longer needed. */
   | { type: "cancel"; id: string; run: number }
   /** The check has a new status or output. `sync` controls whether the catalog must be updated immediately. */
   | { type: "status"; id: string; status: CheckStatus; output: string; sync: "now" | "deferred" }
-  /** A TTL check was renewed for `ttlMs`. Persist this, so that it survives a restart. */
+  /** A TTL check was renewed for `ttlMs`. Persist this, so that it survives a restart. Not emitted with `waking`. */
   | { type: "renewed"; id: string; status: CheckStatus; output: string; ttlMs: number }
-  /** The schedule to restore after a sleep. Emitted only with `tellsTimes`. */
-  | { type: "times"; id: string; times: CheckTimes }
+  /** The state to restore after a sleep. Emitted only with `waking`. */
+  | { type: "keep"; id: string; kept: KeptCheck }
   /** This check has been critical for too long, so deregister its service. */
   | { type: "deregister-service"; serviceId: string; checkId: string; afterMs: number };
 
@@ -73,8 +73,8 @@ export interface CheckSchedulerOptions {
   random: Random;
   /** Consul's `check_update_interval`. With 0, every change is synced immediately. */
   updateIntervalMs: number;
-  /** Emits a `times` effect whenever a check's schedule changes. */
-  tellsTimes?: boolean;
+  /** Present if the agent sleeps. */
+  waking?: Waking | undefined;
 }
 
 interface Entry {
@@ -86,7 +86,7 @@ interface Entry {
   output: string;
   /** The id of the current run, or 0. */
   run: number;
-  /** When the check next runs, or when its TTL expires. */
+  /** When the check next runs outside a round, or when its TTL expires. */
   dueAt: number | null;
   /** The output of the last TTL update; "" before the first. */
   pushed: string;
@@ -97,28 +97,36 @@ interface Entry {
   reapAt: number | null;
   /** The check's entry in the deadline heap. */
   deadline: HeapEntry<Entry> | null;
-  /** The values in the last `times` effect. */
-  told: CheckTimes;
+  isSlow: boolean;
+  outputPaidAt: number | null;
+  /** When its last run ended. */
+  ranAt: number | null;
+  /** The state in the last `keep` effect. */
+  kept: KeptCheck | null;
 }
 
 export class CheckScheduler {
   readonly #random: Random;
   readonly #updateIntervalMs: number;
-  readonly #tellsTimes: boolean;
+  /** Null if the agent never sleeps. */
+  readonly #rounds: RoundClock | null;
+  readonly #offsetMs: number;
   readonly #entries = new Map<string, Entry>();
   readonly #deadlines = new Heap<Entry>();
+  #now = 0;
   #runs = 0;
   #dropped = 0;
 
   constructor(options: CheckSchedulerOptions) {
     this.#random = options.random;
     this.#updateIntervalMs = options.updateIntervalMs;
-    this.#tellsTimes = options.tellsTimes ?? false;
+    this.#rounds = options.waking === undefined ? null : new RoundClock(options.waking);
+    this.#offsetMs = options.waking?.offsetMs ?? 0;
   }
 
   /** When the next `timeout` input is due, on the clock of `step`; null if no timer is needed. */
   get deadline(): number | null {
-    return this.#deadlines.peek()?.at ?? null;
+    return earliest(this.#deadlines.peek()?.at ?? null, this.#rounds?.next(this.#now) ?? null);
   }
 
   /** Number of checks. */
@@ -133,6 +141,7 @@ export class CheckScheduler {
 
   step(now: number, input: CheckInput): CheckEffect[] {
     const effects: CheckEffect[] = [];
+    this.#now = now;
     switch (input.type) {
       case "add":
         this.#add(now, input, effects);
@@ -163,41 +172,53 @@ export class CheckScheduler {
   }
 
   #add(now: number, input: CheckInput & { type: "add" }, effects: CheckEffect[]): void {
-    const { id, serviceId, spec, status, output, times = UNKNOWN, isElsewhere = false } = input;
+    const { id, serviceId, spec, status, output, kept = null, isDue = false, isElsewhere = false } = input;
     const old = this.#entries.get(id);
-    const same = old !== undefined && isSameSpec(old.spec, spec);
-    const kept = same && spec.kind !== "ttl" ? old : null;
-    if (kept === null) this.#remove(id, effects);
-    else if (kept.deadline !== null) this.#deadlines.cancel(kept.deadline);
+    const same = old !== undefined && spec.kind !== "ttl" && isSameSpec(old.spec, spec) ? old : null;
+    if (same === null) this.#remove(id, effects);
+    else if (same.deadline !== null) this.#deadlines.cancel(same.deadline);
     const entry: Entry = {
       id,
       serviceId,
       spec,
-      counter: kept?.counter ?? new ResultCounter(spec),
+      counter: same?.counter ?? new ResultCounter(spec, kept ?? undefined),
       status,
       output,
-      run: kept?.run ?? 0,
-      dueAt: kept?.dueAt ?? null,
-      pushed: "",
-      deferredUntil: null,
+      run: same?.run ?? 0,
+      dueAt: same?.dueAt ?? null,
+      pushed: kept?.pushed ?? "",
+      deferredUntil: kept?.deferredUntil ?? null,
       criticalSince: null,
       reapAt: null,
       deadline: null,
-      told: times,
+      isSlow: (same ?? kept)?.isSlow ?? false,
+      outputPaidAt: (same ?? kept)?.outputPaidAt ?? null,
+      ranAt: (same ?? kept)?.ranAt ?? null,
+      kept: kept ?? old?.kept ?? null,
     };
     this.#entries.set(id, entry);
     if (isElsewhere) entry.dueAt = null;
-    else if (spec.kind === "ttl") entry.dueAt = times.dueAt ?? now + spec.ttlMs;
-    else if (spec.kind === "alias") this.#run(entry, effects, kept !== null);
-    else if (kept === null) entry.dueAt = times.dueAt ?? now + Math.floor(this.#random.float() * spec.intervalMs);
-    if (times.criticalSince !== null && status === "critical") critical(entry, times.criticalSince);
+    else if (spec.kind === "ttl") entry.dueAt = resumedExpiry(now, kept, spec.ttlMs);
+    else if (spec.kind === "alias") this.#run(entry, effects, same !== null);
+    else if (same === null) this.#schedule(now, entry, isDue);
+    if (kept !== null && kept.criticalSince !== null && status === "critical")
+      this.#critical(entry, kept.criticalSince);
     this.#place(entry, effects);
+  }
+
+  /** Plans the first run of a check that has an interval. */
+  #schedule(now: number, entry: Entry, isDue: boolean): void {
+    const { id, spec, ranAt } = entry;
+    this.#rounds?.add(id, spec.intervalMs);
+    if (isDue || (this.#rounds !== null && ranAt === null)) entry.dueAt = now;
+    else if (this.#rounds === null) entry.dueAt = now + Math.floor(this.#random.float() * spec.intervalMs);
   }
 
   #remove(id: string, effects: CheckEffect[]): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     this.#entries.delete(id);
+    this.#rounds?.delete(id);
     if (entry.deadline !== null) this.#deadlines.cancel(entry.deadline);
     if (entry.run !== 0) effects.push({ type: "cancel", id, run: entry.run });
   }
@@ -208,7 +229,8 @@ export class CheckScheduler {
     this.#runs += 1;
     entry.run = this.#runs;
     entry.dueAt = null;
-    effects.push({ type: "run", id: entry.id, run: entry.run, spec: entry.spec });
+    const run = { type: "run", id: entry.id, run: entry.run, spec: entry.spec } as const;
+    effects.push(entry.isSlow ? { ...run, isSlow: true } : run);
   }
 
   #result(now: number, input: CheckInput & { type: "result" }, effects: CheckEffect[]): void {
@@ -218,10 +240,24 @@ export class CheckScheduler {
       return;
     }
     entry.run = 0;
-    entry.dueAt = now + entry.spec.intervalMs;
+    if (this.#rounds === null) entry.dueAt = now + entry.spec.intervalMs;
     const status = input.bypass ? input.status : entry.counter.count(input.status);
-    if (status !== null) this.#show(now, entry, status, input.output, effects);
+    if (status !== null) this.#showResult(now, entry, status, input.output, effects);
+    entry.ranAt = now;
+    entry.isSlow = input.isSlow ?? false;
     this.#place(entry, effects);
+  }
+
+  #showResult(now: number, entry: Entry, status: CheckStatus, output: string, effects: CheckEffect[]): void {
+    if (this.#rounds === null) return this.#show(now, entry, status, output, effects);
+    let shown = output;
+    if (status === entry.status && output !== entry.output && entry.ranAt !== null) {
+      const paidAt = outputPaidAt(now, entry.outputPaidAt, this.#updateIntervalMs);
+      if (paidAt === null) shown = entry.output;
+      else entry.outputPaidAt = paidAt;
+    }
+    // The outputs are rationed already, and deferring one would cost a wake-up.
+    this.#show(now, entry, status, shown, effects, true);
   }
 
   #told(now: number, { id, status, output }: CheckInput & { type: "told" }, effects: CheckEffect[]): void {
@@ -241,11 +277,14 @@ export class CheckScheduler {
       this.#dropped += 1;
       return;
     }
-    const output = pushedOutput(input.output, entry.spec.outputBytesMax);
+    const { id, spec, dueAt } = entry;
+    const output = pushedOutput(input.output, spec.outputBytesMax);
+    const isRepeat =
+      this.#rounds !== null && dueAt !== null && input.status === entry.status && output === entry.pushed;
     entry.pushed = output;
-    entry.dueAt = now + entry.spec.ttlMs;
+    entry.dueAt = isRepeat ? renewedExpiry(now, dueAt, spec.ttlMs) : now + spec.ttlMs;
     this.#show(now, entry, input.status, output, effects);
-    effects.push({ type: "renewed", id: entry.id, status: input.status, output, ttlMs: entry.spec.ttlMs });
+    if (this.#rounds === null) effects.push({ type: "renewed", id, status: input.status, output, ttlMs: spec.ttlMs });
     this.#place(entry, effects);
   }
 
@@ -275,6 +314,12 @@ export class CheckScheduler {
         effects.push({ type: "status", id: entry.id, status: entry.status, output: entry.output, sync: "now" });
       }
       this.#place(entry, effects);
+    }
+    if (this.#rounds === null) return;
+    const { at, ids } = this.#rounds.take(now);
+    for (const id of ids) {
+      const entry = this.#entries.get(id) as Entry;
+      if (entry.run === 0 && !hasRun(entry.ranAt, at, now)) this.#run(entry, effects);
     }
   }
 
@@ -308,29 +353,51 @@ export class CheckScheduler {
       entry.criticalSince = null;
       entry.reapAt = null;
     } else if (entry.criticalSince === null) {
-      critical(entry, now);
+      this.#critical(entry, now);
     }
     if (status === entry.status && output === entry.output) return;
     const sync = !isNews && this.#updateIntervalMs > 0 ? "deferred" : "now";
     entry.status = status;
     entry.output = output;
     if (sync === "now") entry.deferredUntil = null;
-    else entry.deferredUntil ??= now + Math.floor(this.#updateIntervalMs * (0.5 + this.#random.float()));
+    // Only many agents need to spread their syncs, and one that sleeps is alone.
+    else
+      entry.deferredUntil ??=
+        now + Math.floor(this.#updateIntervalMs * (this.#rounds ? 1 : 0.5 + this.#random.float()));
     effects.push({ type: "status", id: entry.id, status, output, sync });
   }
 
-  #tell(entry: Entry, effects: CheckEffect[]): void {
-    const { id, told, criticalSince } = entry;
-    // A running check stays due, so that it runs again if its result is lost.
-    const dueAt = entry.run === 0 ? entry.dueAt : told.dueAt;
-    if (told.dueAt === dueAt && told.criticalSince === criticalSince) return;
-    entry.told = { dueAt, criticalSince };
-    effects.push({ type: "times", id, times: entry.told });
+  /** Records when the check turned critical, and schedules the deregistration of its service. */
+  #critical(entry: Entry, since: number): void {
+    entry.criticalSince = since;
+    const { deregisterCriticalServiceAfterMs: afterMs } = entry.spec;
+    if (afterMs > 0 && entry.serviceId !== "")
+      entry.reapAt = nextSweep(since + afterMs + this.#offsetMs) - this.#offsetMs;
+  }
+
+  #keep(entry: Entry, effects: CheckEffect[]): void {
+    const { id, spec, status, output, pushed, isSlow, criticalSince, deferredUntil, ranAt } = entry;
+    const times = { expiresAt: spec.kind === "ttl" ? entry.dueAt : null, outputPaidAt: entry.outputPaidAt };
+    const kept = {
+      kind: spec.kind,
+      status,
+      output,
+      pushed,
+      isSlow,
+      criticalSince,
+      deferredUntil,
+      ranAt,
+      ...times,
+      ...entry.counter.counts,
+    };
+    if (entry.kept !== null && isSameKept(entry.kept, kept)) return;
+    entry.kept = kept;
+    effects.push({ type: "keep", id, kept });
   }
 
   /** Schedules the entry in the heap at its earliest deadline. */
   #place(entry: Entry, effects: CheckEffect[]): void {
-    if (this.#tellsTimes && entry.spec.kind !== "alias") this.#tell(entry, effects);
+    if (this.#rounds !== null) this.#keep(entry, effects);
     const at = earliest(earliest(entry.dueAt, entry.deferredUntil), entry.reapAt);
     if (entry.deadline !== null) {
       if (entry.deadline.at === at) return;
@@ -340,13 +407,10 @@ export class CheckScheduler {
   }
 }
 
-const UNKNOWN: CheckTimes = { dueAt: null, criticalSince: null };
-
-/** Records when the check turned critical, and schedules the deregistration of its service. */
-function critical(entry: Entry, since: number): void {
-  entry.criticalSince = since;
-  const { deregisterCriticalServiceAfterMs: afterMs } = entry.spec;
-  if (afterMs > 0 && entry.serviceId !== "") entry.reapAt = nextSweep(since + afterMs);
+/** When a TTL expires, or null if it did before the sleep. A deployment may have shortened it. */
+function resumedExpiry(now: number, kept: KeptCheck | null, ttlMs: number): number | null {
+  if (kept === null) return now + ttlMs;
+  return kept.expiresAt !== null && kept.expiresAt > now + 2 * ttlMs ? now + ttlMs : kept.expiresAt;
 }
 
 /** Returns the first sweep after `at`. Sweeps are aligned to the interval, so one wake-up serves many checks. */

@@ -61,7 +61,7 @@ export class ResultCounter {
    * @param timing must come from `boundedSpec`, which fills in `failuresBeforeWarning`.
    * @param counts saved counts to resume from.
    */
-  constructor(timing: CheckTiming, counts?: ResultCounts) {
+  constructor(timing: CheckTiming, counts?: Partial<ResultCounts>) {
     this.#timing = timing;
     this.#successes = counts?.successes ?? timing.successBeforePassing;
     this.#failures = counts?.failures ?? timing.failuresBeforeCritical;

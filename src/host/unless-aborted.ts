@@ -17,6 +17,7 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
 
 /**
  * Runs `attempt` with a signal that aborts after `timeoutMs` or when `signal` does.
+ * @param late replaces the message of the timeout.
  * @throws the error of `attempt`, or a timeout Error if the time ran out.
  */
 export async function inTime<T>(
@@ -24,6 +25,7 @@ export async function inTime<T>(
   timeoutMs: number,
   signal: AbortSignal,
   attempt: (signal: AbortSignal) => Promise<T>,
+  late?: string,
 ): Promise<T> {
   const controller = new AbortController();
   const stop = (): void => controller.abort();
@@ -36,7 +38,7 @@ export async function inTime<T>(
   try {
     return await attempt(controller.signal);
   } catch (error) {
-    throw timedOut ? new Error(`no answer within ${formatDuration(timeoutMs * nsPerMs)}`) : error;
+    throw timedOut ? new Error(late ?? `no answer within ${formatDuration(timeoutMs * nsPerMs)}`) : error;
   } finally {
     timers.cancel(timer);
     signal.removeEventListener("abort", stop);

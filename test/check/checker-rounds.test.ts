@@ -26,7 +26,7 @@ class World {
   writes = 0;
 
   constructor() {
-    this.rounds = new CheckRounds({ runsMax: 5, phaseMs: 300 });
+    this.rounds = new CheckRounds({ offsetMs: -300, alarmAt: null });
   }
 
   set(id: string, given: CheckSpec): void {
@@ -43,10 +43,9 @@ class World {
   }
 
   sleep(): void {
-    const nextAt = this.rounds.deadline ?? 0;
-    this.rounds = new CheckRounds({ runsMax: 5, phaseMs: 300 });
+    this.rounds = new CheckRounds({ offsetMs: -300, alarmAt: this.rounds.deadline });
     for (const [id, given] of this.specs)
-      this.#take(this.rounds.step(this.now, { ...task(id, given), kept: this.kept.get(id) ?? null, nextAt }));
+      this.#take(this.rounds.step(this.now, { ...task(id, given), kept: this.kept.get(id) ?? null }));
   }
 
   #take(effects: RoundsEffect[]): void {
@@ -85,28 +84,13 @@ test("a checker runs a new check immediately, then batches it with checks that h
   assert.deepEqual(times, ["10 ab", "20 abc", "30 ab", "40 ab"]);
 });
 
-test("checker: at most five checks run at a time, and a slow check is not started twice", () => {
-  const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
-  for (let at = 0; at < 12; at++) rounds.step(1000, task(`c${at}`, spec(1000)));
-  const started: string[] = [];
-  const take = (effects: RoundsEffect[]): (RoundsEffect & { type: "run" })[] => {
-    const runs = effects.filter((effect) => effect.type === "run");
-    started.push(...runs.map(({ id }) => id));
-    return runs;
-  };
-  const running = take(rounds.step(1000, { type: "timeout" }));
-  assert.equal(running.length, 5);
-  assert.equal(rounds.deadline, null);
-  take(rounds.step(5000, { type: "timeout" }));
-  assert.equal(started.length, 5);
-  for (let next = running.shift(); next !== undefined; next = running.shift()) {
-    const { id, run } = next;
-    running.push(...take(rounds.step(5000, { type: "result", id, run, status: "passing", output: "", bypass: false })));
-    assert.ok(running.length <= 5);
-  }
-  assert.deepEqual(new Set(started).size, 12);
-  assert.equal(started.length, 12);
-  assert.equal(rounds.isBusy, false);
+test("checker: a slow check is not started twice, and skips the rounds that it missed", () => {
+  const rounds = new CheckRounds({ offsetMs: 0, alarmAt: null });
+  rounds.step(1000, task("a", spec(1000)));
+  const [started] = rounds.step(1000, { type: "timeout" });
+  assert.ok(started?.type === "run");
+  assert.deepEqual(rounds.step(5000, { type: "timeout" }), []);
+  rounds.step(5000, { type: "result", id: "a", run: started.run, status: "passing", output: "", bypass: false });
   assert.equal(rounds.deadline, 6000);
 });
 
@@ -169,7 +153,7 @@ test("a checker still knows the age of a check's last result after hibernation",
 });
 
 test("checker: a probe's result is dropped if its check was changed or removed meanwhile", () => {
-  const rounds = new CheckRounds({ runsMax: 5, phaseMs: 0 });
+  const rounds = new CheckRounds({ offsetMs: 0, alarmAt: null });
   rounds.step(1000, task("a", spec(10_000), 5));
   const [run] = rounds.step(1000, { type: "timeout" });
   assert.ok(run?.type === "run");
@@ -179,9 +163,8 @@ test("checker: a probe's result is dropped if its check was changed or removed m
   const late = { type: "result", id: "a", run: run.run, status: "critical", output: "", bypass: false } as const;
   assert.deepEqual(rounds.step(1002, late), []);
   assert.equal(rounds.resultOf("a"), null);
-  assert.equal(rounds.deadline, 1001);
+  assert.equal(rounds.deadline, 1002);
   rounds.step(1003, { type: "timeout" });
-  rounds.step(1004, { type: "remove", id: "a" });
-  assert.equal(rounds.isBusy, false);
+  assert.equal(rounds.step(1004, { type: "remove", id: "a" })[0]?.type, "cancel");
   assert.equal(rounds.deadline, null);
 });

@@ -76,8 +76,8 @@ function shown(effect: CheckEffect): string {
       return `status ${effect.id} ${effect.status} ${JSON.stringify(effect.output)} ${effect.sync}`;
     case "renewed":
       return `renewed ${effect.id} ${effect.status} ${JSON.stringify(effect.output)} for ${effect.ttlMs}`;
-    case "times":
-      return `times ${effect.id} due ${effect.times.dueAt} critical ${effect.times.criticalSince}`;
+    case "keep":
+      return `keep ${effect.id}`;
     default:
       return `deregister ${effect.serviceId} by ${effect.checkId} after ${effect.afterMs}`;
   }
@@ -400,35 +400,34 @@ test("the check scheduler produces the same effects for the same inputs", () => 
   assert.deepEqual(run(), first);
 });
 
-test("the check scheduler resumes a check from its saved deadlines", () => {
-  const machine = new CheckScheduler({ random: new Random(1), updateIntervalMs: 0, tellsTimes: true });
-  const times = (effects: CheckEffect[]): unknown[] => effects.flatMap((e) => (e.type === "times" ? [e.times] : []));
-  const add = (id: string, given: CheckSpec, more: object = {}): CheckEffect[] =>
-    machine.step(0, { type: "add", id, serviceId: "web", spec: given, status: "critical", output: "", ...more });
+test("the check scheduler resumes a check from its saved state", () => {
+  const options = { random: new Random(1), updateIntervalMs: 0, waking: { offsetMs: 0, alarmAt: 0 } };
+  const machine = new CheckScheduler(options);
+  const states = (effects: CheckEffect[]) => effects.flatMap((e) => (e.type === "keep" ? [e.kept] : []));
+  const add = (id: string, spec: CheckSpec, more: object): CheckEffect[] => {
+    const input = { type: "add", id, serviceId: "web", spec, status: "critical", output: "" } as const;
+    const [fresh] = states(new CheckScheduler(options).step(0, input));
+    return machine.step(0, { ...input, kept: { ...fresh!, ...more } });
+  };
   // A TTL that began before the sleep keeps its deadline.
-  assert.deepEqual(times(add("ttl", ttl(60_000), { times: { dueAt: 5000, criticalSince: null } })), []);
+  assert.deepEqual(add("ttl", ttl(60_000), { expiresAt: 5000 }), []);
   assert.equal(machine.deadline, 5000);
-  assert.deepEqual(times(machine.step(1000, { type: "ttl-update", id: "ttl", status: "passing", output: "" })), [
-    { dueAt: 61_000, criticalSince: null },
-  ]);
-  // A run that fell due during the sleep starts now. Its next due time is reported only when it finishes.
-  add("tcp", tcp(), { times: { dueAt: -100, criticalSince: null } });
+  const [renewed] = states(machine.step(1000, { type: "ttl-update", id: "ttl", status: "passing", output: "" }));
+  assert.deepEqual([renewed?.expiresAt, renewed?.criticalSince], [61_000, null]);
+  // The round for which the alarm was set starts now.
+  add("tcp", tcp(), { ranAt: -10_000 });
   const started = machine.step(2000, { type: "timeout" });
   const run = started.find((e) => e.type === "run");
   assert.ok(run?.type === "run" && run.id === "tcp");
-  assert.deepEqual(times(started), []);
-  const ended = machine.step(2500, {
-    type: "result",
-    id: "tcp",
-    run: run.run,
-    status: "critical",
-    output: "",
-    bypass: true,
-  });
-  assert.deepEqual(times(ended), [{ dueAt: 12_500, criticalSince: 2500 }]);
+  assert.deepEqual(states(started), []);
+  const result = { type: "result", id: "tcp", run: run.run, status: "critical", output: "", bypass: true } as const;
+  assert.equal(states(machine.step(2500, result))[0]?.criticalSince, 2500);
+  assert.equal(machine.deadline, 10_000);
   // Time spent critical before the sleep counts towards deregistration.
-  const deregistering = ttl(3_600_000, { deregisterCriticalServiceAfterMs: 120_000 });
-  add("old", deregistering, { times: { dueAt: null, criticalSince: -100_000 } });
+  add("old", ttl(3_600_000, { deregisterCriticalServiceAfterMs: 120_000 }), {
+    expiresAt: null,
+    criticalSince: -100_000,
+  });
   const looked = machine.step(30_000, { type: "timeout" });
   assert.ok(looked.some((e) => e.type === "deregister-service" && e.checkId === "old"));
 });

@@ -1,7 +1,8 @@
 // A Durable Object that runs about 200 of a datacenter's checks from one region. Its alarm starts each round
 // (src/check/checker-rounds.ts). Changed results are sent to the datacenter object until it acknowledges them. The
 // checker can sleep between rounds, because its tasks and their state are stored in SQLite.
-import { probe, type ProbeMeans } from "../../../src/agent/local/check-probe.ts";
+import { QueuedProbes } from "../../../src/agent/local/queued-probes.ts";
+import { UnfinishedRuns } from "../../../src/agent/local/unfinished-runs.ts";
 import type { CheckerAnswer, CheckerTask } from "../../../src/check/checker-orders.ts";
 import {
   type KeptResult,
@@ -15,13 +16,11 @@ import { utf8 } from "../../../src/util/bytes.ts";
 import { fnv1a64 } from "../../../src/util/fnv.ts";
 import { type CheckerPlace, checkerName, type PlacedOrder, sendReports } from "./checker-protocol.ts";
 import { startedByAlarm } from "../failed-start.ts";
-import type { ObjectState, SqlStorage } from "../object-state.ts";
-import { probes } from "./probes.ts";
-import { createCheckerTables, readMeta, writeMeta } from "../storage/schema.ts";
+import type { AlarmInfo, ObjectState, SqlStorage } from "../object-state.ts";
+import { OutgoingCalls } from "../outgoing-calls.ts";
+import { bytesOf, createCheckerTables, readMeta, writeMeta } from "../storage/schema.ts";
 import { datacentersOf, type Environment } from "../worker-variables.ts";
 
-/** An object may have six connections open. One is reserved for reports. */
-const RUNS_MAX = 5;
 /** Checks start up to this long after a multiple of their interval. Each checker has its own offset. */
 const PHASE_MS = 1000n;
 /** Time limit for one alarm. Cloudflare kills the handler after 15 minutes. */
@@ -29,8 +28,9 @@ const ALARM_MS_MAX = 5 * 60_000;
 /** Delay before failed reports are resent. */
 const RETRY_MS = 5000;
 const PLACE = "place";
-/** Meta key for the scheduled start of the next round. All earlier rounds have run. */
-const NEXT = "next";
+const UNFINISHED = "unfinished";
+/** An alarm that comes at most this much too early waits for its time. */
+const EARLY_MS = 1000;
 
 /** The class to bind as `CHECKER`. */
 export class CheckerObject {
@@ -46,24 +46,26 @@ export class CheckerObject {
   /** Handles an order (tasks to set or remove) from the datacenter object, which is the only caller. */
   async fetch(request: Request): Promise<Response> {
     const { place, ...order } = (await request.json()) as PlacedOrder;
-    return Response.json(await this.#started(place)?.take(order));
+    const alarmAt = await this.#state.storage.getAlarm();
+    return Response.json(await this.#started(place, alarmAt)?.take(order));
   }
 
   /** Runs the round that is due. */
-  async alarm(): Promise<void> {
-    const work = await startedByAlarm(this.#state, () => this.#started(null));
-    await work?.ring();
+  async alarm(info?: AlarmInfo): Promise<void> {
+    const alarmAt = (await this.#state.storage.getAlarm()) ?? info?.scheduledTime ?? null;
+    const work = await startedByAlarm(this.#state, () => this.#started(null, alarmAt));
+    await work?.ring(alarmAt);
   }
 
   /** The first order permanently sets the checker's datacenter, region and shard. Returns null until it arrives. */
-  #started(asked: CheckerPlace | null): Work | null {
+  #started(asked: CheckerPlace | null, alarmAt: number | null): Work | null {
     if (this.#work !== null) return this.#work;
     const { sql } = this.#state.storage;
     createCheckerTables(sql);
     const before = readMeta(sql, PLACE);
     if (before === undefined && asked !== null) writeMeta(sql, PLACE, JSON.stringify(asked));
     const place = before === undefined ? asked : (JSON.parse(before as string) as CheckerPlace);
-    if (place !== null) this.#work = Work.start(this.#state, this.#environment, place);
+    if (place !== null) this.#work = Work.start(this.#state, this.#environment, place, alarmAt);
     return this.#work;
   }
 }
@@ -78,33 +80,39 @@ class Work {
   readonly #timers: Timers;
   readonly #host: MachineHost<RoundsInput, RoundsEffect>;
   readonly #running = new Map<string, AbortController>();
-  readonly #means: ProbeMeans;
+  readonly #calls: OutgoingCalls;
+  readonly #probes: QueuedProbes;
+  readonly #unfinished: UnfinishedRuns;
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** True while the alarm handler runs. Timers fire only then. */
   #isRinging = false;
-  /** This alarm has reached Cloudflare's subrequest limit. The remaining checks wait for the next alarm. */
-  #isSpent = false;
-  #postponed: (RoundsEffect & { type: "run" })[] = [];
-  /** How many checks this alarm has run. */
-  #ran = 0;
   #reporting: Promise<boolean> | null = null;
-  /** Called when a check has ended or a report was sent. */
-  #progress: () => void = () => {};
 
-  private constructor(state: ObjectState, environment: Environment, place: CheckerPlace) {
+  private constructor(state: ObjectState, environment: Environment, place: CheckerPlace, alarmAt: number | null) {
     this.#state = state;
     this.#environment = environment;
     this.#sql = state.storage.sql;
     this.#place = place;
-    this.#rounds = new CheckRounds({
-      runsMax: RUNS_MAX,
-      phaseMs: Number(fnv1a64(utf8(checkerName(place))) % PHASE_MS),
-    });
+    this.#rounds = new CheckRounds({ offsetMs: -Number(fnv1a64(utf8(checkerName(place))) % PHASE_MS), alarmAt });
     const now = (): number => Date.now();
     this.#timers = new Timers({ now, wakeAt: (at) => this.#wakeAt(at) });
-    const send = (request: Request): Promise<Response> => fetch(request);
-    const spent = (): void => void (this.#isSpent = true);
-    this.#means = { platform: { fetch: send, ...probes(send, spent) }, timers: this.#timers };
+    const calls = (this.#calls = new OutgoingCalls(this.#sql, () => {}));
+    this.#probes = new QueuedProbes({
+      platform: { fetch: (request) => calls.fetch(request), checkQueue: calls.checks },
+      timers: this.#timers,
+      logger: { warn: (message, fields) => console.log(`[WARN] ${checkerName(place)}: ${message}`, fields) },
+    });
+    this.#unfinished = new UnfinishedRuns({
+      read: () => {
+        const stored = readMeta(this.#sql, UNFINISHED);
+        return stored === undefined ? undefined : bytesOf(stored);
+      },
+      write: (bytes) =>
+        bytes === null
+          ? this.#sql.exec("DELETE FROM meta WHERE k = ?", UNFINISHED)
+          : writeMeta(this.#sql, UNFINISHED, bytes),
+    });
+    calls.checks.onInterrupted(() => this.#unfinished.keep([...this.#running.keys()]));
     this.#host = new MachineHost({
       machine: this.#rounds,
       platform: { now },
@@ -118,14 +126,21 @@ class Work {
     });
   }
 
-  static start(state: ObjectState, environment: Environment, place: CheckerPlace): Work {
-    const { sql } = state.storage;
-    const work = new Work(state, environment, place);
-    const nextAt = (readMeta(sql, NEXT) as number | undefined) ?? Date.now();
-    for (const [id, revision, spec, kept] of sql.exec("SELECT id, revision, spec, kept FROM task").raw()) {
+  /** @param alarmAt the time for which the alarm is set. All earlier rounds have started. */
+  static start(state: ObjectState, environment: Environment, place: CheckerPlace, alarmAt: number | null): Work {
+    const work = new Work(state, environment, place, alarmAt);
+    const rows = state.storage.sql.exec("SELECT id, revision, spec, kept FROM task").raw();
+    const tasks = new Map(Array.from(rows, (row) => [row[0] as string, row]));
+    const late = new Set(work.#unfinished.ids);
+    for (const id of new Set([...late, ...tasks.keys()])) {
+      const [, revision, spec, kept] = tasks.get(id) ?? [];
+      if (spec === undefined) {
+        work.#unfinished.ended(id);
+        continue;
+      }
       const task = { id, revision, spec: JSON.parse(spec as string) as unknown } as CheckerTask;
       const result = kept === null ? null : (JSON.parse(kept as string) as KeptResult);
-      work.#host.dispatch({ type: "set", task, kept: result, nextAt });
+      work.#host.dispatch({ type: "set", task, kept: result, isDue: late.has(id) });
     }
     return work;
   }
@@ -148,28 +163,25 @@ class Work {
   }
 
   /** Runs the checks that are due and reports changes. */
-  async ring(): Promise<void> {
+  async ring(alarmAt: number | null): Promise<void> {
     // A datacenter removed from DATACENTERS must stop incurring costs. Its next order restarts the rounds.
     if (this.#isRinging || !datacentersOf(this.#environment).includes(this.#place.datacenter)) return;
     this.#isRinging = true;
-    this.#isSpent = false;
-    this.#ran = 0;
     let isTold = true;
     try {
-      const endAt = Date.now() + ALARM_MS_MAX;
-      for (const run of this.#postponed.splice(0)) this.#run(run);
+      const earlyMs = (alarmAt ?? 0) - Date.now();
+      if (earlyMs > 0 && earlyMs <= EARLY_MS) await new Promise((resolve) => setTimeout(resolve, earlyMs));
+      this.#calls.renew();
       this.#timers.wake();
       void this.#report();
-      while ((this.#isWorking || this.#reporting !== null) && Date.now() < endAt)
-        await new Promise<void>((resolve) => {
-          this.#progress = resolve;
-        });
+      await this.#calls.untilQuiet(ALARM_MS_MAX);
       isTold = await this.#report();
     } finally {
       this.#isRinging = false;
       clearTimeout(this.#timer);
-      // Unfinished and postponed checks continue in the next alarm.
-      if (this.#rounds.isBusy) await this.#setAlarm(Date.now());
+      this.#calls.checks.interrupt();
+      // Unfinished checks continue in the next alarm.
+      if (this.#calls.busy) await this.#setAlarm(Date.now() + (this.#calls.alarmInMs ?? 0));
       else await this.#setAlarm(isTold ? null : Date.now() + RETRY_MS);
     }
   }
@@ -185,7 +197,6 @@ class Work {
     }
     const set = await storage.getAlarm();
     if (set !== null && set <= due) return;
-    writeMeta(this.#sql, NEXT, Math.ceil(due));
     await storage.setAlarm(Math.max(Math.ceil(due), Date.now() + 1));
   }
 
@@ -195,27 +206,14 @@ class Work {
       this.#timer = setTimeout(() => this.#timers.wake(), Math.max(0, at - Date.now()));
   }
 
-  /** Whether checks are running or can still start in this alarm. */
-  get #isWorking(): boolean {
-    return this.#isSpent ? this.#running.size > 0 : this.#rounds.isBusy;
-  }
-
-  #run(effect: RoundsEffect & { type: "run" }): void {
-    if (this.#isSpent) return void this.#postponed.push(effect);
-    const { id, run, spec } = effect;
+  #run({ id, run, spec, isSlow }: RoundsEffect & { type: "run" }): void {
     const controller = new AbortController();
     this.#running.set(id, controller);
-    void probe(spec, this.#means, controller.signal).then(({ status, output, bypass }) => {
-      if (!controller.signal.aborted) {
-        this.#running.delete(id);
-        // If no check could run at all, another alarm would not help. The check's output reports the limit.
-        if (this.#isSpent && status === "critical" && this.#ran > 0) this.#postponed.push(effect);
-        else {
-          this.#ran += 1;
-          this.#host.dispatch({ type: "result", id, run, status, output, bypass });
-        }
-      }
-      this.#progress();
+    void this.#probes.run(id, spec, isSlow, controller.signal).then((outcome) => {
+      if (outcome === null || controller.signal.aborted) return;
+      this.#running.delete(id);
+      this.#host.dispatch({ type: "result", id, run, ...outcome });
+      this.#unfinished.ended(id);
     });
   }
 
@@ -228,7 +226,7 @@ class Work {
       case "cancel":
         this.#running.get(id)?.abort();
         this.#running.delete(id);
-        this.#postponed = this.#postponed.filter((run) => run.id !== id);
+        this.#unfinished.ended(id);
         break;
       default: {
         const kept = JSON.stringify(effect.kept);
@@ -246,10 +244,7 @@ class Work {
 
   /** Sends unreported results until none are left. Returns false if sending failed. */
   #report(): Promise<boolean> {
-    this.#reporting ??= this.#sendReports().finally(() => {
-      this.#reporting = null;
-      this.#progress();
-    });
+    this.#reporting ??= this.#sendReports().finally(() => (this.#reporting = null));
     return this.#reporting;
   }
 

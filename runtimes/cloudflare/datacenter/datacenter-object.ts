@@ -15,7 +15,7 @@ import { answerDns } from "../dns-over-https.ts";
 import { startedByAlarm, startRefusal } from "../failed-start.ts";
 import { memoryOf } from "../memory.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
-import type { ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
+import type { AlarmInfo, ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
 import { ObjectPlatform } from "../platform.ts";
 import { weakSecretsOf } from "../weak-secrets.ts";
 import { checkerRegionsOf, type Environment } from "../worker-variables.ts";
@@ -58,6 +58,8 @@ export class DatacenterObject {
   /** Null while ACLs are off. */
   #acl: { readonly management: ManagementToken; readonly dns: TokenDns } | null = null;
   #backup: ContinuousBackup | null = null;
+  /** Set while the alarm's handler runs. */
+  #ringing: AlarmInfo | null = null;
   #inFlight = 0;
   #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
@@ -88,21 +90,26 @@ export class DatacenterObject {
   }
 
   /** Runs the timers that are due. Cloudflare may call this late, early, or twice for one alarm. */
-  async alarm(): Promise<void> {
+  async alarm(info: AlarmInfo = {}): Promise<void> {
+    this.#ringing = info;
+    this.#platform?.alarmRang(info);
     this.#enter();
     try {
       const running = await startedByAlarm(this.#state, () => this.#started(null));
       if (running === null) return;
       const { agent } = running;
       try {
-        this.#platform?.alarmRang();
+        this.#platform?.alarmRang(info);
+        await this.#platform?.untilAlarmIsDue();
         agent.wake();
         await this.#platform?.calls.untilQuiet(ALARM_MS_MAX);
         await this.#backup?.drain(ALARM_MS_MAX);
       } finally {
+        this.#platform?.alarmEnded();
         agent.timers.setAlarm();
       }
     } finally {
+      this.#ringing = null;
       this.#exit();
     }
   }
@@ -192,6 +199,7 @@ export class DatacenterObject {
       busyChanged: () => this.#checkIdle(),
     });
     await platform.readAlarm();
+    if (this.#ringing !== null) platform.alarmRang(this.#ringing);
     const settings = configOf(this.#environment, datacenter);
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
@@ -234,6 +242,7 @@ export class DatacenterObject {
     this.#inFlight += 1;
     clearTimeout(this.#idleTimer);
     this.#platform?.resume();
+    this.#platform?.calls.renew();
   }
 
   #exit(): void {

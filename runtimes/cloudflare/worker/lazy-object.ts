@@ -1,12 +1,12 @@
 // Loads an object class when its first instance is created. The Worker starts at every location that gets a request,
 // and Cloudflare compiles only imported modules, so the Worker starts without the datacenter's code.
-import type { ObjectSocket, ObjectState } from "../object-state.ts";
+import type { AlarmInfo, ObjectSocket, ObjectState } from "../object-state.ts";
 import { type Bindings, type Environment, environmentOf } from "../worker-variables.ts";
 
 /** The methods that Cloudflare calls on an object. */
 interface Handlers {
   fetch(request: Request): Promise<Response>;
-  alarm?(): Promise<void>;
+  alarm?(info?: AlarmInfo): Promise<void>;
   webSocketMessage?(socket: ObjectSocket, data: string | ArrayBuffer): Promise<void>;
   webSocketClose?(socket: ObjectSocket, code: number, reason: string): Promise<void>;
   webSocketError?(socket: ObjectSocket, error: unknown): Promise<void>;
@@ -34,8 +34,8 @@ export function loadedObject(load: () => Promise<ObjectClass<Handlers>>): Object
       return (await this.#object).fetch(request);
     }
 
-    async alarm(): Promise<void> {
-      await (await this.#object).alarm?.();
+    async alarm(info?: AlarmInfo): Promise<void> {
+      await (await this.#object).alarm?.(info);
     }
 
     async webSocketMessage(socket: ObjectSocket, data: string | ArrayBuffer): Promise<void> {

@@ -48,7 +48,7 @@ async function probeKind(spec: CheckSpec, means: ProbeMeans, signal: AbortSignal
     case "http":
       return { ...(await probeHttp(spec, means, signal)), bypass: false };
     case "tcp":
-      return { ...(await probeTcp(spec, means)), bypass: false };
+      return { ...(await probeTcp(spec, means, signal)), bypass: false };
     case "grpc":
     case "h2ping":
       return { ...(await probeHttp2(spec, means, signal)), bypass: false };
@@ -101,14 +101,21 @@ function probeHeaders(spec: HttpSpec): [string, string][] {
   return headers;
 }
 
-async function probeTcp(spec: CheckSpec & { kind: "tcp" }, { platform, timers }: ProbeMeans): Promise<CheckOutcome> {
+async function probeTcp(
+  spec: CheckSpec & { kind: "tcp" },
+  { platform, timers }: ProbeMeans,
+  signal: AbortSignal,
+): Promise<CheckOutcome> {
   if (platform.tcp === undefined) return tcpFailure("TCP checks cannot be run: this runtime has no sockets");
   const address = splitAddress(spec.address);
   if (typeof address === "string") return tcpFailure(`dial tcp: address ${spec.address}: ${address}`);
-  const late = (): Error => new Error(`dial tcp ${spec.address}: i/o timeout`);
+  const { tcp } = platform;
+  const late = `dial tcp ${spec.address}: i/o timeout`;
   try {
     const tls = spec.useTls ? spec : undefined;
-    await timers.within(spec.timeoutMs, platform.tcp.connect(address.host, address.port, spec.timeoutMs, tls), late);
+    const connect = (inner: AbortSignal): Promise<void> =>
+      unlessAborted(tcp.connect(address.host, address.port, spec.timeoutMs, tls, inner), inner);
+    await inTime(timers, spec.timeoutMs, signal, connect, late);
     return tcpSuccess(spec.address, spec.useTls);
   } catch (error) {
     return tcpFailure(reasonOf(error));

@@ -1,25 +1,27 @@
 // Runs the agent's checks: performs the effects of check/scheduler.ts and writes the results to the local state.
 // External probes are in check-probe.ts. Alias checks are handled here, since they read the local state or the catalog.
 import { ALL_RIGHTS, type Rights } from "../../acl/rights.ts";
-import { type AliasedCheck, type AliasTarget, concernsAlias } from "../../check/alias.ts";
+import { type AliasedCheck, aliasOutcome, type AliasTarget, concernsAlias } from "../../check/alias.ts";
 import type { CheckerReceipt, CheckerReport } from "../../check/checker-orders.ts";
-import { type CheckEffect, type CheckInput, CheckScheduler, type CheckTimes } from "../../check/scheduler.ts";
+import type { KeptCheck } from "../../check/kept-check.ts";
+import { type CheckEffect, type CheckInput, CheckScheduler } from "../../check/scheduler.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { MachineHost } from "../../host/machine-host.ts";
-import { StoredTimes } from "../../host/stored-times.ts";
 import type { Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import { follow } from "../../rpc/follow-query.ts";
 import { OperationalError } from "../../types/error.ts";
-import type { CheckStatus } from "../../types/records.ts";
+import type { CheckStatus, HealthCheck } from "../../types/records.ts";
 import { unreachable } from "../../util/assert.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import type { Random } from "../../util/random.ts";
 import { reasonOf } from "../../util/error-reason.ts";
 import type { Logger } from "../telemetry/logger.ts";
-import { probe, type ProbeMeans } from "./check-probe.ts";
+import type { ProbeMeans } from "./check-probe.ts";
+import { KeptChecks } from "./kept-checks.ts";
 import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
+import { QueuedProbes } from "./queued-probes.ts";
 import { RemoteChecks, type RemoteChecksOptions } from "./remote-checks.ts";
 
 /**
@@ -40,7 +42,8 @@ export interface AliasQuery {
 /** Dependencies of `CheckRunner`. */
 export interface CheckRunnerOptions {
   local: LocalState;
-  platform: ProbeMeans["platform"] & Pick<Platform, "now" | "wall" | "tables" | "checkers">;
+  platform: ProbeMeans["platform"] &
+    Pick<Platform, "now" | "wall" | "tables" | "checkers" | "checkQueue" | "alarmWasAt">;
   timers: Timers;
   random: Random;
   logger: Logger;
@@ -52,7 +55,7 @@ export interface CheckRunnerOptions {
   aliases?: AliasQuery;
   /** The rights of an alias check's token, or null if they are unknown. Absent if there is no access control. */
   aliasRights?: (id: string) => Rights | null | Promise<Rights | null>;
-  /** Called when a TTL check is renewed, so that its state can be persisted for `ttlMs`. */
+  /** Called when a TTL check is renewed, so that its state can be persisted for `ttlMs`. Not if the agent sleeps. */
   renewed?: (id: string, status: CheckStatus, output: string, ttlMs: number) => void;
   /** Called if the scheduler throws, which indicates a bug. */
   failed(error: unknown): void;
@@ -76,18 +79,20 @@ export class CheckRunner {
   readonly #unsubscribe: () => void;
   /** Checks delegated to remote checkers. Null if this agent runs all checks itself. */
   readonly #remote: RemoteChecks | null;
-  /** Check times, stored to survive hibernation. Null on platforms that do not hibernate. */
-  readonly #due: StoredTimes | null;
-  readonly #critical: StoredTimes | null;
+  /** Null on platforms that do not hibernate. */
+  readonly #kept: KeptChecks | null;
+  readonly #probes: QueuedProbes;
+  /** The checks that are being resumed after a sleep. */
+  #resumed: ReadonlyMap<string, KeptCheck> = new Map();
 
   /** Starts the checks in the local state and tracks changes to it until `stop`. */
   constructor(options: CheckRunnerOptions) {
     this.#options = options;
     const { local, platform, timers, random, logger, updateIntervalMs } = options;
-    this.#due = StoredTimes.of(platform, "check-due");
-    this.#critical = StoredTimes.of(platform, "check-critical");
+    this.#kept = KeptChecks.of(platform);
+    this.#probes = new QueuedProbes(options);
     this.#host = new MachineHost<CheckInput, CheckEffect>({
-      machine: new CheckScheduler({ random, updateIntervalMs, tellsTimes: this.#due !== null }),
+      machine: new CheckScheduler({ random, updateIntervalMs, waking: this.#kept?.waking }),
       lasting: true,
       platform: options.platform,
       timers,
@@ -102,7 +107,8 @@ export class CheckRunner {
     const told: RemoteChecksOptions["told"] = (id, status, output) =>
       this.#host.dispatch({ type: "told", id, status, output });
     this.#remote = checkers === undefined ? null : new RemoteChecks({ checkers, platform, timers, logger, told });
-    for (const record of local.checks.values()) this.#add(record, true);
+    if (this.#kept !== null) this.#resume(this.#kept);
+    else for (const record of local.checks.values()) this.#add(record, options.probesAtOnce);
     this.#remote?.start((id) => this.#remote?.runs(local.checks.get(id)?.spec ?? null) === true);
     this.#unsubscribe = local.subscribe((change) => this.#changed(change));
   }
@@ -134,18 +140,36 @@ export class CheckRunner {
     this.#localAliases.clear();
   }
 
-  /** @param isRestored the check existed before this agent started. */
-  #add({ check, spec }: LocalCheck, isRestored = false): void {
-    const { CheckID: id, ServiceID: serviceId, Status: status, Output: output } = check;
+  /** Goes on where the agent fell asleep. */
+  #resume(stored: KeptChecks): void {
+    const { local, platform } = this.#options;
+    this.#resumed = stored.load(local.checks);
+    // Aliases read the other checks, so all are restored before any starts.
+    for (const [id, { status, output, deferredUntil }] of this.#resumed) {
+      local.updateCheck(id, status, output, "now");
+      local.requireCheck(id).deferred = deferredUntil !== null;
+    }
+    const { unfinished } = stored;
+    const late = new Set(unfinished.ids);
+    for (const id of new Set([...late, ...local.checks.keys()])) {
+      const record = local.checks.get(id);
+      if (record !== undefined) this.#add(record, late.has(id));
+      if (!record?.spec?.intervalMs || this.#remote?.runs(record.spec) === true) unfinished.ended(id);
+    }
+    this.#resumed = new Map();
+    platform.checkQueue?.onInterrupted(() =>
+      unfinished.keep([...this.#running.keys()].filter((id) => local.checks.get(id)?.spec?.kind !== "alias")),
+    );
+  }
+
+  #add({ check, spec }: LocalCheck, isDue = false): void {
+    const { CheckID: id, ServiceID: serviceId, Status: status } = check;
     // Maintenance checks are never run.
     if (spec === null) return;
-    const firstAt = this.#options.probesAtOnce === true && spec.kind !== "ttl" ? this.#options.platform.now() : null;
-    const times = isRestored
-      ? { dueAt: this.#due?.get(id) ?? firstAt, criticalSince: this.#critical?.get(id) ?? null }
-      : null;
+    const kept = this.#resumed.get(id);
+    const output = kept?.output ?? check.Output;
     const isElsewhere = this.#remote?.runs(spec) === true;
-    const given = { type: "add", id, serviceId, spec, status, output, isElsewhere } as const;
-    this.#host.dispatch(times === null ? given : { ...given, times });
+    this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept, isDue, isElsewhere });
     if (isElsewhere) this.#remote?.set(id, spec);
     else this.#remote?.remove(id);
   }
@@ -159,7 +183,7 @@ export class CheckRunner {
       case "check-removed":
         this.#host.dispatch({ type: "remove", id: change.id });
         this.#remote?.remove(change.id);
-        this.#remember(change.id, { dueAt: null, criticalSince: null });
+        this.#kept?.delete(change.id);
         this.#aliasesOf(change.serviceId);
         break;
       case "check-status":
@@ -185,6 +209,7 @@ export class CheckRunner {
         this.#running.get(effect.id)?.abort();
         this.#running.delete(effect.id);
         this.#localAliases.delete(effect.id);
+        this.#kept?.unfinished.ended(effect.id);
         break;
       case "status": {
         const isNew = local.checks.get(effect.id)?.check.Status !== effect.status;
@@ -197,8 +222,8 @@ export class CheckRunner {
       case "renewed":
         this.#options.renewed?.(effect.id, effect.status, effect.output, effect.ttlMs);
         break;
-      case "times":
-        this.#remember(effect.id, effect.times);
+      case "keep":
+        this.#kept?.set(effect.id, effect.kept);
         break;
       case "deregister-service": {
         if (!local.services.has(effect.serviceId)) break;
@@ -215,31 +240,35 @@ export class CheckRunner {
     }
   }
 
-  #remember(id: string, { dueAt, criticalSince }: CheckTimes): void {
-    for (const [times, at] of [
-      [this.#due, dueAt],
-      [this.#critical, criticalSince],
-    ] as const) {
-      if (at === null) times?.delete(id);
-      else times?.set(id, at);
-    }
-  }
-
-  #run({ id, run, spec }: CheckEffect & { type: "run" }): void {
+  #run({ id, run, spec, isSlow }: CheckEffect & { type: "run" }): void {
     const controller = new AbortController();
     this.#running.set(id, controller);
     if (spec.kind === "alias") {
       if (spec.node === "") {
         this.#localAliases.set(id, spec);
-        this.#evaluateAlias(id, spec);
+        if (!this.#isAliasCurrent(id, spec)) this.#evaluateAlias(id, spec);
       } else void this.#follow(id, spec, controller.signal);
       return;
     }
-    void probe(spec, this.#options, controller.signal).then(({ status, output, bypass }) => {
-      if (controller.signal.aborted) return;
+    void this.#probes.run(id, spec, isSlow === true, controller.signal).then((outcome) => {
+      if (outcome === null || controller.signal.aborted) return;
       this.#running.delete(id);
-      this.#host.dispatch({ type: "result", id, run, status, output, bypass });
+      this.#host.dispatch({ type: "result", id, run, ...outcome });
+      this.#kept?.unfinished.ended(id);
     });
+  }
+
+  /** True if an alias that is being resumed still has the right status. It then keeps its output, as it does awake. */
+  #isAliasCurrent(id: string, target: AliasTarget): boolean {
+    const { local } = this.#options;
+    const kept = this.#resumed.get(id);
+    if (kept === undefined || kept.output === "") return false;
+    return aliasOutcome(id, target, this.#aliased(target), local.services.has(target.serviceId)).status === kept.status;
+  }
+
+  #aliased({ serviceId }: AliasTarget): HealthCheck[] {
+    const { local } = this.#options;
+    return [...(serviceId === "" ? [] : local.checksOf(serviceId)), ...local.checksOf("")].map(({ check }) => check);
   }
 
   /** Re-evaluates the aliases that depend on a service's checks, or on the node's checks if `serviceId` is "". */
@@ -263,8 +292,7 @@ export class CheckRunner {
   /** As in Consul, a local alias needs no permission to mirror a check's status. Quoting its text needs permission. */
   #showAlias(id: string, target: AliasTarget, rights: Rights | null): void {
     const { local } = this.#options;
-    const records = target.serviceId === "" ? [] : local.checksOf(target.serviceId);
-    const checks = [...records, ...local.checksOf("")].map(({ check }) =>
+    const checks = this.#aliased(target).map((check) =>
       rights?.meets({ ...checkOwner(check), access: "read" }) === true ? check : { ...check, ...HIDDEN },
     );
     this.#host.dispatch({ type: "alias-target", id, checks, serviceExists: local.services.has(target.serviceId) });

@@ -27,7 +27,7 @@ import {
 
 /** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
-  platform: Pick<Platform, "wall"> & { readonly blobs: Blobs };
+  platform: Pick<Platform, "wall" | "tables"> & { readonly blobs: Blobs };
   logger: Logger;
 }
 
@@ -37,7 +37,7 @@ const writesMax = 16;
 /** Loads the persisted state, then persists each change. */
 export class LocalPersistence {
   readonly #blobs: Blobs;
-  readonly #platform: Pick<Platform, "wall">;
+  readonly #platform: Pick<Platform, "wall" | "tables">;
   readonly #logger: Logger;
   /** Names of the blobs that will exist once the queue is flushed. */
   readonly #names = new Set<string>();
@@ -195,8 +195,9 @@ export class LocalPersistence {
   }
 
   #rememberState({ check, spec, source }: LocalCheck): void {
-    // The state of a TTL check is persisted by `renewed`, with an expiry.
-    if (spec === null || spec.kind === "ttl" || source === "local") return;
+    // The state of a TTL check is persisted by `renewed`, with an expiry. An agent that sleeps has all states in
+    // kept-checks.ts, and saves them here for a rollback to a version without that.
+    if (spec === null || source === "local" || (spec.kind === "ttl" && this.#platform.tables === undefined)) return;
     const { CheckID, Status, Output } = check;
     const state = { CheckID, Kind: spec.kind, Status, Output, Expires: 0 };
     this.#put(blobName("checks/state/", CheckID), encodeState(state));

@@ -24,8 +24,8 @@ export class DatacenterObject extends Product {
     instances.set(name, this.#made);
   }
 
-  override async alarm(): Promise<void> {
-    await super.alarm();
+  override async alarm(...given: Parameters<DatacenterObject["alarm"]>): Promise<void> {
+    await super.alarm(...given);
     const name = String(this.#state.id);
     rung.set(name, (rung.get(name) ?? 0) + 1);
   }

@@ -1,0 +1,20 @@
+// The queue in which checks wait for a connection, on a platform that has few.
+
+/** One try of a check. It must use these probes, and end when `signal` aborts. */
+export type CheckAttempt<Probes, T> = (probes: Probes, signal: AbortSignal) => Promise<T>;
+
+/** The checks that wait for a connection. */
+export interface CheckQueue<Probes> {
+  /**
+   * Calls `attempt` when a connection is free, and again if the platform's limits spoiled that try. Resolves to null if
+   * `signal` aborts first.
+   * @param isSlow the check's last run failed after holding its connection for long, so others go first.
+   */
+  run<T extends { isSlow: boolean }>(
+    isSlow: boolean,
+    signal: AbortSignal,
+    attempt: CheckAttempt<Probes, T>,
+  ): Promise<T | null>;
+  /** Sets the function that is called when the agent may lose its memory although checks are unfinished. */
+  onInterrupted(listener: () => void): void;
+}
