@@ -3,6 +3,7 @@
 import { KEPT_TIMES, type KeptCheck } from "../../check/kept-check.ts";
 import type { Waking } from "../../check/round-clock.ts";
 import { StoredTimes } from "../../host/stored-times.ts";
+import { wakingOf } from "../../host/waking.ts";
 import type { Platform, StoredTable, TableStorage } from "../../platform.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import type { LocalCheck } from "./local-state.ts";
@@ -20,7 +21,7 @@ export class KeptChecks {
   private constructor(platform: Means, tables: TableStorage) {
     this.#platform = platform;
     this.#table = tables.table("check-state");
-    this.waking = { offsetMs: Math.round(platform.wall() - platform.now()), alarmAt: platform.alarmWasAt?.() ?? null };
+    this.waking = wakingOf(platform);
     const runs = tables.table("check-unfinished");
     this.unfinished = new UnfinishedRuns({
       read: () => runs.get(""),

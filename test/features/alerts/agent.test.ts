@@ -189,6 +189,16 @@ test("a rack that fails over twenty seconds is one chat message", () =>
     assert.match(text!, /\n80 more alerts opened or got worse\.$/);
   }));
 
+test("a chat message has at most 2,000 characters, and counts the causes that do not fit", () =>
+  withAlerts({ receivers: [CHAT] }, async (agent, got) => {
+    for (let node = 0; node < 18; node++) await setNode(agent, `${"long-".repeat(20)}${node}`, "critical");
+    await agent.advance(120_000);
+    const [text, ...others] = got.texts();
+    assert.ok(text!.length > 1500 && text!.length <= 2000, `${text!.length} characters`);
+    const counted = Number(/\n(\d+) more alerts opened or got worse\.$/.exec(text!)?.[1]);
+    assert.deepEqual([text!.split("\n").length - 1 + counted, others], [18, []]);
+  }));
+
 test("Alertmanager gets the open alerts again every minute, and the heartbeat is called as often", () => {
   const block = {
     receivers: [receiver("am", { format: "alertmanager" })],

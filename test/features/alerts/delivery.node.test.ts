@@ -51,7 +51,18 @@ test("Retry-After is obeyed, and a reload ends the pause", () =>
     assert.deepEqual(got.events("mended"), ["opened web outage"]);
   }));
 
-for (const status of [302, 400, 404])
+for (const status of [404, 408, 521])
+  test(`the status ${status}, as from a proxy during a deployment, loses no message`, () =>
+    withAlerts(ONE, async (agent, got) => {
+      let asked = 0;
+      got.replies.set("hook", () => new Response(null, { status: ++asked === 1 ? status : 200 }));
+      await setInstance(agent, "web-1", "critical");
+      await agent.advance(41_000);
+      const { Alerts } = await statusAt(agent);
+      assert.deepEqual([asked, Alerts[0]!.Deliveries[0]!.State], [2, "delivered"]);
+    }));
+
+for (const status of [302, 400, 410])
   test(`the status ${status} is not retried, and shows in the list, the log and a metric`, () =>
     withAlerts(ONE, async (agent, got) => {
       got.answer("hook", status, { location: "https://elsewhere.example.com" });
@@ -210,6 +221,10 @@ test("a server that sleeps keeps its deadlines, and sets no alarm when nothing i
   }
   assert.deepEqual(times.map(Math.floor), [35, 75, 115]);
   assert.equal(alarmMs, Infinity);
+  await wake(async (agent) => {
+    const [{ State, LastAttempt }] = (await statusAt(agent)).Receivers!;
+    assert.deepEqual([State, Math.floor((Date.parse(LastAttempt!) - startMs) / 1000)], ["ok", 115]);
+  });
   wallMs += DAY_MS;
   await wake((agent) => setInstance(agent, "web-1", "passing"));
   assert.equal(Math.floor((alarmMs - wallMs) / 1000), 60);

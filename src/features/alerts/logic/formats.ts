@@ -14,6 +14,10 @@ import { plain, rankOf } from "./finding.ts";
 export const BATCH_MAX: Readonly<Record<AlertFormat, number>> = { webhook: 1, slack: 1000, alertmanager: 200 };
 /** A chat message names this many causes, and counts the rest. */
 const LINES_MAX = 20;
+/** Discord refuses a longer post. The causes that do not fit are counted too. */
+const CHAT_CHARS_MAX = 2000;
+/** What the lines with counts need. */
+const COUNTS_CHARS = 150;
 const NAME_MAX = 256;
 
 /** Where messages come from. */
@@ -100,7 +104,10 @@ function chatText(messages: readonly AlertMessage[], dropped: number, from: Send
     const text = [`${from.datacenter}:`, Summary, Change, Output && `Output: “${Output}”`].filter(Boolean).join(" ");
     return escaped(text) + (link === undefined ? "" : ` <${link}|Details>`);
   });
-  const rest = sorted.slice(LINES_MAX);
+  const room = CHAT_CHARS_MAX - COUNTS_CHARS;
+  while (lines.length > 1 && lines.join("\n").length > room) lines.pop();
+  if ((lines[0]?.length ?? 0) > room) lines[0] = `${lines[0]!.slice(0, room - 1).replace(/[\ud800-\udbff]$/, "")}…`;
+  const rest = sorted.slice(lines.length);
   const closed = rest.filter(({ Event }) => Event === "closed").length;
   if (rest.length > closed) lines.push(`${count(rest.length - closed, "more alert")} opened or got worse.`);
   if (closed > 0) lines.push(`${count(closed, "more alert")} closed.`);

@@ -1,8 +1,9 @@
 // The feature on a server that has receivers or a heartbeat. Other agents never load this.
 import type { Agent } from "../../../agent/agent.ts";
+import { RoundClock } from "../../../check/round-clock.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
-import { StoredTimes } from "../../../host/stored-times.ts";
 import type { Timer } from "../../../host/timers.ts";
+import { wakingOf } from "../../../host/waking.ts";
 import type { PeerDoor } from "../../../rpc/peer-door.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
@@ -42,13 +43,19 @@ export class Alerting implements ServerPart {
   #hadThree = false;
   /** How long this server has followed a leader that has not started alerts. */
   #unusedMs = 0;
-  #beatAtMs: number;
+  #beatAtMs = -Infinity;
+  /** The last beat was left out, because alerts were blocked. */
+  #isBeatOwed = false;
+  /** A server that sleeps beats at each full minute. It then stores no time, and shares a wake-up with its checks. */
+  readonly #minutes: RoundClock | null;
 
   constructor(agent: Agent) {
     const dropped = agent.metrics.counter("alerts.dropped", "Messages that were dropped from a full queue of alerts");
     this.#missedBeats = agent.metrics.counter("alerts.heartbeat_failed", "Failed calls of the heartbeat's URL");
     this.#host = { agent, dropped, log: agent.logs.logger("agent.server.alerts"), settings: NO_SETTINGS };
-    this.#beatAtMs = StoredTimes.of(agent.platform, "alert-times")?.get("heartbeat") ?? -Infinity;
+    const { platform } = agent;
+    this.#minutes = platform.alarmWasAt === undefined ? null : new RoundClock(wakingOf(platform));
+    this.#minutes?.add("heartbeat", MINUTE_MS);
     // After a reload, the server is running already.
     this.#isStarted = agent.reloaded !== agent.config;
     agent.server.add(this);
@@ -171,22 +178,29 @@ export class Alerting implements ServerPart {
     }
   }
 
+  get #nextBeatAtMs(): number {
+    const minuteAt = this.#minutes?.next(this.#host.agent.timers.now) ?? null;
+    if (minuteAt === null) return this.#beatAtMs;
+    return this.#isBeatOwed ? Math.min(minuteAt, this.#beatAtMs) : minuteAt;
+  }
+
   #planBeat(): void {
     const { agent, settings, log } = this.#host;
-    const { timers, platform } = agent;
+    const { timers } = agent;
     const beat = async (): Promise<void> => {
-      this.#beatAtMs = timers.now + (this.#blocked === "" ? MINUTE_MS : LEVEL_RETRY_MS);
-      StoredTimes.of(platform, "alert-times")?.set("heartbeat", this.#beatAtMs);
+      this.#isBeatOwed = this.#blocked !== "";
+      this.#beatAtMs = timers.now + (this.#isBeatOwed ? LEVEL_RETRY_MS : MINUTE_MS);
+      this.#minutes?.take(timers.now);
       this.#planBeat();
       // Its silence must reveal that alerts do not work.
-      if (this.#blocked !== "") return;
+      if (this.#isBeatOwed) return;
       const { error } = await send(agent, { url: settings.heartbeatUrl, headers: [], body: "" }, this.#stopping.signal);
       if (error === "" || this.#stopping.signal.aborted) return;
       this.#missedBeats.add(1);
       log.warn("failed to call the heartbeat's URL", { error });
     };
     timers.cancel(this.#timers.beat ?? null);
-    const waitMs = Math.min(MINUTE_MS, this.#beatAtMs - timers.now);
+    const waitMs = Math.min(MINUTE_MS, this.#nextBeatAtMs - timers.now);
     if (settings.heartbeatUrl !== "") this.#timers.beat = timers.after(waitMs, () => void beat(), true);
   }
 

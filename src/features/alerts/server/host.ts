@@ -3,6 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import type { Logger } from "../../../agent/telemetry/logger.ts";
 import type { AlertsConfig } from "../../../config/alerts.ts";
 import type { StoredTimes } from "../../../host/stored-times.ts";
+import type { StoredTable } from "../../../platform.ts";
 import type { AlertRecord, AlertSent } from "../../../state/alert.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
@@ -24,6 +25,8 @@ export interface Ledger {
   write(command: AlertRecord | AlertSent): Promise<unknown>;
   /** Keeps deadlines while the server sleeps. Null if it never does. */
   readonly times: StoredTimes | null;
+  /** Keeps the latest attempt for each receiver while the server sleeps. */
+  readonly attempts?: StoredTable | undefined;
   /** Replaces the setting `after`. */
   readonly afterMs?: number;
 }

@@ -47,6 +47,7 @@ export class Leading {
       state: () => server.state,
       write: (command) => server.write(command, "alerts"),
       times: StoredTimes.of(platform, "alert-times"),
+      attempts: platform.tables?.table("alert-attempts"),
     });
     const hasClocks = [...this.dispatcher.machine.subjects.values()].some(({ clocks }) => clocks.size > 0);
     if (hasClocks || (this.#looked?.get(this.#wishes) ?? null) === null) this.look();

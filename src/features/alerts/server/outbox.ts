@@ -4,6 +4,7 @@ import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { Timer } from "../../../host/timers.ts";
 import type { AlertMessage, QueuedMessage } from "../../../state/tables/alert-messages.ts";
 import { backoffMs } from "../../../util/backoff.ts";
+import { text, utf8 } from "../../../util/bytes.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
 import { BATCH_MAX, postOf } from "../logic/formats.ts";
 import { WRITE_RETRY_MS } from "../logic/machine.ts";
@@ -23,10 +24,11 @@ const REPEAT_MS = 60_000;
 /** The error of messages for a receiver that this server does not have. */
 export const UNKNOWN_RECEIVER = "the leader's configuration has no such receiver";
 
+/** An attempt, with its time in epoch milliseconds. */
+type TimedAttempt = Attempt & { atMs: number };
+
 /** The deliveries to one receiver. */
 export class AlertOutbox {
-  /** The latest attempt, with its time in epoch milliseconds. */
-  last: (Attempt & { atMs: number }) | null = null;
   readonly #host: AlertHost;
   readonly #ledger: Ledger;
   readonly #name: string;
@@ -36,6 +38,7 @@ export class AlertOutbox {
   readonly #times = { pause: -Infinity, repeat: -Infinity };
   #timer: Timer | null = null;
   #isBusy = false;
+  #last: TimedAttempt | null = null;
 
   /** @param signal ends its work. Call `plan` after that, to cancel its timer. */
   constructor(host: AlertHost, ledger: Ledger, name: string, signal: AbortSignal) {
@@ -52,6 +55,12 @@ export class AlertOutbox {
     };
     for (const kind of ["pause", "repeat"] as const)
       this.#times[kind] = ledger.times?.get(`${kind}/${name}`) ?? -Infinity;
+  }
+
+  /** The latest attempt. */
+  get last(): TimedAttempt | null {
+    const stored = this.#last === null ? this.#ledger.attempts?.get(this.#name) : undefined;
+    return stored === undefined ? this.#last : (JSON.parse(text(stored)) as TimedAttempt);
   }
 
   /** Ends a pause, because a reload may have mended the receiver. */
@@ -182,7 +191,8 @@ export class AlertOutbox {
     const { agent, settings } = this.#host;
     const from = { datacenter: agent.datacenter, pageUrl: settings.pageUrl, wallMs: agent.platform.wall() };
     const attempt = await send(agent, postOf(receiver, messages, dropped, from), this.#signal);
-    this.last = { ...attempt, atMs: from.wallMs };
+    this.#last = { ...attempt, atMs: from.wallMs };
+    if (!this.#signal.aborted) this.#ledger.attempts?.set(this.#name, utf8(JSON.stringify(this.#last)), 0);
     return attempt;
   }
 }

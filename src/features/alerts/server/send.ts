@@ -5,12 +5,15 @@ import { OperationalError } from "../../../types/error.ts";
 import { encodeBase64 } from "../../../util/base64.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
+import { statusWithCause } from "../../../util/unsent-status.ts";
 import { plain } from "../logic/finding.ts";
 import type { Post } from "../logic/formats.ts";
 
 /** How long a receiver may take. */
 export const SEND_MS = 10_000;
 const RETRY_AFTER_MS_MAX = 3_600_000;
+/** A proxy answers these while its service is being deployed or is busy. */
+const PASSING_STATUSES: ReadonlySet<number> = new Set([404, 408, 425, 429]);
 
 /** The result of one request. */
 export interface Attempt {
@@ -49,9 +52,9 @@ export async function send(
       ? 1000 * Number(retryAfter)
       : Date.parse(retryAfter) - means.platform.wall();
     return {
-      outcome: status === 429 || status >= 500 ? "retry" : "failed",
+      outcome: PASSING_STATUSES.has(status) || status >= 500 ? "retry" : "failed",
       status,
-      error: `it answered ${status}${status >= 300 && status < 400 ? ", and redirects are not followed" : ""}`,
+      error: `it answered ${statusWithCause(status)}${status >= 300 && status < 400 ? ", and redirects are not followed" : ""}`,
       pauseMs: Math.min(RETRY_AFTER_MS_MAX, askedMs || 0),
     };
   } catch (thrown) {
