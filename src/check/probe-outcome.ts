@@ -2,6 +2,7 @@
 // https://developer.hashicorp.com/consul/docs/register/health-check/vm
 import type { CheckStatus } from "../types/records.ts";
 import { formatDuration, nsPerMs } from "../util/duration.ts";
+import { unsentCause } from "../util/unsent-status.ts";
 import type { CheckOutcome } from "./alias.ts";
 import { capturedOutput } from "./output.ts";
 
@@ -49,7 +50,7 @@ export function httpOutcome(
   reason: string,
   body: string,
 ): CheckOutcome {
-  const said = reason === "" ? (reasons.get(statusCode) ?? "") : reason;
+  const said = unsentCause(statusCode) ?? (reason === "" ? (reasons.get(statusCode) ?? "") : reason);
   const status = `${statusCode} ${said}`;
   return { status: httpStatus(statusCode), output: `HTTP ${method} ${url}: ${status} Output: ${body}` };
 }

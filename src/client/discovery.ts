@@ -6,7 +6,7 @@ import type { Clock } from "./clock.ts";
 import { either, within } from "./clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf, rooted } from "./instance.ts";
-import { BUDGET_MAX, BUDGET_SHARE, CALL_MS, PAUSE_MS, RETRIES } from "./retries-and-timeouts.ts";
+import { BUDGET_MAX, BUDGET_SHARE, CALL_MS, GATEWAY_STATUSES, PAUSE_MS, RETRIES } from "./retries-and-timeouts.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
@@ -60,7 +60,7 @@ export interface Discovery extends Replica<readonly Instance[]> {
   pick(tried?: ReadonlySet<string>): Instance | null;
   /**
    * Sends the request to one instance. Retries on another if the request cannot have been received, or if it is
-   * idempotent and either failed or got a 502, 503 or 504.
+   * idempotent and either failed or got a 502, 503 or 504, or Cloudflare's 521, 523, 525 or 526.
    * @throws NoInstanceError, the error from loading the instances, or the last attempt's error
    */
   fetch(path: string, request?: ServiceRequest): Promise<Response>;
@@ -114,7 +114,7 @@ export function discover(
               callFetch(fetch, instance.url + rooted(path), { ...init, signal: signal ? either(late, signal) : late }),
             );
             done(response.status < 500);
-            if (!mayRetry || !isSafe || ![502, 503, 504].includes(response.status)) return response;
+            if (!mayRetry || !isSafe || !GATEWAY_STATUSES.includes(response.status)) return response;
             response.body?.cancel().catch(() => {});
           } catch (error) {
             done(signal?.aborted ? null : false);

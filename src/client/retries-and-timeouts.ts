@@ -63,3 +63,5 @@ export const LOCK_WAIT_MS = 15_000;
 export const LOCK_DELAY_RETRY_MS = 5_000;
 /** How often `update` tries its check-and-set. */
 export const UPDATE_ATTEMPTS = 16;
+/** A gateway could not reach the service. In a Worker, the last four stand for a connection that failed. */
+export const GATEWAY_STATUSES: readonly number[] = [502, 503, 504, 521, 523, 525, 526];

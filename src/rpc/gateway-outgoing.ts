@@ -5,6 +5,7 @@ import type { Timers } from "../host/timers.ts";
 import type { Peers } from "../platform.ts";
 import { OperationalError } from "../types/error.ts";
 import { text } from "../util/bytes.ts";
+import { unsentCause } from "../util/unsent-status.ts";
 import { CERTIFICATE_REQUIRED } from "./tls-policy.ts";
 
 /** Dependencies of `GatewayPeers`. */
@@ -21,7 +22,7 @@ export interface GatewayPeersOptions {
 
 /** Matches errors from a connection that was never established, so the request cannot have arrived. */
 const UNSENT =
-  /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|a tunnel to|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL/i;
+  /ECONNREFUSED|ConnectionRefused|EHOSTUNREACH|ENETUNREACH|ENOTFOUND|EAI_AGAIN|CONNECT_TIMEOUT|Connection refused|Unable to connect|dns error|connect error|a tunnel to|certificate|CERT_|SELF_SIGNED|ERR_TLS|ERR_SSL|Too many subrequests/i;
 /** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
 const REASON_BYTES_MAX = 300;
@@ -110,6 +111,8 @@ export class GatewayPeers implements Peers {
 
 /** Converts an unsuccessful HTTP status to an error. */
 function refusal(address: string, status: number): OperationalError {
+  const cause = unsentCause(status);
+  if (cause !== null) return new OperationalError("unreachable", `${address}: it answered ${status}: ${cause}`);
   const isRefused = status === UNAUTHORIZED || status === FORBIDDEN;
   if (isRefused && address.includes(WITNESS_PREFIX))
     return new OperationalError(

@@ -201,6 +201,7 @@ test("the load balancer retries only requests that are idempotent or were never 
     ["reset POST that says it may", reset, { method: "POST", body: "x", idempotent: true }, 3],
     ["reset GET that says it may not", reset, { idempotent: false }, 1],
     ["503 to GET", () => new Response("", { status: 503 }), {}, 3],
+    ["521 to GET", () => new Response("", { status: 521 }), {}, 3],
     ["503 to POST", () => new Response("", { status: 503 }), { method: "POST" }, 1],
     ["500 to GET", () => new Response("", { status: 500 }), {}, 1],
     ["404 to GET", () => new Response("", { status: 404 }), {}, 1],

@@ -72,6 +72,13 @@ test("gateway transport: an error says whether the request may have arrived", as
       /^https:..edge.example: fetch failed: wrong version number: ERR_SSL_WRONG_VERSION_NUMBER: this address does not use TLS$/,
     ],
     [502, "outcome-unknown", /502: the gateway behind the proxy does not answer/],
+    [521, "unreachable", /521: the server refused Cloudflare's connection/],
+    [523, "unreachable", /523: Cloudflare has no route/],
+    [525, "unreachable", /525: Cloudflare's TLS handshake/],
+    [526, "unreachable", /526: Cloudflare does not trust the server's certificate/],
+    [522, "outcome-unknown", /522/],
+    [524, "outcome-unknown", /524/],
+    [new Error("Too many subrequests."), "unreachable", /subrequests/],
     [503, "outcome-unknown", /503/],
   ];
   for (const [answer, code, says] of cases) {

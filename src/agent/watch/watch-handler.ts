@@ -7,6 +7,7 @@ import type { Platform } from "../../platform.ts";
 import { OperationalError } from "../../types/error.ts";
 import { text, utf8 } from "../../util/bytes.ts";
 import { TIMER_MS_MAX } from "../../util/duration.ts";
+import { statusWithCause } from "../../util/unsent-status.ts";
 import { exchange } from "../http-exchange.ts";
 
 /** Limit on captured output: the last bytes of a program's output, or the first bytes of an HTTP reply. */
@@ -85,6 +86,7 @@ async function sendTo(
   };
   const answer = await exchange(asked, { timeoutMs, bodyBytesMax: OUTPUT_BYTES }, means, signal);
   const captured = text(answer.body);
-  if (answer.status < 200 || answer.status > 299) throw new Error(`status ${answer.status}: ${captured}`);
+  if (answer.status < 200 || answer.status > 299)
+    throw new Error(`status ${statusWithCause(answer.status)}: ${captured}`);
   return captured;
 }

@@ -1,6 +1,7 @@
 // The failures after which a route sends a request again:
 // https://www.envoyproxy.io/docs/envoy/latest/configuration/http/http_filters/router_filter#x-envoy-retry-on
 import type { RouteDestination } from "../../types/discovery-chain.ts";
+import { GATEWAY_STATUSES } from "../retries-and-timeouts.ts";
 
 /** How an attempt ended: with a response, without a connection, or with any other error. */
 export type Outcome = Response | "not-sent" | "broken";
@@ -18,8 +19,8 @@ const status =
     typeof outcome === "string" ? isErrorToo : test(outcome);
 const grpcStatus = (code: string): Condition => status(({ headers }) => headers.get("grpc-status") === code);
 
-/** True for 502, 503, 504 and every error. */
-export const isGatewayError: Condition = status((response) => [502, 503, 504].includes(response.status), true);
+/** True for the statuses of a gateway that failed, and for every error. */
+export const isGatewayError: Condition = status((response) => GATEWAY_STATUSES.includes(response.status), true);
 
 const CONDITIONS: ReadonlyMap<string, Condition> = new Map([
   ["5xx", status((response) => response.status >= 500, true)],

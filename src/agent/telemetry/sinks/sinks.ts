@@ -6,6 +6,7 @@ import { OperationalError } from "../../../types/error.ts";
 import { text } from "../../../util/bytes.ts";
 import type { Labels } from "../../../util/metric-instruments.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
+import { statusWithCause } from "../../../util/unsent-status.ts";
 import { BUILD } from "../../../version.ts";
 import { exchange } from "../../http-exchange.ts";
 import type { Interval } from "../metrics.ts";
@@ -110,7 +111,7 @@ function otlpSender(agent: TelemetryAgent, otlp: NonNullable<TelemetryConfig["ot
     if (reply.status >= 429) resumeMs = platform.now() + pauseMs(platform.wall(), reply.retryAfter);
     // The reply's body is not logged, because it may quote a credential.
     const hint = reply.status === 404 && !otlp.url.endsWith("/v1/metrics") ? ": add /v1/metrics to otlp_endpoint" : "";
-    if (reply.status >= 300) throw new Error(`${otlp.url} replied with status ${reply.status}${hint}`);
+    if (reply.status >= 300) throw new Error(`${otlp.url} replied with status ${statusWithCause(reply.status)}${hint}`);
     const rejected = /"rejectedDataPoints":\s*"?([1-9]\d*)/.exec(text(reply.body))?.[1];
     if (rejected !== undefined) throw new Error(`${otlp.url} rejected ${rejected} data points: see its log`);
   };

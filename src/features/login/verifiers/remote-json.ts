@@ -4,6 +4,7 @@ import type { HttpProbeAnswer } from "../../../platform.ts";
 import { refused } from "../../../types/error.ts";
 import { concat, text } from "../../../util/bytes.ts";
 import { reasonOf } from "../../../util/error-reason.ts";
+import { statusWithCause } from "../../../util/unsent-status.ts";
 import { isHttpUrl, type Remote } from "../config-and-algorithms.ts";
 import type { LoginHost } from "./verifier.ts";
 
@@ -88,7 +89,8 @@ async function readJson({ status, body }: Reply, signal: AbortSignal): Promise<u
   const reader = body?.getReader();
   try {
     if (status >= 300 && status < 400) throw new Error("the reply is a redirect: configure the final URL instead");
-    if (status < 200 || status >= 400 || reader === undefined) throw new Error(`the reply has status ${status}`);
+    if (status < 200 || status >= 400 || reader === undefined)
+      throw new Error(`the reply has status ${statusWithCause(status)}`);
     const chunks: Uint8Array[] = [];
     for (let length = 0; length <= BODY_BYTES_MAX;) {
       const { done, value } = await unlessAborted(reader.read(), signal);
