@@ -24,6 +24,8 @@ export interface Recorder {
   cut(): void;
   /** Records a restore as one write. */
   restored(replaced: StateStore, point: SnapshotPoint, atMs: number, by: Author | undefined): void;
+  /** Resolves when all that `restored` has recorded is durable, or the disk has failed. */
+  saved(): Promise<void>;
   /** A snapshot is about to be taken. After it, the log can no longer rebuild the record. */
   flush(): Promise<void>;
   snapshotTaken(): void;

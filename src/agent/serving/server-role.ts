@@ -215,6 +215,8 @@ export class ServerRole implements Role {
     const { restores, parts } = this.server;
     await restores.write(snapshot, (level) => this.forming.reachLevel(level, "restoring this snapshot"), by, rewrite);
     for (const part of parts) part.restoreDone?.();
+    // Whoever has the reply must be able to undo the restore, even if this server stops at once.
+    await this.server.store.recorder?.saved();
     if (rewrite?.report)
       this.#logger.info("restored a snapshot", {
         access: rewrite.report.Mode,

@@ -36,9 +36,8 @@ test("a Worker's journal keeps its history and streams new writes after hibernat
 
   await kv.put("large", "4".repeat(400_000));
   await snapshot.restore(backup);
-  // The replaced store is saved after the reply. This read waits for that.
-  const { value: saved, index: cas } = await history.kv("large");
   await worker.evict();
+  const { value: saved, index: cas } = await history.kv("large");
   assert.ok(await history.undoRestore(saved.Rows[0]!.Index, { cas }));
   assert.equal(await worker.text("/v1/kv/large?raw"), "4".repeat(400_000));
   await history.forget("large");

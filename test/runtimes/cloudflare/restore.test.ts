@@ -221,3 +221,14 @@ test("Worker: a Durable Object reset during a restore leaves either the old or t
   }
   assert.match(found.join(" "), /^(old ){5,}(key\/0,key\/1 ?)+$/);
 });
+
+test("Worker: the store that a restore replaces is saved before the reply, so that it can be undone", async () => {
+  const storage = new FakeStorage();
+  const agent = await start(storage);
+  assert.equal(await upload(agent, file), "200");
+  const restoredAt = agent.agent.server.state.lastIndex;
+  assert.equal(await upload(agent, fileOf(stateOf(storeOfKeys(1, () => random(1))))), "200");
+  const saved = storage.sql.exec("SELECT name FROM blob WHERE name LIKE 'replaced/%'").toArray();
+  assert.equal(saved.length, 1);
+  assert.ok(Number(/\d+/.exec(String(saved[0]?.name))?.[0]) > restoredAt, "it is that of the second restore");
+});

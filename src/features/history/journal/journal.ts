@@ -19,7 +19,7 @@ import { Thinner } from "./thin-hot-keys.ts";
 
 const STORED_BLOCKS_MAX = 1024;
 const UPKEEP_MS = 3_600_000;
-/** How long a snapshot waits for the journal's file. */
+/** How long a snapshot or a restore waits for the journal's file. */
 const SAVE_WAIT_MS = 30_000;
 const SLICE_RECORDS = 500;
 const SLICE_BYTES = 1024 * 1024;
@@ -180,9 +180,15 @@ export class Journal {
   /** Writes all rows to files, so that the log can be cut. It gives up if the disk fails or hangs. */
   async flush(): Promise<void> {
     if (!this.isOn) return;
-    const { timers } = this.#host;
     this.cut();
     this.#thinner.mayStartAt(this.mark.from.index);
+    await this.saved();
+  }
+
+  /** Waits for the segments' files, and for all that was queued before them. It gives up if the disk fails or hangs. */
+  async saved(): Promise<void> {
+    if (!this.isOn) return;
+    const { timers } = this.#host;
     await new Promise<void>((resolve) => {
       const timer = timers.after(SAVE_WAIT_MS, resolve);
       void this.files.save().then(() => {
