@@ -36,8 +36,11 @@ const NO_META: Omit<Read<unknown>, "value" | "index"> = {
   filteredByAcls: false,
 };
 
-/** Returns a read that blocks until there is a result newer than the given index, or until it is aborted. */
-export function watchedRead(watch: WatchDefinition, source: WatchSource): Watched<unknown> {
+/**
+ * Returns a read that blocks until there is a result newer than the given index, or until it is aborted.
+ * @param lastEventId where a watch of events goes on, if it has run before
+ */
+export function watchedRead(watch: WatchDefinition, source: WatchSource, lastEventId?: string): Watched<unknown> {
   const narrowing = { nodeMeta: [], filter: watch.filter, near: "" };
   const { service, state } = watch;
   switch (watch.type) {
@@ -58,7 +61,7 @@ export function watchedRead(watch: WatchDefinition, source: WatchSource): Watche
         ? query(watch, source, healthState, { ...narrowing, of: state === "" ? "any" : state }, (checks) => checks)
         : query(watch, source, healthChecks, { ...narrowing, of: service }, (checks) => checks);
     case "event":
-      return newEvents(watch, source);
+      return newEvents(watch, source, lastEventId);
     case "agent_service":
       return agentService(watch, source);
     default:
@@ -102,12 +105,12 @@ function query<A, R>(
   };
 }
 
-/** The first read returns all events. Later reads block until there are new events and return only those. */
-function newEvents(watch: WatchDefinition, source: WatchSource): Watched<unknown> {
-  let lastId = "";
+/** A new watch first reads all events. Other reads block until there are new events, and return only those. */
+function newEvents(watch: WatchDefinition, source: WatchSource, after: string | undefined): Watched<unknown> {
+  let lastId = after ?? "";
   let index = "";
   return async ({ signal }) => {
-    const isFirst = index === "";
+    const isFirst = index === "" && after === undefined;
     for (;;) {
       const list = await source.route.act(
         newRequest(eventList, { name: watch.name, index }, originOf(watch, source), untilAborted(signal)),
