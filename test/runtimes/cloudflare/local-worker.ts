@@ -63,7 +63,8 @@ const CLASSES = {
   WITNESS: "WitnessObject",
 };
 
-const FLAGS = ["global_fetch_strictly_public", "enable_request_signal", "new_module_registry"];
+/** The compatibility flags of wrangler.toml. */
+export const FLAGS: string[] = ["global_fetch_strictly_public", "enable_request_signal", "new_module_registry"];
 
 /** Describes one version of the Worker. The classes in `elsewhere` are served by the script "others". */
 async function workerOf(

@@ -38,9 +38,16 @@ export const real = {
 };
 
 const scopes = new AsyncLocalStorage<Scope>();
+let fallback: Scope | undefined;
+const current = (): Scope | undefined => scopes.getStore() ?? fallback;
+
+/** Gives a scope to the code outside any, such as a socket's listener. */
+export function fallBackTo(scope: Scope): void {
+  fallback = scope;
+}
 
 /** Runs `work`, and all that it starts, in a scope. */
-export const within = <T>(scope: Scope, work: () => T): T => scopes.run(scope, work);
+const within = <T>(scope: Scope, work: () => T): T => scopes.run(scope, work);
 
 /** Delivers an event to a scope. */
 export function deliver<T>(scope: Scope, handle: () => T): T {
@@ -62,7 +69,7 @@ interface Handle {
 }
 
 function startTimer(fire: () => void, delayMs: number, repeats: boolean): Handle {
-  const scope = scopes.getStore();
+  const scope = current();
   const due = (): void => {
     if (repeats) handle.cancel = arm();
     if (scope === undefined) fire();
@@ -73,7 +80,7 @@ function startTimer(fire: () => void, delayMs: number, repeats: boolean): Handle
   return handle;
 }
 
-const now = (): number => scopes.getStore()?.clock.now() ?? real.now();
+const now = (): number => current()?.clock.now() ?? real.now();
 
 Date.now = performance.now = now;
 Object.assign(globalThis, {
@@ -85,7 +92,7 @@ Object.assign(globalThis, {
   clearTimeout: (handle?: Handle) => handle?.cancel?.(),
   clearInterval: (handle?: Handle) => handle?.cancel?.(),
   async fetch(input: string | URL | Request, init?: RequestInit): Promise<Response> {
-    const scope = scopes.getStore();
+    const scope = current();
     if (scope === undefined) return real.fetch(input, init);
     const request = new Request(input, init);
     return scope.connections.use(() => scope.network.fetch(request), request.signal).finally(() => scope.clock.thaw());
@@ -94,7 +101,7 @@ Object.assign(globalThis, {
 
 /** Stands for the `connect` of `cloudflare:sockets`. A socket waits until it has opened or is closed. */
 export const connect: Connect = (...given) => {
-  const scope = scopes.getStore();
+  const scope = current();
   if (scope === undefined) return real.connect(...given);
   const closing = new AbortController();
   let socket: ReturnType<Connect> | undefined;

@@ -8,7 +8,8 @@ type Modules = Readonly<Record<string, string>>;
 
 /** The flag that gives the wrapper `AsyncLocalStorage`, and nothing else of Node. */
 export const WRAPPER_FLAG = "nodejs_als";
-const WRAPPER = "limits.js";
+/** The name of the added module. */
+export const WRAPPER = "limits.js";
 
 /** Bundles a file for workerd. */
 export function moduleOf(path: string): Promise<string> {

@@ -1,0 +1,54 @@
+// Counts what a simulated day uses on Cloudflare: a small production, and one of ten times its size. The Worker runs in
+// workerd on a virtual clock, so the rows are SQLite's own counts (test/system/cloudflare-limits/production-day.ts).
+//
+//   node bench/cloudflare-day.ts [--hours 24] [--only small] [--version fbef0ca0] [--evicted]
+//
+// With fewer hours, the day's work is cut down in proportion, and the counts are scaled up to a day. With
+// --evicted, the object loses its memory whenever it is idle, instead of after ten seconds.
+import { parseArgs } from "node:util";
+import { bundle } from "../test/runtimes/cloudflare/local-worker.ts";
+import { FREE_PLAN, PAID_PLAN } from "../test/system/cloudflare-limits/account.ts";
+import { DAY_VARIABLES, type DaySize, SMALL } from "../test/system/cloudflare-limits/production-day.ts";
+import { runStage } from "../test/system/cloudflare-limits/run-stage.ts";
+import { releasedWorker } from "../test/system/upgrades/released-worker.ts";
+
+const { values } = parseArgs({
+  options: {
+    hours: { type: "string", default: "24" },
+    only: { type: "string" },
+    version: { type: "string" },
+    evicted: { type: "boolean" },
+  },
+});
+const hours = Number(values.hours);
+const SIZES: Record<string, DaySize> = {
+  quiet: { ...SMALL, writes: 0, locks: 0, outages: 0, isolates: 0 },
+  small: SMALL,
+  tenfold: { urls: 200, keys: 100_000, writes: 10_000, locks: 1000, outages: 40, isolates: 10 },
+};
+/** Cloudflare bills 128 MB for each second that an object is awake. */
+const GB = 0.128;
+
+const code = values.version === undefined ? await bundle() : releasedWorker(values.version);
+const options = { variables: DAY_VARIABLES, limits: PAID_PLAN, sleepsAfterMs: values.evicted ? 0 : 10_000 };
+const table: Record<string, Record<string, string | number>> = {};
+for (const [name, size] of Object.entries(SIZES)) {
+  if (values.only !== undefined && !values.only.split(",").includes(name)) continue;
+  const used = await runStage(code, options, "productionDay", { size, hours });
+  const aDay = (count: number): number => Math.round((count * 24) / hours);
+  const share = (count: number, cap: number): string => `${aDay(count)} (${Math.round((100 * aDay(count)) / cap)}%)`;
+  const rows = {
+    "requests to objects": share(used.requests, FREE_PLAN.requests),
+    "of which alarms": aDay(used.alarms),
+    "requests to the Worker": share(used.workerRequests, FREE_PLAN.requests),
+    "rows written": share(used.rowsWritten, FREE_PLAN.rowsWritten),
+    "rows read": share(used.rowsRead, FREE_PLAN.rowsRead),
+    "GB-s": aDay((used.awakeMs / 1000) * GB),
+    "writes to R2": aDay(used.backupWrites),
+    "wake-ups": aDay(used.wakeUps),
+    "runs of the rarest check": aDay(used.runsMin),
+  };
+  for (const [row, value] of Object.entries(rows)) (table[row] ??= {})[name] = value;
+}
+console.log("A day, with the share of the free plan's cap:");
+console.table(table);

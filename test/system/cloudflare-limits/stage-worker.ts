@@ -1,0 +1,39 @@
+// The Worker that runs a scenario on a stage. run-stage.ts starts it, and posts the scenario's name and input.
+import type { ObjectSocket, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
+import { productionDay } from "./production-day.ts";
+import { playScript } from "./script.ts";
+import { type Product, Stage, type StageOptions } from "./stage.ts";
+
+export { connect } from "./scope.ts";
+
+const SCENARIOS = { productionDay, playScript };
+
+/** The scenarios, by name. */
+export type Scenarios = typeof SCENARIOS;
+
+/** Returns the class of the object that holds a stage. */
+export function stageFor(product: Product): new (state: ObjectState) => object {
+  return class {
+    readonly #state: ObjectState;
+    #stage: Stage | null = null;
+
+    constructor(state: ObjectState) {
+      this.#state = state;
+    }
+
+    async fetch(request: Request): Promise<Response> {
+      const order = (await request.json()) as { name: keyof Scenarios; input: never; options: StageOptions };
+      const stage = (this.#stage = new Stage(this.#state, product, order.options));
+      const scenario: Promise<unknown> = SCENARIOS[order.name](stage, order.input);
+      return stage.run(scenario).then(Response.json, (error) => new Response(error.stack, { status: 500 }));
+    }
+
+    async webSocketMessage(socket: ObjectSocket, data: string): Promise<void> {
+      await this.#stage?.object.send("message", (object) => object.webSocketMessage?.(socket, data));
+    }
+
+    async webSocketClose(socket: ObjectSocket, code: number, reason: string): Promise<void> {
+      await this.#stage?.object.send(null, (object) => object.webSocketClose?.(socket, code, reason));
+    }
+  };
+}
