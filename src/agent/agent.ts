@@ -127,7 +127,7 @@ export class Agent implements Topology {
     this.dns = new AgentDns(this);
     this.metrics.gauges(agentGauges(this));
     const syncing = { ...shared, route, clusterSize: () => this.lan.size };
-    this.local = new LocalAgent({ ...syncing, failed: (error) => this.failed(error) });
+    this.local = new LocalAgent({ ...syncing, server, failed: (error) => this.failed(error) });
     this.#parts = [new Telemetry(this), this.network, this.role, route, this.dns];
     if (!config.disableCoordinates)
       this.add(new CoordinateSync({ ...syncing, timings, coordinate: () => this.lan.coordinate }));
@@ -198,7 +198,7 @@ export class Agent implements Topology {
     await this.lan.pool.start(await this.role.loadTags());
     await this.role.open();
     await this.local.start();
-    this.events.start(this.config.nodeName, this.local.state.services);
+    this.events.start(this.config.nodeName, this.local.loadedServices);
     for (const part of this.#parts) part.start?.();
   }
 

@@ -2,7 +2,7 @@
 import type { WorkQueue } from "../host/work-queue.ts";
 import { poolNodes } from "../server/leader/member-to-catalog.ts";
 import type { TokenResolver } from "./acl/resolver.ts";
-import { type Events, USER_EVENT } from "./recent-user-events.ts";
+import { decodeEvent, type Events, USER_EVENT } from "./recent-user-events.ts";
 import { KEYRING_EVENT } from "./keys/keyring-pool.ts";
 import type { Keyring } from "./keys/keyring.ts";
 import type { PeerNetwork } from "./peer-network.ts";
@@ -11,6 +11,7 @@ import { serverTags } from "./pool/member-tags.ts";
 import type { PoolConstructors } from "./pool/pool-constructors.ts";
 import type { Role } from "./role.ts";
 import type { Logger } from "./telemetry/logger.ts";
+import type { LocalAgent } from "./local/local-agent.ts";
 
 interface ListeningAgent extends PooledAgent {
   readonly log: Logger;
@@ -20,6 +21,7 @@ interface ListeningAgent extends PooledAgent {
   readonly role: Role;
   readonly keyring: Keyring;
   readonly events: Events;
+  readonly local: Pick<LocalAgent, "onDemand" | "load">;
   readonly gossipCalls: WorkQueue;
   serversChanged(): void;
   stopped(exitCode: number): void;
@@ -42,19 +44,28 @@ export function joinedPools(agent: ListeningAgent, ways: PoolConstructors | null
       },
       userEvent({ name, time, payload }) {
         if (name === KEYRING_EVENT) agent.keyring.heard(payload);
-        if (name === USER_EVENT && !agent.events.receive(payload, time))
-          agent.log.warn("an event cannot be read: an agent of another version sent it");
+        if (name === USER_EVENT) receiveEvent(agent, payload, time);
       },
       nameLost: () => agent.stopped(1),
       joinExhausted: () => agent.stopped(1),
       failed: (error) => agent.failed(error),
     },
     attached: () => agent.role.attached?.(),
-    nodes() {
+    nodes(known) {
       const { server } = agent.role;
-      return server?.leading === true ? poolNodes(agent.config.datacenter, server.state) : null;
+      return server?.leading === true ? poolNodes(agent.config.datacenter, server.state, known) : null;
     },
   });
+}
+
+/** An agent that sleeps must load its services before it can tell whether an event is for one of them. */
+function receiveEvent({ events, local, log }: ListeningAgent, payload: Uint8Array, time: number): void {
+  const receive = (): void => {
+    if (!events.receive(payload, time)) log.warn("an event cannot be read: an agent of another version sent it");
+  };
+  const loading = local.onDemand !== null && decodeEvent(payload, time)?.ServiceFilter ? local.load() : null;
+  if (loading === null) receive();
+  else loading.then(receive, (error: unknown) => log.warn("an event for a service was dropped", { error }));
 }
 
 /** Answers a call on the path of a gossip pool or the keyring. Returns null for any other path. */

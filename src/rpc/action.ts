@@ -19,6 +19,8 @@ export interface ActionEndpoint<A, R, S = unknown> extends Guarded<A, R, S> {
   readonly isWrite: boolean;
   /** It answers from a server's store without asking the leader, so that server must have caught up. */
   readonly readsStore?: true;
+  /** Loads what `needs` and `run` use. It returns null if that is there. */
+  load?(agent: S, args: A): Promise<unknown> | null;
   /** Other datacenters cannot call it through a gateway. */
   readonly isClosedAtGateway?: true;
   /** How long a forwarded call may take. By default as long as a command. */

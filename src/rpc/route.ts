@@ -289,7 +289,8 @@ export class Route {
     const { gate, agent } = this.#options;
     const { endpoint, args } = request;
     const { at, isWrite } = endpoint;
-    const run = (): R | Promise<R> => gate.run(request, agent, () => endpoint.run(agent, args, request), !isWrite);
+    const loaded = (): R | Promise<R> => gate.run(request, agent, () => endpoint.run(agent, args, request), !isWrite);
+    const run = (): R | Promise<R> => endpoint.load?.(agent, args)?.then(loaded) ?? loaded();
     const server = this.#server;
     const here = (): R | Promise<R> =>
       endpoint.readsStore && server?.reads.catchUp.isDone === false

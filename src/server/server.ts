@@ -24,6 +24,7 @@ import { Federation } from "./federation/primary-and-replicators.ts";
 import { RaftMembers } from "./group/operator-raft.ts";
 import { LeaderDuties } from "./leader/leader-duties.ts";
 import { ServerLeadership } from "./leadership.ts";
+import { MemoryGuard } from "./memory-guard.ts";
 import { openLog } from "./open-log.ts";
 import type { ServerPart } from "./server-part.ts";
 import { Answers } from "./reads/invalidate-and-wake.ts";
@@ -57,6 +58,8 @@ export class Server implements Authority {
   readonly requests: ServerRequests;
   readonly reads: Reads;
   readonly writes: Writes;
+  /** Null unless the platform has tables and a memory budget. */
+  readonly memory: MemoryGuard | null;
   readonly restores: RestoreWriter = new RestoreWriter(this, () => this.store.stored);
   /** Everything that follows the log, the store or the leadership. */
   readonly parts: readonly ServerPart[];
@@ -101,7 +104,9 @@ export class Server implements Authority {
       guard: (from) => group.recovery.guard(from),
     });
     this.reads = new Reads({ ...host, blocking: this.#answers.blocking });
-    this.writes = new Writes({ ...host, store, group, federation, acl, duties, accessHold: this.accessHold });
+    const memory = (this.memory = MemoryGuard.of(host));
+    if (memory !== null) this.add(memory);
+    this.writes = new Writes({ ...host, memory, store, group, federation, acl, duties, accessHold: this.accessHold });
     const snapshots = new SnapshotTaker({ ...host, store, taken: (point) => this.#transport.snapshotTaken(point) });
     for (const part of [this.#transport, duties, this.aclDuties, group, federation, snapshots]) this.add(part);
     // Readers come last, so that they wake to a server whose other parts know of the change.

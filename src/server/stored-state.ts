@@ -49,13 +49,13 @@ export class StoredState {
   #saved: StartingState | null = null;
 
   /** Null where the platform has no tables. */
-  static of({ tables }: Pick<Platform, "tables">): StoredState | null {
-    return tables === undefined ? null : new StoredState(tables);
+  static of({ tables, memory }: Pick<Platform, "tables" | "memory">): StoredState | null {
+    return tables === undefined ? null : new StoredState(tables, memory);
   }
 
-  private constructor(tables: TableStorage) {
+  private constructor(tables: TableStorage, memory: Platform["memory"]) {
     this.#tables = tables;
-    this.#storage = { tables, encode, decode, learned: () => this.#saveAgain() };
+    this.#storage = { tables, memory, encode, decode, learned: () => this.#saveAgain() };
     this.#marks = tables.table("mark");
   }
 
@@ -123,7 +123,12 @@ export class StoredState {
     assert(this.#tables.stage !== undefined, "the caller has checked canStage");
     const tables = this.#tables.stage();
     try {
-      const streamed = await streamIntoTables(timers, snapshot, { tables, isLoading: true, encode, decode }, rewrite);
+      const streamed = await streamIntoTables(
+        timers,
+        snapshot,
+        { tables, memory: this.#storage.memory, isLoading: true, encode, decode },
+        rewrite,
+      );
       this.#staged = { ...streamed, tables };
       await restore(streamed.mark.level ?? 1);
     } finally {

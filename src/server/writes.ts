@@ -9,6 +9,7 @@ import { turnsOf } from "../host/long-work-turns.ts";
 import type { ConfigurationChange } from "../raft/types.ts";
 import { notLeader, READ_ONLY } from "../rpc/errors.ts";
 import type { CommandRequest } from "../rpc/request.ts";
+import type { CatalogDeregister } from "../state/catalog.ts";
 import { checkCommand } from "../state/command-form.ts";
 import type { Author, CommandResult } from "../state/command.ts";
 import { FENCED } from "../state/source-of-truth-fence.ts";
@@ -24,6 +25,8 @@ import { refused } from "./consensus/proposal-errors.ts";
 import type { Federation } from "./federation/primary-and-replicators.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
 import type { LeaderDuties } from "./leader/leader-duties.ts";
+import type { MemoryGuard } from "./memory-guard.ts";
+import { emptyNode } from "./remove-node-in-steps.ts";
 import type { ServerInstruments } from "./server-metrics.ts";
 import type { ServerOptions } from "./server-options.ts";
 import type { LoggedCommand } from "./snapshots/restore-through-log.ts";
@@ -39,11 +42,15 @@ export interface WritesHost extends Pick<
   readonly acl: AclView;
   readonly accessHold: AccessHold;
   readonly duties: LeaderDuties;
+  readonly memory: MemoryGuard | null;
   readonly instruments: ServerInstruments;
   consensus(): Consensus;
 }
 
 const NOTHING = new Uint8Array(0);
+
+const isNodeRemoval = (command: LoggedCommand): command is LoggedCommand & CatalogDeregister =>
+  command.type === "catalog.deregister" && command.serviceId === "" && command.checkId === "";
 
 /** The writes of one server. Nothing here checks permissions: requests arrive through `request-dispatch.ts`. */
 export class Writes {
@@ -122,6 +129,11 @@ export class Writes {
     startedMs: number = this.#host.platform.now(),
     sample: Sample | null = null,
   ): CommandResult | Promise<CommandResult> {
+    const { store, memory, timers } = this.#host;
+    if (memory !== null && isNodeRemoval(command) && store.state.held!.isOverfull)
+      return emptyNode(store.state, command.node, timers, (step) => this.#propose(step, by, startedMs, null)).then(() =>
+        this.#propose(command, by, startedMs, sample),
+      );
     if (!changesAccess(command.type)) return this.#propose(command, by, startedMs, sample);
     return this.#host.accessHold.admit(() => this.#propose(command, by, startedMs, sample));
   }
@@ -138,6 +150,7 @@ export class Writes {
     // Parts of the command may have come from another agent or datacenter.
     if (command.type !== "server.restore") checkCommand(command, state.level);
     else if (state.isFrozen && (command.data.length > 0 || command.isLast)) throw refused(FENCED);
+    if (command.type !== "server.restore") this.#host.memory?.admit(command);
     const logged = this.#stamped(command, by);
     const pending: OwnWrite = new PendingWrite(encode(logged), logged, startedMs, sample);
     instruments.proposals.add(1);

@@ -58,7 +58,7 @@ export class Transaction {
     const key = fold(name);
     const before = this.tables.services.names.get(key) ?? null;
     const after = this.tables.services.deriveName(key);
-    if (sameData(before, after)) return;
+    if (this.tables.services.keepsTags && sameData(before, after)) return;
     this.write({ table: "service-names", key, before, after });
   }
 

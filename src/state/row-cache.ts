@@ -9,6 +9,8 @@ const ROWS_MAX = 1000;
 
 /** The cached rows of one table. Valid until the first write, which loads the whole table. */
 export class RowCache<V extends object> {
+  /** The encoded size of the rows that `get` has read. */
+  bytes = 0;
   readonly #table: StoredTable;
   readonly #decode: StateStorage["decode"];
   /** The rows read so far, with null for a missing key. Every kind of lookup returns the same object for a row. */
@@ -28,6 +30,7 @@ export class RowCache<V extends object> {
     let value = this.#known.get(key);
     if (value === undefined) {
       const bytes = this.#table.get(key);
+      this.bytes += bytes?.length ?? 0;
       value = bytes === undefined ? null : (this.#decode(bytes) as V);
       this.#known.set(key, value);
     }

@@ -2,6 +2,7 @@
 import type { Migration } from "../types/migration.ts";
 import type { Federation } from "../types/records.ts";
 import type { SenderRecord } from "./applied-writes.ts";
+import type { HeldMark } from "./held-rows.ts";
 import type { SavedKeySummary } from "./key-summary.ts";
 import type { QueuedMessage } from "./tables/alert-messages.ts";
 import type { StoredAlert } from "./tables/alerts.ts";
@@ -18,6 +19,8 @@ export interface StateMark {
   level?: number;
   /** Only on storage. Earlier versions drop it with their first write, so it is never out of date. */
   keys?: SavedKeySummary;
+  /** The same holds for this. */
+  held?: HeldMark;
 }
 
 /** The state that survives the restore of a backup. */

@@ -18,6 +18,8 @@ import { AppliedWrites } from "./applied-writes.ts";
 import { applyCommand } from "./apply.ts";
 import { type Change, topicsOfAll } from "./change.ts";
 import { type Command, type CommandResult, type CommandValues, indexAfterJump, type WriteName } from "./command.ts";
+import { growthOf, type Written } from "./command-growth.ts";
+import type { HeldRows } from "./held-rows.ts";
 import { federationRestored } from "./federation.ts";
 import { isFrozen } from "./source-of-truth-fence.ts";
 import { KeySummary } from "./key-summary.ts";
@@ -77,6 +79,7 @@ export class StateStore extends AclReads {
     this.tables.hash.load(mark.hash);
     this.tables.level = readableLevel(mark.level ?? 1, "the stored state");
     this.#writes.load(mark.writes ?? []);
+    this.tables.held?.load(mark.held);
     this.appliedIndex = mark.index;
     if (storage !== null) this.tables.kv.summary = new KeySummary(mark.keys ?? mark.index);
   }
@@ -85,8 +88,31 @@ export class StateStore extends AclReads {
   mark(): StateMark {
     const { floor, hash, level, kv } = this.tables;
     const writes = this.#writes.marked();
+    const held = this.held?.mark;
     const optional = { ...(level > 1 && { level }), ...(kv.summary !== null && { keys: kv.summary.save() }) };
-    return { index: this.appliedIndex, floor: floor.index, hash: hash.toString(), writes, ...optional };
+    return {
+      index: this.appliedIndex,
+      floor: floor.index,
+      hash: hash.toString(),
+      writes,
+      ...optional,
+      ...(held && { held }),
+    };
+  }
+
+  /** The memory that the tables take once they are loaded. Null unless they are on storage. */
+  get held(): HeldRows | null {
+    return this.tables.held;
+  }
+
+  /** How many bytes these rows would add to that. */
+  growthOf(written: readonly Written[]): number {
+    return growthOf(this.tables, written);
+  }
+
+  /** See `Tables.unloadIfOverfull`. */
+  unloadIfOverfull(): void {
+    this.tables.unloadIfOverfull();
   }
 
   /**

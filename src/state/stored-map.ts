@@ -1,11 +1,16 @@
 // An ordered map backed by a stored table. Rows are read on demand, and recently used ones are cached.
 import { OperationalError } from "../types/error.ts";
+import { cacheSize } from "../util/memory-budget.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { OrderedMap, OrderedMapSnapshot } from "./ordered-map.ts";
 import type { StateStorage, StoredTable } from "./stored-tables.ts";
 
-/** The size of the cache in rows, and the size of the largest row that is cached. */
-const CACHED_MAX = 4096;
+/** The size of the cache without a budget, and what a row takes in it beyond its encoded size. */
+const CACHE_BYTES = 16 * 1024 * 1024;
+const ROW_BYTES = 400;
+/** How many maps share the budget. */
+const MAPS = 4;
+/** The size of the largest row that is cached. */
 const CACHED_BYTES_MAX = 4096;
 /** A scan reads this many rows at a time, so that its caller can await between entries. */
 const PAGE_ROWS = 32;
@@ -19,7 +24,7 @@ export class StoredMap<V> implements OrderedMap<V> {
   readonly #table: StoredTable;
   readonly #storage: StateStorage;
   readonly #weigh: ((value: V) => number) | undefined;
-  readonly #cache = new TwoGenerationCache<string, { value: V }>(CACHED_MAX);
+  readonly #cache: TwoGenerationCache<string, { value: V; bytes: number }>;
   /** The snapshots that may still be in use. */
   readonly #views = new Set<WeakRef<StoredView<V>>>();
   /** How many more rows may be visited. Each KiB counts as one more. */
@@ -29,6 +34,8 @@ export class StoredMap<V> implements OrderedMap<V> {
     this.#storage = storage;
     this.#table = storage.tables.table(name);
     this.#weigh = weigh;
+    const bytesMax = cacheSize(storage.memory, "rows", MAPS) ?? CACHE_BYTES;
+    this.#cache = new TwoGenerationCache(bytesMax, undefined, ({ bytes }) => bytes);
   }
 
   get size(): number {
@@ -174,7 +181,7 @@ export class StoredMap<V> implements OrderedMap<V> {
   }
 
   #keep(key: string, value: V, bytes: number): void {
-    if (bytes <= CACHED_BYTES_MAX) this.#cache.set(key, { value });
+    if (bytes <= CACHED_BYTES_MAX) this.#cache.set(key, { value, bytes: ROW_BYTES + key.length + bytes });
     else this.#cache.delete(key);
   }
 }

@@ -1,5 +1,6 @@
 // The synchronous interface to tables on stable storage. The platform provides the tables (platform.ts), and the host
 // provides the encoding of rows. See "On storage" in DESIGN.md.
+import type { MemoryBudget } from "../util/memory-budget.ts";
 
 /** The rows of one table, in the order of their keys: by UTF-16 code unit, as in memory. */
 export interface StoredTable {
@@ -55,6 +56,7 @@ export interface StateStorage {
   readonly tables: Pick<TableStorage, "table">;
   /** True while empty tables are filled from a snapshot. Nothing is then looked up or cached. */
   readonly isLoading?: boolean;
+  readonly memory?: MemoryBudget | undefined;
   /** A read has added to the store's mark what took a long scan to find, so the mark is worth saving again. */
   learned?(): void;
   encode(value: unknown): Uint8Array;

@@ -47,6 +47,8 @@ export interface Table<Row> {
   snapshot(): TableSnapshot<Row>;
   /** Called after all rows were loaded from a snapshot or from storage. */
   loaded?(): void;
+  /** Called before the first row if the rows do not fit in memory (stand-ins.ts). It should then copy none of them. */
+  holdsStandIns?(): void;
 }
 
 /** The rows of a table in key order, unaffected by later writes. */

@@ -1,17 +1,24 @@
 // The tables of one store. Every write goes through here, which keeps the secondary indexes, the stored rows and the
 // state hash consistent, also during a rollback.
 
-import type { HealthCheck, KVEntry, NodeService } from "../types/records.ts";
+import type { HealthCheck, KVEntry, Node, NodeService } from "../types/records.ts";
 import { assert } from "../util/assert.ts";
 import type { Change } from "./change.ts";
+import { HeldRows } from "./held-rows.ts";
 import { fold, keyOf, prefixEnd, under } from "./row-key.ts";
 import { nameWeight, RowCache } from "./row-cache.ts";
 import { type ListedTable, type RowOf, TABLE_BY_NAME, type TableName, TABLES, type TablesByName } from "./schema.ts";
+import { StandIns } from "./stand-ins.ts";
 import { StateHash } from "./state-hash.ts";
 import type { StateStorage } from "./stored-tables.ts";
 import type { Table } from "./table-descriptor.ts";
 import { kv } from "./tables/kv.ts";
 import { Floor } from "./tombstone.ts";
+
+/** A smaller table is loaded even if the store is overfull, and this much of a larger one may be read row by row. */
+const SMALL_BYTES = 256 * 1024;
+/** A restore carries the rows of these tables over, so they must not depend on the old storage. */
+const LASTING: ReadonlySet<string> = new Set<TableName>(["alerts", "alertMessages"]);
 
 /* oxlint-disable typescript/no-unsafe-declaration-merging */
 /** Each table is a property, such as `tables.nodes`. The static block of the class defines the getters. */
@@ -25,7 +32,11 @@ export class Tables {
   readonly hash: StateHash = new StateHash();
   /** Set in a partial store: makes the error for a table that is not open yet, instead of treating it as empty. */
   refuseOthers: ((name: TableName) => Error) | null = null;
+  /** Null unless the rows are on storage. */
+  readonly held: HeldRows | null;
   readonly #storage: StateStorage | null;
+  /** For the open tables whose rows stay on storage, by position. */
+  readonly #standIns: (StandIns | undefined)[] = [];
   /** The tables that have been used so far, by position. */
   readonly #open: (Table<object> | undefined)[] = [];
   /** Rows that were read individually from tables that are not open yet, by position. */
@@ -44,6 +55,7 @@ export class Tables {
 
   constructor(storage: StateStorage | null = null) {
     this.#storage = storage;
+    this.held = storage && new HeldRows(storage);
   }
 
   /** True if the rows are on storage. */
@@ -61,11 +73,30 @@ export class Tables {
     const rows = table.create(this.floor, this.#storage);
     if (this.#storage !== null && table.ownStorage === undefined && table.level <= this.level) {
       const cache = this.#caches[table.position] ?? new RowCache(this.#storage, table.name);
-      for (const [key, row] of cache.takeAll()) rows.write(key, null, row);
+      const standIns = this.#staysOnStorage(table) ? new StandIns(this.#storage, table.name) : undefined;
+      this.#standIns[table.position] = standIns;
+      this.#caches[table.position] = undefined;
+      if (standIns !== undefined) rows.holdsStandIns?.();
+      for (const [key, row] of standIns?.all() ?? cache.takeAll()) rows.write(key, null, row);
       rows.loaded?.();
     }
     this.#open[table.position] = rows;
     return rows;
+  }
+
+  /** A store that is filled from a snapshot shares the memory with the one in use. */
+  #staysOnStorage({ name }: ListedTable): boolean {
+    const { memory, isLoading = false } = this.#storage!;
+    if (memory === undefined || LASTING.has(name)) return false;
+    return isLoading || (this.held!.isOverfull && (this.held!.counts.bytes[name] ?? 0) > SMALL_BYTES);
+  }
+
+  /** Drops the loaded rows once they are too many. Their tables get stand-ins. Do not call it during a command. */
+  unloadIfOverfull(): void {
+    if (this.held?.isOverfull !== true) return;
+    for (const table of TABLES)
+      if (this.#standIns[table.position] === undefined && this.#staysOnStorage(table))
+        this.#open[table.position] = undefined;
   }
 
   /** Applies a change. */
@@ -104,29 +135,53 @@ export class Tables {
   /** Writes a row to its table, to storage and to the hash. */
   writeRow(table: ListedTable, key: string, before: object | null, after: object | null): void {
     assert(table.level <= this.level, "a table is written only after the group has reached its level");
-    this.open(table).write(key, before, after);
-    if (this.#storage !== null && table.ownStorage === undefined) {
-      const rows = this.#storage.tables.table(table.name);
-      if (after === null) rows.delete(key);
-      else rows.set(key, this.#storage.encode(after), table.lookupName ? nameWeight(table.lookupName(after)) : 0);
-    }
+    if (this.#storage !== null && table.ownStorage === undefined) this.#store(this.#storage, table, key, before, after);
+    else this.open(table).write(key, before, after);
     if (before !== null) this.hash.subtract(table.name, key, before, table.hash);
     if (after !== null) this.hash.add(table.name, key, after, table.hash);
   }
 
-  /** Reads single rows from storage. Null if the table is in memory, or if loading it has become the cheaper choice. */
-  rowCache<N extends TableName>(name: N): RowCache<RowOf<N>> | null {
+  #store(storage: StateStorage, table: ListedTable, key: string, before: object | null, after: object | null): void {
+    const open = this.open(table);
+    const [stored, standIns] = [storage.tables.table(table.name), this.#standIns[table.position]];
+    this.held!.write(table.name, before, after);
+    standIns?.release(key);
+    if (after === null) {
+      open.write(key, before, null);
+      return stored.delete(key);
+    }
+    const bytes = storage.encode(after);
+    stored.set(key, bytes, table.lookupName ? nameWeight(table.lookupName(after)) : 0);
+    open.write(key, before, standIns?.add(key, bytes) ?? after);
+  }
+
+  /**
+   * Reads single rows from storage. Null if the table is in memory, or if loading it has become the cheaper choice.
+   * @param isOneRow the caller reads no range, which could be larger than the memory.
+   */
+  rowCache<N extends TableName>(name: N, isOneRow = false): RowCache<RowOf<N>> | null {
     if (this.#storage === null) return null;
     const { position } = TABLE_BY_NAME.get(name)!;
     if (this.#open[position] !== undefined) return null;
     const cache = (this.#caches[position] ??= new RowCache(this.#storage, name));
+    if (this.held!.isOverfull && (!isOneRow || cache.bytes > SMALL_BYTES)) return null;
     return cache.isFull ? null : (cache as RowCache<RowOf<N>>);
   }
 
   // Catalog lookups that avoid loading a whole table from storage.
 
+  node(name: string): Node | undefined {
+    const cache = this.rowCache("nodes", true);
+    return cache === null ? this.nodes.get(name) : cache.get(fold(name));
+  }
+
+  service(node: string, id: string): NodeService | undefined {
+    const cache = this.rowCache("services", true);
+    return cache === null ? this.services.get(node, id) : cache.get(keyOf(node, id));
+  }
+
   check(node: string, checkId: string): HealthCheck | undefined {
-    const cache = this.rowCache("checks");
+    const cache = this.rowCache("checks", true);
     return cache === null ? this.checks.get(node, checkId) : cache.get(keyOf(node, checkId));
   }
 

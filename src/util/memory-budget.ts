@@ -30,11 +30,10 @@ export function cacheSize(budget: MemoryBudget | undefined, cache: CacheName, en
 
 const STRING_BYTES = 16;
 const ARRAY_BYTES = 32;
-const OBJECT_BYTES = 32;
-const SLOT_BYTES = 8;
-/** An object without a prototype is a hash table, and its keys are its own. */
-const MAP_BYTES = 96;
-const MAP_ENTRY_BYTES = 48;
+const SLOT_BYTES = 4;
+/** A decoded object is a hash table. Any other counts the same, so that a restart changes no row's size. */
+const OBJECT_BYTES = 64;
+const FIELD_BYTES = 24;
 const BUFFER_BYTES = 192;
 const WIDE = /[\u0100-\uffff]/;
 
@@ -46,8 +45,7 @@ export function heapBytes(value: unknown): number {
   if (Array.isArray(value)) return value.reduce((sum: number, item) => sum + SLOT_BYTES + heapBytes(item), ARRAY_BYTES);
   if (value instanceof Map) return heapBytes([...value]);
   const fields = value as Record<string, unknown>;
-  const isMap = Object.getPrototypeOf(value) === null;
-  let bytes = isMap ? MAP_BYTES : OBJECT_BYTES;
-  for (const key in fields) bytes += (isMap ? MAP_ENTRY_BYTES + key.length : SLOT_BYTES) + heapBytes(fields[key]);
+  let bytes = OBJECT_BYTES;
+  for (const key in fields) if (fields[key] !== undefined) bytes += FIELD_BYTES + key.length + heapBytes(fields[key]);
   return bytes;
 }

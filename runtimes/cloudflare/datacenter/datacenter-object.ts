@@ -102,6 +102,8 @@ export class DatacenterObject {
         this.#platform?.alarmRang(info);
         await this.#platform?.untilAlarmIsDue();
         agent.wake();
+        // A timer may have found that the checks are due, and they must run within this alarm.
+        await agent.local.onDemand?.loading?.then(() => agent.wake());
         await this.#platform?.calls.untilQuiet(ALARM_MS_MAX);
         await this.#backup?.drain(ALARM_MS_MAX);
       } finally {
@@ -170,6 +172,7 @@ export class DatacenterObject {
   /** Handles a checker's report of changed results. */
   async #take({ agent }: RunningAgent, request: Request): Promise<Response> {
     const { region, reports } = await readReports(request);
+    await agent.local.load();
     return Response.json(agent.local.checks.report(region, reports));
   }
 

@@ -16,6 +16,9 @@ export const LOCAL_READ: Placement = { kind: "action", at: "agent", isWrite: fal
 /** Changes the agent that was asked, or is coordinated by it. */
 export const LOCAL_WRITE: Placement = { kind: "action", at: "agent", isWrite: true };
 
+/** The `load` of an action that uses the agent's own services or checks. */
+export const loadLocal = ({ local }: Agent): Promise<void> | null => local.load();
+
 /** A list, and whether rows were left out because the asker may not see them. */
 export interface Listing<T> {
   readonly rows: readonly T[];

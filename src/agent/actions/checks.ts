@@ -6,9 +6,10 @@ import { anyToken } from "../../endpoint/endpoint.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-api-replies.ts";
-import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
+import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { checkIdNeeds, tokenToStore } from "./registration-permissions.ts";
 import { localServiceNeeds } from "./services.ts";
+import { loadIfItFits, removeUnloaded } from "./unloaded-removal.ts";
 
 type ShownCheck = ReturnType<typeof agentChecks>[string];
 
@@ -22,6 +23,7 @@ function writesCheck(id: string, { local }: Agent): Need[] {
 export const localCheckList: AgentAction<null, Keyed<ShownCheck>> = {
   ...LOCAL_READ,
   name: "agent.checks",
+  load: loadLocal,
   needs: anyToken,
   visible: visibleById((check, rights) => rights.meets({ ...checkOwner(check), access: "read" })),
   run: ({ local }) => ({ byId: agentChecks(local.state) }),
@@ -31,6 +33,7 @@ export const localCheckList: AgentAction<null, Keyed<ShownCheck>> = {
 export const localCheckRegister: AgentAction<CheckDefinition, void> = {
   ...LOCAL_WRITE,
   name: "agent.check-register",
+  load: loadLocal,
   needs: ({ id, name, serviceId }, agent) => [
     ...(serviceId === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, serviceId, "write")),
     ...checkIdNeeds(agent, id || name),
@@ -43,8 +46,11 @@ export const localCheckRegister: AgentAction<CheckDefinition, void> = {
 export const localCheckDeregister: AgentAction<string, void> = {
   ...LOCAL_WRITE,
   name: "agent.check-deregister",
-  needs: writesCheck,
-  async run({ local }, id) {
+  load: loadIfItFits,
+  needs: (id, agent) => (agent.local.onDemand?.oversized ? [] : writesCheck(id, agent)),
+  async run(agent, id, { asker }) {
+    const { local } = agent;
+    if (local.onDemand?.oversized) return removeUnloaded(agent, "check", id, asker);
     local.state.removeCheck(id);
     await local.settled();
   },
@@ -54,6 +60,7 @@ export const localCheckDeregister: AgentAction<string, void> = {
 export const localCheckUpdate: AgentAction<{ id: string; status: CheckStatus; output: string }, void> = {
   ...LOCAL_WRITE,
   name: "agent.check-update",
+  load: loadLocal,
   needs: ({ id }, agent) => writesCheck(id, agent),
   run: ({ local }, { id, status, output }) => local.checks.updateTtl(id, status, output),
 };

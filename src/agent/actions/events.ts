@@ -6,6 +6,7 @@ import { OperationalError } from "../../types/error.ts";
 import { decodeEvent, encodeEvent, type ReceivedEvent, USER_EVENT } from "../recent-user-events.ts";
 import { type AgentAction, type Listing, LOCAL_READ, visibleRows } from "./action.ts";
 import { untilChanged } from "./local-blocking-reads.ts";
+import { loadIfItFits } from "./unloaded-removal.ts";
 
 /** Sends an event to every agent of a datacenter. */
 export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
@@ -13,6 +14,8 @@ export const eventFire: AgentAction<Omit<ReceivedEvent, "LTime">, void> = {
   at: "datacenter",
   isWrite: true,
   name: "event.fire",
+  // Otherwise the reply could come before the event is in the list.
+  load: ({ local }, { ServiceFilter }) => (ServiceFilter ? loadIfItFits({ local }) : null),
   needs: ({ Name }) => [toWrite("event", Name)],
   denied() {
     // Consul's error does not name the missing permission here.

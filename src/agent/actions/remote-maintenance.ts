@@ -9,7 +9,7 @@ import { askedBy, newRequest } from "../../rpc/request.ts";
 import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { Agent } from "../agent.ts";
-import { type AgentAction, LOCAL_WRITE } from "./action.ts";
+import { type AgentAction, loadLocal, LOCAL_WRITE } from "./action.ts";
 import { localMaintenance } from "./services.ts";
 
 interface Maintenance {
@@ -25,6 +25,7 @@ export const memberMaintenance: AgentAction<Maintenance, void> = {
   ...LOCAL_WRITE,
   name: "member.maintenance",
   timeoutMs: 10_000,
+  load: loadLocal,
   needs: (args, agent) => localMaintenance.needs(checked(args), agent),
   run: (agent, args, request) => localMaintenance.run(agent, checked(args), request),
 };

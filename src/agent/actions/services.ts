@@ -11,9 +11,10 @@ import {
   serviceHealth,
   serviceHealthByName,
 } from "../local/local-api-replies.ts";
-import { type AgentAction, type Keyed, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
+import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-permissions.ts";
 import { readLocalService } from "./service-read.ts";
+import { loadIfItFits, removeUnloaded } from "./unloaded-removal.ts";
 
 type ShownService = ReturnType<typeof agentServices>[string];
 type HashedService = ReturnType<typeof hashedAgentService>;
@@ -29,6 +30,7 @@ export function localServiceNeeds({ local }: Agent, id: string, access: Access):
 export const localServiceList: AgentAction<null, Keyed<ShownService>> = {
   ...LOCAL_READ,
   name: "agent.services",
+  load: loadLocal,
   needs: anyToken,
   visible: visibleById(({ Service }, rights) => seesService(rights, Service)),
   run: ({ local, datacenter }) => ({ byId: agentServices(local.state, datacenter) }),
@@ -38,6 +40,7 @@ export const localServiceList: AgentAction<null, Keyed<ShownService>> = {
 export const localServiceGet: AgentAction<{ id: string; hash: string }, HashedService> = {
   ...LOCAL_READ,
   name: "agent.service",
+  load: loadLocal,
   needs: ({ id }, agent) => localServiceNeeds(agent, id, "read"),
   run: (agent, { id, hash }, { read }) => readLocalService(agent, id, hash, read),
 };
@@ -46,6 +49,7 @@ export const localServiceGet: AgentAction<{ id: string; hash: string }, HashedSe
 export const localHealthById: AgentAction<string, InstancesHealth[number] | null> = {
   ...LOCAL_READ,
   name: "agent.health-by-id",
+  load: loadLocal,
   needs: (id, agent) => localServiceNeeds(agent, id, "read"),
   run: ({ local, datacenter }, id) => serviceHealth(local.state, id, datacenter),
 };
@@ -54,6 +58,7 @@ export const localHealthById: AgentAction<string, InstancesHealth[number] | null
 export const localHealthByName: AgentAction<string, InstancesHealth> = {
   ...LOCAL_READ,
   name: "agent.health-by-name",
+  load: loadLocal,
   needs: (name) => [toRead("service", name)],
   run: ({ local, datacenter }, name) => serviceHealthByName(local.state, name, datacenter),
 };
@@ -69,6 +74,7 @@ const sidecarToken = ({ connect }: ServiceDefinition): string => connect?.sideca
 const registerWithSidecar: AgentAction<Registering, void> = {
   ...LOCAL_WRITE,
   name: "agent.sidecar-register",
+  load: loadLocal,
   needs: ({ definition }, agent) => sidecarNeeds(agent, definition),
   run: ({ local }, { definition, replaceChecks }) => local.registerService(definition, replaceChecks),
 };
@@ -77,6 +83,7 @@ const registerWithSidecar: AgentAction<Registering, void> = {
 export const localServiceRegister: AgentAction<Registering, void> = {
   ...LOCAL_WRITE,
   name: "agent.service-register",
+  load: loadLocal,
   needs: ({ definition }, agent) => [
     ...definitionNeeds(agent, definition),
     ...(sidecarToken(definition) === "" ? sidecarNeeds(agent, definition) : []),
@@ -94,8 +101,11 @@ export const localServiceRegister: AgentAction<Registering, void> = {
 export const localServiceDeregister: AgentAction<string, void> = {
   ...LOCAL_WRITE,
   name: "agent.service-deregister",
-  needs: (id, agent) => localServiceNeeds(agent, id, "write"),
-  async run({ local }, id) {
+  load: loadIfItFits,
+  needs: (id, agent) => (agent.local.onDemand?.oversized ? [] : localServiceNeeds(agent, id, "write")),
+  async run(agent, id, { asker }) {
+    const { local } = agent;
+    if (local.onDemand?.oversized) return removeUnloaded(agent, "service", id, asker);
     local.state.removeService(id);
     await local.settled();
   },
@@ -105,6 +115,7 @@ export const localServiceDeregister: AgentAction<string, void> = {
 export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason: string }, void> = {
   ...LOCAL_WRITE,
   name: "agent.maintenance",
+  load: loadLocal,
   needs: ({ id }, agent) =>
     id === "" ? [toWrite("node", agent.config.nodeName)] : localServiceNeeds(agent, id, "write"),
   run(agent, { id, enable, reason }, { asker }) {

@@ -65,6 +65,9 @@ const LEAVE_WAIT_MS = 1000;
 
 /** Keeps the catalog in sync with the local state, from `start` to `stop`. */
 export class AntiEntropy {
+  isSyncing = false;
+  /** The servers have refused something since the last full sync began, and nothing has failed otherwise. */
+  hasRefusals = false;
   readonly #options: AntiEntropyOptions;
   readonly #host: MachineHost<SyncInput, SyncEffect>;
   readonly #unsubscribe: () => void;
@@ -93,10 +96,13 @@ export class AntiEntropy {
     });
   }
 
-  /** Starts with a full sync. */
-  start(): void {
+  /** Starts with a full sync. @param isInSync the catalog is known to have everything, so that sync can wait. */
+  start(isInSync = false): void {
+    const { services, checks } = this.#options.local;
+    this.#nodeInSync = isInSync;
+    if (isInSync) for (const records of [services, checks]) for (const record of records.values()) record.inSync = true;
     this.#measure();
-    this.#host.dispatch({ type: "start" });
+    this.#host.dispatch(isInSync ? { type: "start", isInSync } : { type: "start" });
   }
 
   stop(): void {
@@ -148,6 +154,8 @@ export class AntiEntropy {
   }
 
   async #sync(full: boolean): Promise<void> {
+    this.isSyncing = true;
+    if (full) this.hasRefusals = false;
     // Yield, so that a caller making several changes finishes before the first one is sent.
     await Promise.resolve();
     let sent: Sent = "failed";
@@ -165,6 +173,8 @@ export class AntiEntropy {
       } else this.#hurry(error);
       this.#options.logger.error("failed to sync remote state", { error });
     }
+    this.isSyncing = false;
+    if (sent !== "ok") this.hasRefusals = sent === "refused";
     if (full) this.#measure();
     if (sent !== "failed") this.#hasHurried = false;
     this.#host.dispatch({ type: "done", ok: sent === "ok", refused: sent === "refused" });
@@ -246,6 +256,7 @@ export class AntiEntropy {
         this.#hurry(error);
         return error.code === "refused" ? "refused" : "failed";
       }
+      this.hasRefusals = true;
       const which = key.kind === "node" ? "update" : isRemoval ? "deregistration" : "registration";
       logger.warn(`${what} ${which} blocked by ACLs`, { ...fields, error });
     }

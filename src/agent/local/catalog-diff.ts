@@ -105,6 +105,14 @@ export function compare(
   return found;
 }
 
+/** True if a full sync would have nothing to send. */
+export function isInSync(...compared: Parameters<typeof compare>): boolean {
+  const [local] = compared;
+  const { nodeInSync, services, checks, extraServices, extraChecks } = compare(...compared);
+  const hasAll = services.size === local.services.size && checks.size === local.checks.size;
+  return nodeInSync && hasAll && extraServices.length + extraChecks.length === 0;
+}
+
 /** Returns the fields to adopt from the catalog's copy of a service, or null if there are none. */
 function adoption(
   service: NodeService,

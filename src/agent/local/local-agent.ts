@@ -3,13 +3,15 @@
 import { nodeMaintenanceId, serviceMaintenanceId } from "../../check/status-and-thresholds.ts";
 import type { AgentConfig } from "../../config/agent-config.ts";
 import type { CheckDefinition, ServiceDefinition } from "../../config/definitions/service-definition.ts";
+import type { Timers } from "../../host/timers.ts";
+import type { TableStorage } from "../../platform.ts";
 import type { Gate } from "../../rpc/acl-gate.ts";
 import type { Route } from "../../rpc/route.ts";
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import type { Random } from "../../util/random.ts";
 import { toUserMap } from "../../util/user-map.ts";
-import { CONSUL_VERSION } from "../../version.ts";
+import { BUILD, CONSUL_VERSION } from "../../version.ts";
 import type { AgentBasics } from "../agent-options.ts";
 import type { Logs } from "../telemetry/logger.ts";
 import type { AgentTokens, TokenKind } from "../agent-tokens.ts";
@@ -17,6 +19,8 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
 import { aliasQuery, aliasRights, catalogClient } from "./catalog-access.ts";
+import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
+import { notLoaded, OnDemand, type OnDemandOptions } from "./on-demand.ts";
 import { type LocalService, LocalState } from "./local-state.ts";
 import { type Subject, undoable } from "./rollback-registration.ts";
 import { LocalPersistence } from "./persistence.ts";
@@ -29,6 +33,8 @@ import {
 } from "./registration.ts";
 import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
 
+/** A longer reason for maintenance counts as growth. */
+const REASON_CHARS = 1024;
 const SYNC_TOKENS: readonly TokenKind[] = ["agent", "default", "config_file_service_registration"];
 
 /** Dependencies of `LocalAgent`. */
@@ -38,6 +44,8 @@ export interface LocalAgentOptions extends AgentBasics {
   gate: Gate;
   tokens: AgentTokens;
   logs: Logs;
+  /** Absent or null on a client agent. */
+  server?: OnDemandOptions["server"] | null;
   /** Returns the current number of members in the datacenter. */
   clusterSize(): number;
   /** Called on an unexpected error, which indicates a bug. */
@@ -53,12 +61,16 @@ export interface AmendedService {
 
 /** Manages the services and checks of one agent. */
 export class LocalAgent {
-  readonly state: LocalState;
+  /** Null unless the agent sleeps. */
+  onDemand: OnDemand | null = null;
   /** A feature may set this, to add to a service that is read by its ID. It returns null to add nothing. */
   amend: ((record: LocalService) => Promise<AmendedService> | null) | null = null;
+  readonly #state: LocalState;
   readonly #options: LocalAgentOptions;
   readonly #persistence: LocalPersistence | null;
   #config: AgentConfig;
+  /** A load that fails later is tried again, and a second restore would take every record for a duplicate. */
+  #isRestored = false;
   #runner: CheckRunner | null = null;
   #antiEntropy: AntiEntropy | null = null;
 
@@ -67,7 +79,7 @@ export class LocalAgent {
     this.#options = options;
     this.#config = config;
     const logger = logs.logger("agent");
-    this.state = new LocalState({
+    this.#state = new LocalState({
       nodeName: config.nodeName,
       checkOutputBytesMax: config.checkOutputBytesMax,
       discardCheckOutput: config.discardCheckOutput,
@@ -80,30 +92,89 @@ export class LocalAgent {
     this.#persistence = config.dataDir === "" ? null : new LocalPersistence({ platform, logger });
   }
 
-  /** Restores persisted state, registers the configured services and checks, and starts checking and syncing. */
+  /** @throws OperationalError on an agent that sleeps, unless `load` has finished. */
+  get state(): LocalState {
+    if (this.onDemand !== null && this.#antiEntropy === null) throw notLoaded();
+    return this.#state;
+  }
+
+  /** The services that are loaded, now and later. */
+  get loadedServices(): ReadonlyMap<string, LocalService> {
+    return this.#state.services;
+  }
+
+  /** How many services and checks there are, loaded or not. */
+  get counts(): Omit<LocalSize, "bytes"> {
+    return (this.#antiEntropy === null ? this.onDemand?.summary.size : null) ?? countsOf(this.#state);
+  }
+
+  /** Starts checking and syncing. An agent that sleeps waits with that until it is needed. */
   async start(): Promise<void> {
+    const { platform, timers, tokens, server } = this.#options;
+    tokens.onChange((kind) => {
+      if (!SYNC_TOKENS.includes(kind)) return;
+      this.#antiEntropy?.tokenChanged();
+      this.onDemand?.look();
+    });
+    if (platform.tables === undefined || !server || this.#persistence === null) return this.#open(timers);
+    this.onDemand = this.#loadOnDemand(platform.tables, server);
+    await this.onDemand.start();
+  }
+
+  /** Makes `state` and `checks` usable. Null if they are. @throws OperationalError if they do not fit in memory. */
+  load(): Promise<void> | null {
+    return this.onDemand?.load() ?? null;
+  }
+
+  #loadOnDemand(tables: TableStorage, server: OnDemandOptions["server"]): OnDemand {
+    const { platform, timers, route, tokens, logs, failed } = this.#options;
+    return new OnDemand({
+      platform,
+      tables,
+      timers,
+      server,
+      blobs: platform.blobs,
+      local: this.#state,
+      logger: logs.logger("agent"),
+      intervalMs: this.#config.timings.antiEntropyIntervalMs,
+      identity: () => this.identity,
+      settings: () => {
+        const { services, checks, locality, ports, checkOutputBytesMax, discardCheckOutput } = this.#config;
+        const config = [services, checks, locality, ports, checkOutputBytesMax, discardCheckOutput];
+        return [BUILD, config, platform.checkers?.regions ?? null, tokens.agent, tokens.default, tokens.configFile];
+      },
+      sync: () => this.#antiEntropy,
+      deregister: (request) => catalogClient(route, tokens).deregister(request, tokens.agent),
+      open: (checkTimers) => this.#open(checkTimers),
+      failed,
+    });
+  }
+
+  /** Restores persisted state, registers the configured services and checks, and starts checking and syncing. */
+  async #open(checkTimers: Timers): Promise<void> {
     const { platform, timers, random, route, gate, tokens, logs, clusterSize, failed } = this.#options;
     if (this.#persistence === null) this.#configure(this.#config);
-    else await this.#persistence.restore(this.state, () => this.#configure(this.#config));
+    else if (!this.#isRestored) await this.#persistence.restore(this.#state, () => this.#configure(this.#config));
+    this.#isRestored = true;
     const persistence = this.#persistence;
     this.#runner = new CheckRunner({
-      local: this.state,
+      local: this.#state,
       platform,
-      timers,
+      timers: checkTimers,
       random,
       logger: logs.logger("agent"),
       updateIntervalMs: this.#config.checkUpdateIntervalMs,
       // Consul persists only the results of TTL checks. The others are critical until they have run.
       probesAtOnce: this.#config.takeOverDir !== "",
-      aliases: aliasQuery(route, tokens, this.state),
-      aliasRights: (id) => aliasRights(gate, tokens, this.state, id),
+      aliases: aliasQuery(route, tokens, this.#state),
+      aliasRights: (id) => aliasRights(gate, tokens, this.#state, id),
       ...(persistence === null
         ? {}
         : { renewed: (id, status, output, ttlMs) => persistence.renewed(id, status, output, ttlMs) }),
       failed,
     });
     this.#antiEntropy = new AntiEntropy({
-      local: this.state,
+      local: this.#state,
       identity: () => this.identity,
       clusterSize,
       catalog: catalogClient(route, tokens),
@@ -115,15 +186,13 @@ export class LocalAgent {
       intervalMs: this.#config.timings.antiEntropyIntervalMs,
       failed,
     });
-    this.#antiEntropy.start();
-    tokens.onChange((kind) => {
-      if (SYNC_TOKENS.includes(kind)) this.#antiEntropy?.tokenChanged();
-    });
+    this.#antiEntropy.start(this.onDemand?.summary.loaded());
   }
 
   /** The check runner. `updateTtl` throws `not-found`, or `refused` for a check that has no TTL. */
   get checks(): Pick<CheckRunner, "updateTtl" | "report"> {
-    return this.#runner as CheckRunner;
+    if (this.#runner === null) throw notLoaded();
+    return this.#runner;
   }
 
   /** The node information. A reload changes only the metadata, since a new name would make it a different node. */
@@ -150,7 +219,10 @@ export class LocalAgent {
 
   /** Called when a server becomes reachable. Schedules a full sync soon. */
   serverUp(): void {
+    // An agent that sleeps becomes the leader at each wake-up.
+    if (this.onDemand?.summary.isSynced === true) return;
     this.#antiEntropy?.serverUp();
+    this.onDemand?.look();
   }
 
   /**
@@ -159,11 +231,12 @@ export class LocalAgent {
    */
   reload(config: AgentConfig): void {
     const apply = (): void => this.#configure(config);
-    if (this.#antiEntropy === null) apply();
-    else this.#antiEntropy.paused(apply);
+    if (this.#antiEntropy !== null) this.#antiEntropy.paused(apply);
+    else if (this.onDemand === null) apply();
     this.#config = config;
-    this.state.setDiscardCheckOutput(config.discardCheckOutput);
+    this.#state.setDiscardCheckOutput(config.discardCheckOutput);
     this.#antiEntropy?.nodeChanged();
+    this.onDemand?.look();
   }
 
   /**
@@ -178,7 +251,8 @@ export class LocalAgent {
     };
     return this.#durably(subject, () => {
       this.#allow(registrations.flatMap(({ checks }) => checks));
-      for (const registration of registrations) this.state.addService(registration);
+      this.#options.server?.memory?.admitBytes(addedBytes(this.#state, registrations, []));
+      for (const registration of registrations) this.#state.addService(registration);
     });
   }
 
@@ -188,7 +262,7 @@ export class LocalAgent {
     source: Source,
     replaceExistingChecks = false,
   ): ServiceRegistration[] {
-    const ports = new SidecarPorts(this.state, this.#config.ports);
+    const ports = new SidecarPorts(this.#state, this.#config.ports);
     for (const { id, port } of definitions) ports.reserve(id, port);
     return definitions.flatMap((given) => {
       const definition = { ...given, locality: given.locality ?? this.#config.locality };
@@ -205,13 +279,16 @@ export class LocalAgent {
     const subject = { serviceIds: [], checkIds: [registration.id] };
     return this.#durably(subject, () => {
       this.#allow([registration]);
-      this.state.addCheck(registration, definition.token, "remote");
+      this.#options.server?.memory?.admitBytes(addedBytes(this.#state, [], [registration]));
+      this.#state.addCheck(registration, definition.token, "remote");
     });
   }
 
   /** Puts a service, or the node (""), into maintenance mode, with the same guarantees as `registerService`. */
   async enableMaintenance(serviceId: string, reason: string, token: string): Promise<void> {
     const { state } = this;
+    // An operator may need maintenance mode most when the memory is full.
+    this.#options.server?.memory?.admitBytes(reason.length > REASON_CHARS ? 2 * reason.length : 0);
     const enable = (): void =>
       serviceId === ""
         ? state.enableNodeMaintenance(reason, token)
@@ -241,6 +318,7 @@ export class LocalAgent {
   }
 
   async stop(): Promise<void> {
+    this.onDemand?.stop();
     this.#antiEntropy?.stop();
     this.#runner?.stop();
     this.#persistence?.stop();
@@ -251,7 +329,7 @@ export class LocalAgent {
     const ofServices = this.#registrations(services, "local");
     const others = checks.map((definition) => ({ ...checkRegistration(definition), token: definition.token }));
     this.#allow([...ofServices.flatMap((service) => service.checks), ...others]);
-    this.state.setConfigured(ofServices, others);
+    this.#state.setConfigured(ofServices, others);
   }
 
   /**

@@ -121,17 +121,15 @@ export class LocalState {
   /** @throws OperationalError `not-found`, with the HTTP API's message. */
   requireService(id: string): LocalService {
     const service = this.services.get(id);
-    if (service !== undefined) return service;
-    const message = `Unknown service ID ${JSON.stringify(id)}. Ensure that the service ID is passed, not the service name.`;
-    throw new OperationalError("not-found", message);
+    if (service === undefined) throw unknownId("service", id);
+    return service;
   }
 
   /** @throws OperationalError `not-found`, with the HTTP API's message. */
   requireCheck(id: string): LocalCheck {
     const check = this.checks.get(id);
-    if (check !== undefined) return check;
-    const message = `Unknown check ID ${JSON.stringify(id)}. Ensure that the check ID is passed, not the check name.`;
-    throw new OperationalError("not-found", message);
+    if (check === undefined) throw unknownId("check", id);
+    return check;
   }
 
   /** Returns a service's checks in registration order, or the node's checks if `serviceId` is "". */
@@ -431,6 +429,12 @@ export class LocalState {
     // Iterate over a copy, since a callback may add a watcher.
     if (watchers !== undefined) for (const changed of Array.from(watchers)) changed();
   }
+}
+
+/** The HTTP API's error for an ID that the agent does not have. */
+export function unknownId(kind: "service" | "check", id: string): OperationalError {
+  const hint = `Ensure that the ${kind} ID is passed, not the ${kind} name.`;
+  return new OperationalError("not-found", `Unknown ${kind} ID ${JSON.stringify(id)}. ${hint}`);
 }
 
 const noService = (id: string): OperationalError =>

@@ -24,6 +24,7 @@ import {
   type PersistedState,
   persistedState,
 } from "./persisted-record.ts";
+import { blobsIn } from "./read-folder.ts";
 
 /** Dependencies of `LocalPersistence`. */
 export interface LocalPersistenceOptions {
@@ -250,12 +251,8 @@ export class LocalPersistence {
   /** Loads every valid blob under `prefix`, keyed by name. */
   async #load<T>(prefix: string, decoder: Decoder<T>, idOf: (record: T) => string): Promise<Map<string, T>> {
     const records = new Map<string, T>();
-    for (const name of await this.#blobs.list(prefix)) {
-      // Subfolders hold other kinds of records.
-      if (name.includes("/", prefix.length)) continue;
+    for await (const [name, bytes] of blobsIn(this.#blobs, prefix)) {
       this.#names.add(name);
-      const bytes = await this.#blobs.read(name);
-      if (bytes === null) continue;
       try {
         const record = decodeRecord(decoder, bytes);
         if (blobName(prefix, idOf(record)) !== name)

@@ -21,7 +21,8 @@ export function scaleFactor(nodes: number): number {
 
 /** Inputs to `SyncSchedule`. */
 export type SyncInput =
-  | { type: "start" }
+  /** With `isInSync`, the first full sync comes only after the interval. */
+  | { type: "start"; isInSync?: true }
   /** The local state is out of sync. */
   | { type: "changed" }
   /** A server appeared. Earlier updates may have been lost with the servers that received them. */
@@ -71,7 +72,7 @@ export class SyncSchedule {
   step(now: number, input: SyncInput): SyncEffect[] {
     switch (input.type) {
       case "start":
-        this.#fullAt ??= now;
+        this.#fullAt ??= input.isInSync ? now + this.#intervalMs : now;
         break;
       case "changed":
         this.#changed = true;

@@ -30,7 +30,7 @@ export interface AnchorPoolOptions extends Pick<PoolOptions, "gossip" | "datacen
   /** Milliseconds since the epoch. Wall time stays valid across hibernation. */
   wall(): number;
   /** Null while the catalog cannot be read. */
-  nodes(): readonly PoolNode[] | null;
+  nodes(except: readonly string[]): readonly PoolNode[] | null;
 }
 
 const GRACE_MS = 5000;
@@ -311,7 +311,7 @@ export class AnchorPool implements LanPool {
   #fill(): void {
     if (this.#isFilled || !this.#isStarted) return;
     const { nodes, wall, datacenter } = this.#options;
-    const found = nodes();
+    const found = nodes([this.#self.name, ...this.#known.keys()]);
     if (found === null) return;
     this.#isFilled = true;
     let isKept = true;

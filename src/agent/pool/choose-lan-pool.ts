@@ -41,7 +41,7 @@ export interface LanPoolsOptions {
   /** Called each time an anchor admits this agent. */
   attached(): void;
   /** For an anchor: the catalog's nodes, or null while the catalog cannot be read. */
-  nodes(): readonly PoolNode[] | null;
+  nodes(except: readonly string[]): readonly PoolNode[] | null;
 }
 
 /** Exactly one of `gossip`, `leaf` and `anchor` is set, and `pool` refers to it. */

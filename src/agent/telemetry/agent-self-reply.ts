@@ -59,12 +59,7 @@ export interface CountedAgent {
   readonly encryption: { readonly enabled: boolean };
   readonly lan: { readonly pool: PoolStatistics; readonly servers: readonly unknown[] };
   readonly role: { readonly server: Server | null; readonly wan: PoolStatistics<UserMap | null> | null };
-  readonly local: {
-    readonly state: {
-      readonly services: { readonly size: number };
-      readonly checks: ReadonlyMap<string, { readonly spec: { readonly kind: string } | null }>;
-    };
-  };
+  readonly local: { readonly counts: { readonly services: number; readonly checks: number; readonly ttls: number } };
   datacenters(): string[];
 }
 
@@ -76,17 +71,17 @@ interface PoolStatistics<T = UserMap> {
 export function statistics(agent: CountedAgent): UserMap<UserMap> {
   const { config, platform, encryption, lan } = agent;
   const { server, wan } = agent.role;
-  const { checks, services } = agent.local.state;
+  const { checks, services, ttls } = agent.local.counts;
   const { heapUsed, rss } = platform.host?.memory() ?? { rss: 0, heapUsed: 0 };
   const wanPool = wan?.statistics(encryption.enabled) ?? null;
   return toUserMap<UserMap>([
     [
       "agent",
       section([
-        ["check_monitors", checks.size],
-        ["check_ttls", [...checks.values()].filter(({ spec }) => spec?.kind === "ttl").length],
-        ["checks", checks.size],
-        ["services", services.size],
+        ["check_monitors", checks],
+        ["check_ttls", ttls],
+        ["checks", checks],
+        ["services", services],
       ]),
     ],
     [

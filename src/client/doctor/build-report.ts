@@ -16,6 +16,7 @@ import { backups, clocks, failureTolerance, serverCount, versions } from "./data
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { meshRules } from "./mesh-checks.ts";
+import { heldMemory } from "./memory-checks.ts";
 
 /** The output of `doctor -format=json`. */
 export interface Report {
@@ -40,6 +41,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "idle-settings": ({ agent }) => (agent instanceof Unknown ? null : idleSettings(agent)),
   disk: ofAgent(disk),
   heap: ofAgent(heap),
+  memory: ({ agent }) => (agent instanceof Unknown ? null : heldMemory(agent)),
   certificates: ofAgent((agent) => [...lockOut(agent), ...certificates(agent)]),
   "failure-tolerance": failureTolerance,
   "agent-token": ofAgent(agentToken),

@@ -2,6 +2,7 @@
 import type { Exposure } from "../../util/describe-exposure.ts";
 import type { BackupStatus } from "../../types/backup.ts";
 import type { XdsUnobeyedLists } from "../../types/xds.ts";
+import type { HeldMemory } from "../../types/held-memory.ts";
 
 /**
  * Whether one of the agent's own tokens does its job. `unused`: ACLs or DNS are off. `invalid`: it does not resolve.
@@ -68,6 +69,8 @@ export interface AgentFacts {
   OpenFilesMax: number | null;
   /** In bytes. */
   Heap: Fill | null;
+  /** Only from a datacenter that accounts for its memory. */
+  Held?: HeldMemory;
   /** Empty if the agent stores nothing. */
   DataDir: string;
   Disk: { Bytes: Fill; Inodes: Fill } | null;

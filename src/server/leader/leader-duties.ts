@@ -7,9 +7,11 @@ import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";
 import { releasedLocks } from "../../state/lock-delay-rules.ts";
 import type { StateStore } from "../../state/store.ts";
+import { SESSIONS_TOPIC } from "../../state/tables/sessions.ts";
 import type { Sample } from "../../util/metric-instruments.ts";
 import type { ServerPart } from "../server-part.ts";
 import { CoordinateBatches } from "./coordinate-batches.ts";
+import { DeferredSessions } from "./deferred-sessions.ts";
 import { LockDelays } from "./lock-delays.ts";
 import { SessionTimers } from "./session-timers.ts";
 import { TombstoneReaper } from "./tombstone-reaper.ts";
@@ -33,6 +35,8 @@ export class LeaderDuties implements ServerPart {
   readonly lockDelays: LockDelays;
   readonly coordinates: CoordinateBatches;
   readonly #reaper: TombstoneReaper;
+  /** Null unless the server sleeps. */
+  readonly #deferred: DeferredSessions | null;
   #leading = false;
 
   constructor(host: LeaderHost) {
@@ -49,6 +53,17 @@ export class LeaderDuties implements ServerPart {
         instruments.sessionExpiry,
       );
     this.sessions = new SessionTimers(host.timers, expire, ends);
+    const times = StoredTimes.of(platform, "session-first-end");
+    this.#deferred =
+      times &&
+      new DeferredSessions({
+        times,
+        timers: host.timers,
+        index: () => server.state.topicIndex(SESSIONS_TOPIC),
+        resume: () => this.#resumeSessions(),
+        running: () => ({ count: server.state.sessions().value.length, firstAt: this.sessions.firstAt }),
+      });
+    this.sessions.beforeReading = () => this.#deferred?.resume();
     this.lockDelays = new LockDelays(StoredTimes.of(platform, "lock-delays"));
     this.coordinates = new CoordinateBatches(host);
     this.#reaper = new TombstoneReaper({
@@ -63,9 +78,14 @@ export class LeaderDuties implements ServerPart {
   led(): void {
     this.#leading = true;
     this.sessions.clear();
+    if (this.#deferred === null) this.#resumeSessions();
+    else this.#deferred.start();
+    this.#reaper.start();
+  }
+
+  #resumeSessions(): void {
     const now = this.#host.platform.now();
     for (const session of this.#host.server.state.sessions().value) this.sessions.resume(session, now);
-    this.#reaper.start();
   }
 
   fenceMoved(hasFrozenOrThawed: boolean): void {
@@ -76,11 +96,13 @@ export class LeaderDuties implements ServerPart {
   restored(): void {
     if (!this.#leading) return;
     this.sessions.restart(this.#host.server.state.sessions().value);
+    this.#deferred?.restarted();
   }
 
   lost(): void {
     this.#leading = false;
     this.sessions.clear();
+    this.#deferred?.stop();
     this.lockDelays.clear();
     this.coordinates.clear();
     this.#reaper.stop();
@@ -93,6 +115,7 @@ export class LeaderDuties implements ServerPart {
     let ended = false;
     for (const change of changes) {
       if (change.table !== "sessions") continue;
+      this.#deferred?.changed();
       if (change.after !== null) this.sessions.renew(change.after);
       else if (change.before !== null) {
         ended = true;

@@ -65,16 +65,25 @@ export function reconcileMember(member: Member, state: StateStore): Command | nu
  * and are excluded.
  */
 export function absentMembers(members: readonly Member[], datacenter: string, state: StateStore): Member[] {
-  const names = new Set(members.map(({ name }) => name));
-  return poolNodes(datacenter, state).flatMap(({ name, id, address }) =>
-    names.has(name) ? [] : [{ name, id, address, datacenter, status: "failed", server: null }],
-  );
+  const names = members.map(({ name }) => name);
+  return poolNodes(datacenter, state, names).map(({ name, id, address }) => ({
+    name,
+    id,
+    address,
+    datacenter,
+    status: "failed",
+    server: null,
+  }));
 }
 
-/** The nodes of a datacenter that were registered from the pool. */
-export function poolNodes(datacenter: string, state: StateStore): PoolNode[] {
+/** The nodes of a datacenter that were registered from the pool, except those of these names. */
+export function poolNodes(datacenter: string, state: StateStore, except: readonly string[] = []): PoolNode[] {
+  const names = new Set(except);
+  // A store on storage knows how many there are, so it need not read every node to find that there is no other.
+  const isThere = (name: string): boolean => state.check(name, SERF_HEALTH).value?.Node === name;
+  if (state.held !== null && state.held.counts.members === [...names].filter(isThere).length) return [];
   return state.nodes().value.flatMap(({ Node: name, ID: id, Address: address, Datacenter }) => {
-    const health = state.check(name, SERF_HEALTH).value;
+    const health = names.has(name) ? null : state.check(name, SERF_HEALTH).value;
     return Datacenter !== datacenter || health === null
       ? []
       : [{ name, id, address, isPassing: health.Status === "passing" }];
@@ -84,13 +93,15 @@ export function poolNodes(datacenter: string, state: StateStore): PoolNode[] {
 const isAnother = (id: string, other: string): boolean => id !== "" && id !== other;
 
 function isCurrent(member: Member, state: StateStore): boolean {
-  const found = state.nodeServices(member.name).value;
-  if (found === null || found.Node.Address !== member.address || found.Node.ID !== member.id) return false;
+  const node = state.nodeNamed(member.name);
+  if (node === null || node.Address !== member.address || node.ID !== member.id) return false;
   const health = state.check(member.name, SERF_HEALTH).value;
   if (health === null || health.Status !== "passing" || health.Output !== ALIVE_OUTPUT) return false;
   if (member.server === null) return true;
-  const service = found.Services.find(({ ID }) => ID === CONSUL_SERVICE);
-  return service !== undefined && service.Port === member.server.port && sameData(service.Meta, member.server.meta);
+  const service = state.instance(member.name, CONSUL_SERVICE);
+  return (
+    service?.ID === CONSUL_SERVICE && service.Port === member.server.port && sameData(service.Meta, member.server.meta)
+  );
 }
 
 function registration(member: Member, state: StateStore, status: "passing" | "critical"): CatalogRegister {

@@ -22,6 +22,8 @@ const RETRY_MAX_MS = 640_000;
 const ENDS_A_TURN = 64;
 
 export class SessionTimers {
+  /** Starts the timers that were put off. */
+  beforeReading: (() => void) | null = null;
   readonly #timers: Timers;
   readonly #expire: (id: string) => Promise<unknown>;
   readonly #running = new Map<string, Timer>();
@@ -38,11 +40,20 @@ export class SessionTimers {
 
   /** How many sessions have a timer. */
   get active(): number {
+    this.beforeReading?.();
     return this.#running.size;
+  }
+
+  /** When the first timer fires, or Infinity. */
+  get firstAt(): number {
+    let first = Infinity;
+    for (const { at } of this.#running.values()) first = Math.min(first, at);
+    return first;
   }
 
   /** The time until a session's timer fires, or null if it has none. */
   leftMs(id: string): number | null {
+    this.beforeReading?.();
     const timer = this.#running.get(id);
     return timer === undefined ? null : Math.max(0, Math.round(timer.at - this.#timers.now));
   }
@@ -57,8 +68,9 @@ export class SessionTimers {
     if (written === null || timer.at - written > ttlMs * WRITTEN_SHARE) this.#times?.set(session.ID, timer.at);
   }
 
-  /** Resumes a timer from its stored deadline, or renews it if there is none. */
+  /** Resumes a timer from its stored deadline, or renews it if there is none. A running timer stays. */
   resume(session: Session, now: number): void {
+    if (this.#running.has(session.ID)) return;
     const at = this.#times?.get(session.ID) ?? null;
     if (at === null) this.renew(session);
     else this.#start(session.ID, Math.max(0, at - now), 0);

@@ -1,7 +1,7 @@
 // Streams a snapshot into staged tables, on a platform that has table storage and little memory. The log gets only one
 // small entry, at which the staged tables replace those in use (stored-state.ts).
-import { encode } from "../../codec/value.ts";
 import type { Timers } from "../../host/timers.ts";
+import { RESERVE, rowBytes } from "../../state/held-rows.ts";
 import { checkSnapshotRecord } from "../../state/record-form.ts";
 import { TABLE_BY_NAME } from "../../state/schema.ts";
 import type { SnapshotRecord } from "../../state/snapshot.ts";
@@ -17,11 +17,7 @@ const MIB = 1024 * 1024;
 const TURN_BYTES = 256 * 1024;
 /** An upload that is silent for this long is given up, because it blocks other restores. */
 const SILENCE_MS = 60_000;
-/** The memory for the tables that a store loads as a whole. A Durable Object has 128 MB in all. */
-const LOADED_BYTES_MAX = 64 * MIB;
-/** What a loaded row and its indexes take, beyond the row's encoded size. It errs on the high side. */
-const ROW_OVERHEAD_BYTES = 500;
-/** A recorder takes a restore in memory, with every row of those tables. Above this size it restarts instead. */
+/** A recorder takes a restore in memory, with every row of the held tables. Above this size it restarts instead. */
 const RECORDED_BYTES_MAX = 16 * MIB;
 /** A frame is decoded as a whole. Only rows of the loaded tables can make one this large. */
 const FRAME_BYTES_MAX = 24 * MIB;
@@ -58,15 +54,16 @@ export async function streamIntoTables(
   storage: StateStorage,
   rewrite?: AccessRewrite,
 ): Promise<StreamedStore> {
+  const heldBytes = storage.memory?.heldBytes ?? Infinity;
   let loadedBytes = 0;
   let frameBytes = 0;
   let turnBytes = 0;
   const decoder = new SnapshotDecoder((record) => {
     checkSnapshotRecord(record);
     frameBytes = 0;
-    if ((loadedBytes += loadedSize(record)) <= LOADED_BYTES_MAX) return;
+    if ((loadedBytes += loadedSize(record)) <= heldBytes * RESERVE) return;
     throw tooLarge(
-      `its catalog, sessions and config entries need more than the ${LOADED_BYTES_MAX / MIB} MiB of memory that a ` +
+      `its catalog, sessions and config entries need more than the ${heldBytes / MIB} MiB of memory that a ` +
         "Worker has for them. Restore it to servers on machines.",
     );
   }, storage);
@@ -91,7 +88,7 @@ export async function streamIntoTables(
 /** An estimate of the memory that a record takes once its table is in use. */
 function loadedSize(record: SnapshotRecord): number {
   const table = TABLE_BY_NAME.get(record.table);
-  return table === undefined || table.ownStorage !== undefined ? 0 : encode(record).length + ROW_OVERHEAD_BYTES;
+  return table === undefined || table.ownStorage !== undefined ? 0 : rowBytes((record as { record: object }).record);
 }
 
 /** @throws OperationalError `timeout` if the next chunk does not come. */

@@ -34,7 +34,7 @@ export class CatalogReads extends KVReads {
   }
   /** The node with this name. Unlike `node`, it does not take a name such as "db" for the start of an ID. */
   nodeNamed(name: string): Node | null {
-    return this.tables.nodes.get(name) ?? null;
+    return this.tables.node(name) ?? null;
   }
   /** The node with exactly this ID, even if another node has the ID as its name. */
   nodeById(id: string): Node | null {
@@ -42,7 +42,7 @@ export class CatalogReads extends KVReads {
   }
   /** The instance with this ID on the node with this name. */
   instance(node: string, id: string): NodeService | null {
-    return this.tables.services.get(node, id) ?? null;
+    return this.tables.service(node, id) ?? null;
   }
   /** The node that `node` finds, with its services. */
   nodeServices(nameOrId: string): Read<NodeServices | null> {
@@ -121,7 +121,7 @@ export class CatalogReads extends KVReads {
 
 /** Finds a node by name, ID or ID prefix. Also returns the topics that the answer depends on. */
 function findNode(tables: Tables, nameOrId: string): { node: Node | null; topics: string[] } {
-  const named = tables.nodes.get(nameOrId);
+  const named = tables.node(nameOrId);
   if (named !== undefined || !mayBeIdPrefix(nameOrId)) {
     return { node: named ?? null, topics: [nodeTopic(nameOrId)] };
   }
@@ -159,7 +159,7 @@ function serviceInstances(
   const instances: ServiceInstance[] = [];
   for (const service of services) {
     if (wanted.length > 0 && !hasTags(service, wanted)) continue;
-    const node = tables.nodes.get(service.Node);
+    const node = tables.node(service.Node);
     assert(node !== undefined, "a service's node is in the catalog");
     instances.push({ Node: node, Service: service });
   }

@@ -46,6 +46,12 @@ export class ServiceTable extends RowTable<NodeService> {
   readonly #tags: Map<string, TagCounts> = new Map();
   readonly #kinds: Map<string, number> = new Map();
   #billable = 0;
+  /** If false, the tags of a name are collected each time that they are read. */
+  keepsTags = true;
+
+  holdsStandIns(): void {
+    this.keepsTags = false;
+  }
 
   override write(key: string, before: NodeService | null, after: NodeService | null): void {
     if (before !== null) this.#unindex(key, before, after);
@@ -79,7 +85,7 @@ export class ServiceTable extends RowTable<NodeService> {
     if (service.Kind !== "") add(this.#kinds, service.Kind, by);
     if (service.Connect["Native"] === true) add(this.#kinds, "connect-native", by);
     if (isBillable(service)) this.#billable += by;
-    if (service.Tags.length === 0) return;
+    if (!this.keepsTags || service.Tags.length === 0) return;
     const name = fold(service.Service);
     let tags = this.#tags.get(name);
     if (tags === undefined) this.#tags.set(name, (tags = { counts: new Map(), sorted: null }));
@@ -92,6 +98,7 @@ export class ServiceTable extends RowTable<NodeService> {
     // Lists use the spelling of the first instance.
     const first = this.#byName.list(name)[0];
     if (first === undefined) return null;
+    if (!this.keepsTags) return withUnreadTags(first.Service, () => this.#byName.list(name));
     const tags = this.#tags.get(name);
     if (tags === undefined) return { Name: first.Service, Tags: [] };
     tags.sorted ??= [...tags.counts.keys()].sort(byCodeUnit);
@@ -150,6 +157,15 @@ export class ServiceTable extends RowTable<NodeService> {
   get billable(): number {
     return this.#billable;
   }
+}
+
+function withUnreadTags(Name: string, instances: () => readonly NodeService[]): ServiceName {
+  return {
+    Name,
+    get Tags() {
+      return [...new Set(instances().flatMap(({ Tags }) => Tags))].sort(byCodeUnit);
+    },
+  };
 }
 
 function isBillable(service: NodeService): boolean {

@@ -1,6 +1,6 @@
 // Finds the config entries and registrations that sidecars do not obey as written, for the log and for `doctor`.
 import { type Need, type Rights, toRead } from "../../../acl/rights.ts";
-import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
+import { type AgentAction, loadLocal, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import type { Logger } from "../../../agent/telemetry/logger.ts";
 import { entryNeeds } from "../../../endpoint/config-entries.ts";
@@ -80,6 +80,7 @@ export const unobeyedEntries: AgentAction<null, Row[]> = {
 export const unobeyedProxies: AgentAction<null, Row[]> = {
   ...LOCAL_READ,
   name: "xds.unobeyed-proxies",
+  load: loadLocal,
   needs: (_none, { config }) => [toRead("agent", config.nodeName)],
   visible,
   run(agent) {

@@ -11,6 +11,7 @@ import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { followers } from "../lock-out/endpoints.ts";
+import { loadIfItFits } from "../../../agent/actions/unloaded-removal.ts";
 
 const UNSYNCED_MAX = 100;
 /** Each may be a call to a server. The others show once an update has been refused. */
@@ -66,6 +67,8 @@ async function stateOf({ resolver }: Agent, secret: string, needs: readonly Need
 /** A dead token shows in the catalog only at the next change, which is too late, so each token is also tried now. */
 async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynced"]>> {
   const { local, tokens } = agent;
+  if (local.onDemand?.oversized)
+    return [{ Kind: "service", ID: "*", Reason: "they do not fit in memory, so no check runs" }];
   const all = [
     ...Array.from(local.state.services, ([ID, record]) => ({ Kind: "service" as const, ID, record })),
     ...Array.from(local.state.checks, ([ID, record]) => ({ Kind: "check" as const, ID, record })),
@@ -84,6 +87,7 @@ async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynce
 const agentFacts: AgentAction<null, AgentFacts> = {
   ...LOCAL_READ,
   name: "agent.doctor",
+  load: loadIfItFits,
   needs: (_args, { config }) => [toRead("agent", config.nodeName)],
   async run(agent, _args, { asker }) {
     const { config, platform, tokens } = agent;
@@ -123,6 +127,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Clocks,
       OpenFilesMax: host?.openFilesMax?.() ?? null,
       Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,
+      ...(agent.role.server?.memory && { Held: agent.role.server.memory.use }),
       DataDir: config.dataDir,
       // Blocks that are reserved for root do not count as room.
       Disk: disk

@@ -1,6 +1,6 @@
 // The requests behind each method of `Mesh`. They go through the route with the client's token, so the gate decides.
 import { toWrite } from "../../../../acl/rights.ts";
-import { type AgentAction, LOCAL_READ } from "../../../../agent/actions/action.ts";
+import { type AgentAction, loadLocal, LOCAL_READ } from "../../../../agent/actions/action.ts";
 import { datacenterList } from "../../../../agent/actions/datacenters.ts";
 import { untilChanged } from "../../../../agent/actions/local-blocking-reads.ts";
 import type { Agent } from "../../../../agent/agent.ts";
@@ -46,6 +46,7 @@ export const serviceOfProxy = ({ Kind, Service, Proxy }: NodeService): string =>
 const localProxy: AgentAction<{ id: string; last: NodeService | null | undefined }, NodeService | null> = {
   ...LOCAL_READ,
   name: "xds.proxy",
+  load: loadLocal,
   needs({ id }, { local }) {
     const record = local.state.services.get(id);
     return record === undefined ? [] : [toWrite("service", serviceOfProxy(record.service))];

@@ -1,0 +1,23 @@
+// Removes a service or a check from an agent whose registrations do not fit in its memory.
+import { type Asker, type Need, toWrite } from "../../acl/rights.ts";
+import { askedBy, newRequest } from "../../rpc/request.ts";
+import type { Agent } from "../agent.ts";
+import { unknownId } from "../local/local-state.ts";
+import { authorize } from "./action.ts";
+
+/** The `load` of an action that can also do without the agent's services and checks. */
+export const loadIfItFits = ({ local }: Pick<Agent, "local">): Promise<void> | null =>
+  local.onDemand?.loadIfItFits() ?? null;
+
+/** It needs the same permission as on any agent. @throws OperationalError `not-found`, `permission-denied` */
+export async function removeUnloaded(agent: Agent, kind: "service" | "check", id: string, asker: Asker): Promise<void> {
+  const onDemand = agent.local.onDemand!;
+  const stored = onDemand.oversized!;
+  const serviceId = kind === "service" ? id : (await stored.check(id))?.Check.ServiceID;
+  const service = serviceId ? await stored.service(serviceId) : null;
+  if (serviceId === undefined || (kind === "service" && service === null)) throw unknownId(kind, id);
+  const need: Need = service ? toWrite("service", service.Service.Service) : toWrite("node", agent.config.nodeName);
+  await agent.route.act(newRequest(authorize, [need], askedBy(asker)));
+  await (kind === "service" ? onDemand.remove(id, "") : onDemand.remove("", id));
+  await agent.local.settled();
+}

@@ -1,0 +1,200 @@
+// An object refuses to grow beyond its memory, and one that is beyond it can get well. memory.slow.ts has a real heap.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { memoryOf } from "../../../runtimes/cloudflare/memory.ts";
+import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
+import { heldMemory } from "../../../src/client/doctor/memory-checks.ts";
+import type { Finding } from "../../../src/client/doctor/finding.ts";
+import { decode, encode } from "../../../src/codec/value.ts";
+import type { Command } from "../../../src/state/command.ts";
+import { Sleeper } from "./sleeper.ts";
+
+const MIB = 1024 * 1024;
+const REGISTER = "/v1/agent/service/register";
+const ROOT = "00000000-0000-4000-8000-000000000001";
+const FULL = /memory is full, so nothing was written: it holds .* of 1\.0 MiB \(services .*Delete/;
+
+const large = (name: string): string => name.padEnd(20_000, "x");
+const atAgent = (id: string): object => ({ Name: id, Tags: [large(id)], Check: { TTL: "1h" } });
+const inCatalog = (id: string, Node = "far"): object => ({
+  Node,
+  Address: "10.0.0.1",
+  Service: { Service: id, Tags: [large(id)] },
+  Check: { Name: `of-${id}`, ServiceID: id, Status: "passing" },
+});
+const held = async (object: Sleeper): Promise<number> => (await object.get("/v1/agent/doctor")).Held.Used;
+const findings = async (object: Sleeper): Promise<string[]> =>
+  (heldMemory(await object.get("/v1/agent/doctor")) as Finding[]).map(({ Severity }) => Severity);
+
+function withAcls(): Sleeper {
+  const object = new Sleeper();
+  const tokens = { initial_management: ROOT, agent: ROOT };
+  object.settings = { acl: { enabled: true, default_policy: "deny", tokens } };
+  object.headers = { "x-consul-token": ROOT };
+  return object;
+}
+
+test("Worker: a full object warns first, refuses every kind of growth, and takes what is harmless", async () => {
+  const object = withAcls();
+  object.heldBytes = MIB;
+  await object.put(REGISTER, atAgent("own"));
+  assert.deepEqual(await findings(object), []);
+  const seen = new Set<string>();
+  for (let at = 0; (await object.fetch("PUT", "/v1/catalog/register", inCatalog(`s${at}`))).status === 200; at++)
+    for (const severity of await findings(object)) seen.add(severity);
+  assert.ok(seen.has("warning"));
+  const { platform } = await object.wake();
+  assert.equal(platform.logs.filter(({ message }) => message.includes("memory is filling up")).length, 1);
+  await object.sleep();
+
+  const text = large("more").repeat(3);
+  const growing: [string, object][] = [
+    [REGISTER, atAgent("more")],
+    ["/v1/agent/check/register", { Name: "more", TTL: "1h", Notes: text }],
+    ["/v1/catalog/register", { Node: "more", Address: "10.0.0.2", TaggedAddresses: { lan: text } }],
+    ["/v1/catalog/register", { Node: "far", Address: "10.0.0.1", Service: { Service: "s0", Tags: [text, text] } }],
+    ["/v1/txn", [{ Service: { Verb: "set", Node: "far", Service: { ID: "more", Service: "more", Tags: [text] } } }]],
+    ["/v1/session/create", { Name: text.repeat(3) }],
+    ["/v1/config", { Kind: "proxy-defaults", Name: "global", Config: { text } }],
+    ["/v1/query", { Name: "more", Service: { Service: "s0", Tags: [text] } }],
+    ["/v1/acl/policy", { Name: "more", Rules: `key "${text}" { policy = "read" }` }],
+  ];
+  for (const [path, body] of growing) {
+    const reply = await object.fetch(path === "/v1/query" ? "POST" : "PUT", path, body);
+    assert.equal(reply.status, 507, `${path}: ${reply.text.slice(0, 200)}`);
+    assert.match(reply.text, FULL);
+  }
+  const entry = { Kind: "proxy-defaults", Name: "global", Config: { text } };
+  const copied = { type: "replicate", epoch: 1, primary: null, commands: [{ type: "config.set", entry, cas: null }] };
+  const { server } = (await object.wake()).agent;
+  assert.throws(() => server.memory!.admit(copied as Command), FULL);
+  assert.equal(Object.keys(await object.get("/v1/agent/services")).length, 1);
+
+  // Even the reserve is nearly gone.
+  object.evict();
+  object.heldBytes = (await held(object)) / 1.05;
+  object.evict();
+  assert.deepEqual(await findings(object), ["critical"]);
+  await object.put(REGISTER, atAgent("own"));
+  await object.put("/v1/catalog/register", inCatalog("s0"));
+  const failed = { Name: "of-s0", ServiceID: "s0", Status: "critical", Output: text };
+  await object.put("/v1/agent/check/pass/service:own?note=well");
+  await object.put("/v1/agent/service/maintenance/own?enable=true");
+  await object.put("/v1/session/create", { TTL: "1m" });
+  await object.put("/v1/catalog/register", { Node: "far", Address: "10.0.0.1", Check: failed });
+  await object.put("/v1/kv/key", text);
+  await object.put("/v1/txn", [{ KV: { Verb: "set", Key: "other", Value: btoa(text) } }]);
+  await object.put("/v1/acl/token", {});
+  await object.put("/v1/catalog/deregister", { Node: "far" });
+  assert.deepEqual(await findings(object), []);
+  await object.put(REGISTER, atAgent("more"));
+});
+
+test("Worker: the account returns to where it was, and is the same when it is counted again", async () => {
+  const object = new Sleeper();
+  await object.sleep();
+  const empty = await held(object);
+  for (const id of ["a", "b"]) await object.put("/v1/catalog/register", inCatalog(id));
+  await object.put(REGISTER, atAgent("own"));
+  const rolledBack = [
+    { Node: { Verb: "delete", Node: { Node: "far" } } },
+    { KV: { Verb: "check-index", Key: "none", Index: 1 } },
+  ];
+  assert.equal((await object.fetch("PUT", "/v1/txn", rolledBack)).status, 409);
+  await object.sleep();
+  const filled = await held(object);
+  assert.ok(filled > empty + 7 * 20_000);
+  await object.sleep();
+
+  // An earlier version writes the mark without the counts, and has no summary.
+  const tables = new SqlTables(object.storage);
+  const mark = decode(tables.table("mark").get("mark")!) as { state: { held?: unknown } };
+  delete mark.state.held;
+  tables.table("mark").set("mark", encode(mark), 0);
+  tables.table("local-summary").clear();
+  assert.equal(await held(object), filled);
+  await object.sleep();
+  assert.ok((decode(tables.table("mark").get("mark")!) as typeof mark).state.held, "it is counted only once");
+
+  await object.put("/v1/catalog/deregister", { Node: "far" });
+  await object.put("/v1/agent/service/deregister/own");
+  await object.sleep();
+  assert.equal(await held(object), empty);
+});
+
+test("Worker: a snapshot that would not fit is refused, and changes nothing", async () => {
+  const [source, object] = [new Sleeper(), new Sleeper()];
+  for (let at = 0; at < 40; at++) await source.put("/v1/catalog/register", inCatalog(`s${at}`));
+  object.heldBytes = MIB;
+  const reply = await object.fetch("PUT", "/v1/snapshot", (await source.fetch("GET", "/v1/snapshot")).bytes);
+  assert.match(`${reply.status} ${reply.text}`, /^413 .*nothing has changed.* 1 MiB of memory/);
+  assert.deepEqual(Object.keys(await object.get("/v1/catalog/services")), ["consul"]);
+});
+
+test("Worker: an overfull catalog gives the same answers from storage, and can be emptied", async () => {
+  const object = new Sleeper();
+  for (let at = 0; at < 60; at++) await object.put("/v1/catalog/register", inCatalog(`s${at}`, `node-${at % 2}`));
+  await object.put(REGISTER, { Name: "own", Check: { HTTP: "http://own.example/", Interval: "10s" } });
+  await object.sleep(20_000);
+  const paths = ["catalog/services", "health/service/s7", "health/state/any", "catalog/node/node-1"];
+  const answers = (): Promise<unknown[]> => Promise.all(paths.map((path) => object.get(`/v1/${path}`)));
+  const before = await answers();
+  await object.sleep();
+  object.heldBytes = MIB;
+  assert.deepEqual(await answers(), before);
+  const probes = object.probed.length;
+  await object.sleep(20_000);
+  assert.ok(object.probed.length > probes, "the agent's few checks still run");
+
+  // A snapshot keeps the rows that are deleted while it is read.
+  const { state } = (await object.wake()).agent.server;
+  const snapshot = state.snapshot();
+  const records = encode([...snapshot.records()]);
+  await object.put("/v1/catalog/deregister", { Node: "node-0", ServiceID: "s0" });
+  assert.deepEqual(encode([...snapshot.records()]), records);
+  const other = new Sleeper();
+  await other.put("/v1/snapshot", (await object.fetch("GET", "/v1/snapshot")).bytes);
+  assert.deepEqual(await other.get("/v1/health/service/s7"), before[1]);
+
+  for (const Node of ["node-0", "node-1"]) await object.put("/v1/catalog/deregister", { Node });
+  assert.deepEqual(Object.keys(await object.get("/v1/catalog/services")), ["consul", "own"]);
+  await object.put("/v1/catalog/register", inCatalog("new"));
+  await other.put("/v1/snapshot", (await object.fetch("GET", "/v1/snapshot")).bytes);
+});
+
+test("Worker: an agent with more than it can load serves keys, sets no alarm, and removes services until it is well", async () => {
+  const object = withAcls();
+  for (let at = 0; at < 60; at++) await object.put(REGISTER, atAgent(`s${at}`));
+  await object.put(REGISTER, { Name: "probed", Check: { HTTP: "http://own.example/", Interval: "10s" } });
+  await object.sleep();
+  object.heldBytes = MIB;
+  await object.sleep(60_000);
+  assert.equal(object.alarm, null);
+  await object.put("/v1/kv/key", "value");
+  assert.equal((await object.fetch("GET", "/v1/snapshot")).status, 200);
+  const listed = await object.fetch("GET", "/v1/agent/services");
+  assert.match(`${listed.status} ${listed.text}`, /^507 .*cannot load its services and checks/);
+  assert.deepEqual(await findings(object), ["critical"]);
+
+  assert.equal((await object.fetch("PUT", "/v1/agent/service/deregister/s0", undefined, {})).status, 403);
+  assert.equal((await object.fetch("PUT", "/v1/agent/check/deregister/service:s0", undefined, {})).status, 403);
+  assert.equal((await object.fetch("PUT", "/v1/agent/service/deregister/none")).status, 404);
+  await object.put("/v1/agent/check/deregister/service:s59");
+  assert.deepEqual(await object.get("/v1/health/checks/s59"), []);
+  const probes = object.probed.length;
+  for (let at = 0; at < 50; at += 5) {
+    await Promise.all([0, 1, 2, 3, 4].map((more) => object.put(`/v1/agent/service/deregister/s${at + more}`)));
+    if (at === 0) await object.sleep();
+  }
+  await object.sleep(20_000);
+  assert.ok(object.probed.length > probes, "checks run again by themselves");
+  assert.equal(Object.keys(await object.get("/v1/agent/services")).length, 11);
+  assert.equal(Object.keys(await object.get("/v1/catalog/services")).length, 12);
+  assert.equal(Object.keys(await object.get("/v1/agent/checks")).length, 10);
+});
+
+test("Worker: MEMORY_MB scales the budget, and must be a number", () => {
+  assert.deepEqual(memoryOf({}), { cacheBytes: 12 * MIB, heldBytes: 80 * MIB });
+  assert.deepEqual(memoryOf({ MEMORY_MB: "64" }), { cacheBytes: 6 * MIB, heldBytes: 40 * MIB });
+  assert.throws(() => memoryOf({ MEMORY_MB: "64MB" }), /MEMORY_MB must be a number/);
+});
