@@ -1,5 +1,5 @@
-// Decides which reads a replica may answer (replica.ts): those that allow a stale answer and whose index reveals every
-// change.
+// Decides which reads may share an answer (shared-reads.ts), or get one from a replica (replica.ts): those that allow a
+// stale answer and whose index reveals every change.
 import { boundedWait, durationMs } from "../wait-limit.ts";
 
 const READS = /^\/v1\/(?:kv|catalog|health|session|coordinate|config)\//;

@@ -1,8 +1,8 @@
 // The Worker in front of the objects. It checks the secret and passes each request to its datacenter object, or to a
-// nearby replica for stale reads. It holds watches and blocking queries itself.
+// nearby replica for stale reads. It holds watches and blocking queries itself. Equal stale reads share an answer.
 import { aclTokenOf, isPagePath, isPreflight, LIVENESS_PATH, refusalOf, tokenRefusal } from "./secret-guard.ts";
 import { held } from "./held-watches.ts";
-import { CHECKER_HEADER, DATACENTER_HEADER } from "../object-protocol.ts";
+import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH } from "../object-protocol.ts";
 import type { ObjectStub } from "../object-state.ts";
 import type { AskerPlace } from "../regions.ts";
 import { type Bindings, datacentersOf, type Environment, environmentOf, objectOf } from "../worker-variables.ts";
@@ -47,11 +47,29 @@ export async function answer(request: Request, bindings: Bindings, isOwn: boolea
   // Blocking queries for an external datacenter must be held by the object, which forwards them.
   const isElsewhere = !datacentersOf(environment).includes(url.searchParams.get("dc") ?? datacenter);
   const replicas = isElsewhere || !environment.REPLICA_REGIONS ? null : await import("./replica-route.ts");
-  const response =
+  const ask = async (): Promise<Response> =>
     (await replicas?.askReplica(inner, datacenter, environment, placeOf(request), hasAcls)) ??
-    (await ((isElsewhere ? null : held(request, inner, object)) ?? object().fetch(inner)));
+    (isElsewhere ? null : held(request, inner, object)) ??
+    object().fetch(inner);
+  const response = await sharing(inner, url, environment, ask);
   if (response.status === 101) return response;
   return allowing(origin, hasAcls ? asPrivate(response) : response);
+}
+
+/** Loaded with the first stale read. Until then, a write has nothing to drop. */
+let shared: typeof import("./shared-reads.ts") | undefined;
+
+/** Lets stale reads share their answers, until a request passes that may have changed them. */
+async function sharing(
+  inner: Request,
+  url: URL,
+  environment: Environment,
+  ask: () => Promise<Response>,
+): Promise<Response> {
+  if (inner.method !== "GET") return url.pathname === DNS_PATH ? ask() : ask().finally(() => shared?.forgetShared());
+  if (!url.search.includes("stale")) return ask();
+  shared ??= await import("./shared-reads.ts");
+  return shared.sharedRead(inner, environment, ask);
 }
 
 /** Lets pages of `origin` read a reply that the agent has not made, and so has not marked. */
