@@ -56,6 +56,8 @@ export class RaftCore {
   electionTimeoutMs = 0;
   /** Campaigns started since the last contact with a leader. */
   campaigns = 0;
+  /** Campaigns since a leader or a witness last said anything (witness.ts). */
+  witnessAsks = 0;
   /** The election timeout has fired and been postponed once. */
   wasPutOff = false;
   lastHeardMs: number = -Infinity;

@@ -32,6 +32,7 @@ export function setElectionDeadline(core: RaftCore, atMs: number): void {
 /** Records contact with the current leader, and promises not to vote until its lease has expired. */
 export function heardLeader(core: RaftCore, leaseMs: number): void {
   core.lastHeardMs = core.now;
+  core.witnessAsks = 0;
   // The leader may be configured with a different lease than this server.
   const promiseMs = Math.max(core.timings.electionTimeoutMs, leaseMs / LEASE_SHARE);
   core.promiseUntilMs = Math.max(core.promiseUntilMs, core.now + promiseMs);

@@ -1,4 +1,5 @@
 // Elections (thesis §3.4), with pre-vote (§9.6), leader stickiness (§6.2) and leadership transfer (§3.10).
+import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
 import { restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import { Leadership } from "./leader-state.ts";
@@ -6,6 +7,7 @@ import { hearsQuorum } from "./lease.ts";
 import { becomeCandidate, becomeFollower, becomePreCandidate } from "./role.ts";
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
+import { asksWitnesses } from "./witness.ts";
 
 /**
  * The heartbeat interval divided by this is the grace period before a campaign. That is long enough to read pending
@@ -74,7 +76,9 @@ export function campaign(core: RaftCore): void {
  * the entry that promoted the witness.
  */
 function askForPreVotes(core: RaftCore, servers: readonly Server[]): void {
-  for (const { id } of servers) if (id !== core.id) core.send(id, voteRequest(core, core.term + 1, true, false));
+  const asksAll = asksWitnesses(core);
+  for (const { id, witness } of servers)
+    if (id !== core.id && (asksAll || witness !== true)) core.send(id, voteRequest(core, core.term + 1, true, false));
 }
 
 const isWitnessServer = ({ witness }: Server): boolean => witness === true;
@@ -214,6 +218,7 @@ function answer(core: RaftCore, to: string, term: number, preVote: boolean, gran
 
 export function onVoteResponse(core: RaftCore, from: string, message: VoteResponse): void {
   const { term, preVote, granted } = message;
+  if (isWitness(core.configuration, from)) core.witnessAsks = 0;
   if (term > core.term && !(preVote && granted)) {
     becomeFollower(core, term, null);
     return;

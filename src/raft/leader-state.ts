@@ -25,6 +25,10 @@ export class Leadership {
   sentIndex = 0;
   /** The other voters may not suffice for a quorum, so witnesses get normal traffic (witness.ts). */
   isWitnessNeeded = true;
+  /** When they last sufficed. */
+  witnessSpareMs: number;
+  /** From this round on, witnesses are asked for a long promise. Infinity while they get every heartbeat, or none. */
+  restFromRound: number = Infinity;
   /** The index that the non-witness voters should reach soon, and when the wait began. */
   awaited: { index: number; sinceMs: number };
   /** The last append message, its size, and the log's last index at that time. */
@@ -43,6 +47,7 @@ export class Leadership {
     this.termStart = termStart;
     this.heartbeatDeadlineMs = core.now + core.timings.heartbeatMs;
     this.leaseFromMs = core.promiseUntilMs;
+    this.witnessSpareMs = core.now;
     this.awaited = { index: this.termStart, sinceMs: core.now };
     this.syncProgress(core);
   }

@@ -8,8 +8,8 @@
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
+import { graceMs } from "./witness.ts";
 
-const contactOf = (progress: Progress): number => progress.lastContactMs;
 // Witnesses do not count: their clocks are not trusted, and they do not renew the promise at `start`.
 const ackedRoundOf = ({ isWitness, ackedRoundBeganMs }: Progress): number =>
   isWitness ? -Infinity : ackedRoundBeganMs;
@@ -32,5 +32,6 @@ export function canReadLocally(core: RaftCore, now: number): boolean {
 
 /** False when a majority of voters has been silent for an election timeout: check-quorum (thesis §6.2). */
 export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
+  const contactOf = (progress: Progress): number => progress.lastContactMs + graceMs(core, lead, progress);
   return core.now - lead.reached(core, core.now, contactOf) < core.timings.electionTimeoutMs;
 }

@@ -170,7 +170,7 @@ export class Raft {
       return;
     }
     lookWhetherNeeded(core, lead);
-    beginRound(core, lead);
+    beginRound(core, lead, true);
     nudgeTarget(core, lead);
   }
 

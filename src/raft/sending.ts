@@ -5,7 +5,7 @@ import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
 import type { Progress } from "./progress.ts";
 import type { AppendEntries, Entry } from "./types.ts";
-import { isLeftInPeace } from "./witness.ts";
+import { isLeftInPeace, leaseFor, skipsBeat } from "./witness.ts";
 
 const NO_ENTRIES: readonly Entry[] = [];
 
@@ -39,7 +39,13 @@ function sendAppend(core: RaftCore, lead: Leadership, progress: Progress): void 
   progress.sentCommit = Math.max(progress.sentCommit, Math.min(core.commitIndex, last));
   if (message.entries.length > 0) lead.sentIndex = Math.max(lead.sentIndex, last);
   progress.spoken(core.now, core.log.lastIndex);
-  core.send(progress.id, message);
+  send(core, lead, progress, message);
+}
+
+/** A witness may be asked for a longer promise than the others. */
+function send(core: RaftCore, lead: Leadership, progress: Progress, message: AppendEntries): void {
+  const leaseMs = leaseFor(core, lead, progress);
+  core.send(progress.id, leaseMs === message.leaseMs ? message : { ...message, leaseMs });
 }
 
 /** Builds the message that starts at entry `next`. Followers at the same position share one object. */
@@ -125,7 +131,7 @@ export function sendHeartbeat(core: RaftCore, lead: Leadership, progress: Progre
   }
   progress.sentCommit = Math.max(progress.sentCommit, Math.min(core.commitIndex, prevIndex));
   progress.spoken(core.now, core.log.lastIndex);
-  core.send(progress.id, appendEntries(core, lead, prevIndex, prevTerm, NO_ENTRIES));
+  send(core, lead, progress, appendEntries(core, lead, prevIndex, prevTerm, NO_ENTRIES));
 }
 
 /** Probes the follower when an acknowledgement is overdue. A refusal shows that the entries were lost. */
@@ -138,13 +144,17 @@ export function probeForLoss(core: RaftCore, lead: Leadership, progress: Progres
     return;
   }
   progress.sentRound = lead.rounds.current;
-  core.send(progress.id, appendEntries(core, lead, progress.next - 1, prevTerm, NO_ENTRIES));
+  send(core, lead, progress, appendEntries(core, lead, progress.next - 1, prevTerm, NO_ENTRIES));
 }
 
-/** Starts a round by sending every follower a heartbeat. Returns the round number. */
-export function beginRound(core: RaftCore, lead: Leadership): number {
+/**
+ * Starts a round by sending every follower a heartbeat. Returns the round number.
+ * @param isBeat whether only the timer wants this round
+ */
+export function beginRound(core: RaftCore, lead: Leadership, isBeat: boolean = false): number {
   const round = lead.rounds.begin(core.now);
   for (const progress of lead.progress.values()) {
+    if (isBeat && skipsBeat(core, lead, progress)) continue;
     // Catch up a witness on the entries that were held back from it.
     if (progress.isWitness && progress.state === "replicate") sendEntries(core, lead, progress);
     sendHeartbeat(core, lead, progress);

@@ -1,12 +1,15 @@
 // A witness is a voter with a log but no state machine, so two servers and a witness form a group of three (DESIGN.md,
 // "Witnesses"). Messages to it may be expensive or slow, and it leads only when no other server can.
 //
-// Two rules apply, and neither changes what counts as a majority:
+// Three rules apply, and none changes what counts as a majority:
 // - While the other voters form a quorum, the leader contacts a witness only often enough to keep it from lagging far.
+// - Once it has been needed for a while, it gets few heartbeats, and promises its vote for longer instead. A server
+//   that keeps asking for that vote in vain asks less often.
 // - A witness campaigns when a candidate's log is behind its own, since it may have the only copy of committed entries.
 //   It then hands over to the first server that catches up.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
+import { LEASE_SHARE } from "./options.ts";
 import type { Progress } from "./progress.ts";
 
 /** Witnesses are needed once the other voters are silent or lag for this fraction of the election timeout. */
@@ -15,6 +18,13 @@ const PATIENCE_DIVISOR = 4;
 const BEHIND_MS = 1000;
 /** How often it receives a heartbeat if there are no new entries. */
 const IDLE_MS = 60_000;
+/** A witness that has been needed for this many election timeouts may rest between heartbeats. */
+const REST_AFTER = 20;
+/** It then rests for this many. The leader waits two more for its reply, and the witness's promise lasts three more. */
+const REST = 6;
+/** After this many requests for its vote without a reply, a witness is asked only in every fourth campaign. */
+const ASKS_MAX = 20;
+const ASK_EVERY = 4;
 
 // A peer that has not yet replied to this leader may be down.
 const contactOf = ({ isWitness, hasAnswered, lastContactMs }: Progress): number =>
@@ -28,7 +38,41 @@ export function lookWhetherNeeded(core: RaftCore, lead: Leadership): void {
   if (heldIndex >= lead.awaited.index) lead.awaited = { index: core.log.lastIndex, sinceMs: core.now };
   lead.isWitnessNeeded =
     core.now - lead.awaited.sinceMs >= patienceMs || core.now - lead.reached(core, core.now, contactOf) >= patienceMs;
+  if (!lead.isWitnessNeeded) {
+    lead.witnessSpareMs = core.now;
+    lead.restFromRound = Infinity;
+  } else if (core.now - lead.witnessSpareMs >= REST_AFTER * core.timings.electionTimeoutMs)
+    lead.restFromRound = Math.min(lead.restFromRound, lead.rounds.current + 1);
 }
+
+/**
+ * Whether this is a witness that has made the long promise. Neither leases nor reads rely on that. It only keeps a
+ * server that is cut off from the leader, but not from the witness, from winning between two heartbeats.
+ */
+const isResting = (lead: Leadership, { isWitness, ackedRound }: Progress): boolean =>
+  isWitness && ackedRound >= lead.restFromRound;
+
+/** The lease to announce to a peer, which determines its promise (election-timer.ts). */
+export function leaseFor({ timings }: RaftCore, lead: Leadership, { isWitness }: Progress): number {
+  const isLong = isWitness && lead.rounds.current >= lead.restFromRound;
+  return isLong ? (REST + 3) * timings.electionTimeoutMs * LEASE_SHARE : timings.leaseMs;
+}
+
+/** How much longer than another peer this one may be silent before check-quorum gives it up. */
+export const graceMs = (core: RaftCore, lead: Leadership, progress: Progress): number =>
+  isResting(lead, progress) ? (REST + 1) * core.timings.electionTimeoutMs : 0;
+
+/** True if the heartbeat timer should pass over this peer. Entries and the rounds of reads still reach it at once. */
+export function skipsBeat(core: RaftCore, lead: Leadership, progress: Progress): boolean {
+  if (!isResting(lead, progress)) return false;
+  const { unansweredSinceMs, match, spokeMs } = progress;
+  const isAwaited = unansweredSinceMs !== null || match < core.log.lastIndex || lead.reading !== null;
+  return core.now - spokeMs < (isAwaited ? 1 / 2 : REST) * core.timings.electionTimeoutMs;
+}
+
+/** Counts a campaign, and says whether it should ask the witnesses. */
+export const asksWitnesses = (core: RaftCore): boolean =>
+  ++core.witnessAsks <= ASKS_MAX || core.witnessAsks % ASK_EVERY === 0;
 
 /** True if messages to this witness should be held back for now. */
 export function isLeftInPeace(core: RaftCore, lead: Leadership, progress: Progress): boolean {

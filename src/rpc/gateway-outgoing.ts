@@ -26,11 +26,13 @@ const UNSENT =
 /** Captures the human-readable part of an OpenSSL error. */
 const OPENSSL = /^[0-9A-F]+:error:[0-9A-F]+:[^:]*:[^:]*:([^:]*):[\s\S]*$/;
 const REASON_BYTES_MAX = 300;
+const PAGE_BYTES_MAX = 16_384;
 const BAD_REQUEST = 400;
 const UNAUTHORIZED = 401;
 const FORBIDDEN = 403;
 const NOT_FOUND = 404;
 const TOO_LARGE = 413;
+const TOO_MANY = 429;
 const REDIRECTS = 300;
 const BAD_GATEWAY = 502;
 const GATEWAY_TIMEOUT = 504;
@@ -99,7 +101,7 @@ export class GatewayPeers implements Peers {
       if (response.ok) return bytes;
       if (response.status === CERTIFICATE_REQUIRED)
         throw new OperationalError("unreachable", `${address}: ${text(bytes.subarray(0, REASON_BYTES_MAX))}`);
-      throw refusal(address, response.status);
+      throw witnessFailure(address, response, bytes) ?? refusal(address, response.status);
     } catch (error) {
       if (error instanceof OperationalError) throw error;
       const said = wordsOf(error);
@@ -107,6 +109,18 @@ export class GatewayPeers implements Peers {
       throw new OperationalError(code, `${address}: ${said}`, { cause: error });
     }
   }
+}
+
+/** Passes on why a witness cannot work, such as a quota that is used up. */
+function witnessFailure(address: string, { status, headers }: Response, body: Uint8Array): OperationalError | null {
+  if (!address.includes(WITNESS_PREFIX) || (status !== TOO_MANY && status < 500)) return null;
+  const said = text(body.subarray(0, PAGE_BYTES_MAX));
+  // With Cloudflare's error 1027 the Worker does not run, so it cannot say so itself.
+  const why =
+    status === TOO_MANY && /\b1027\b/.test(said)
+      ? "the account has used up the free plan's daily quota of Worker requests: wait for 00:00 UTC, or change the plan"
+      : headers.get("content-type")?.startsWith("text/plain") && said.slice(0, REASON_BYTES_MAX).trim();
+  return why ? new OperationalError("outcome-unknown", `${address}: it answered ${status}: ${why}`) : null;
 }
 
 /** Converts an unsuccessful HTTP status to an error. */

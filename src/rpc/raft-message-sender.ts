@@ -16,6 +16,8 @@ export interface MessageSenderOptions {
   address(id: string): string | null;
   /** Called when messages to this server were lost. */
   unreachable(id: string): void;
+  /** Called with the error of a call. */
+  failed?(id: string, error: unknown): void;
   /** Called with the messages in a reply. */
   received(from: string, messages: readonly Message[]): void;
   /** Called when a server has replied to entries, or to a heartbeat if there are none. */
@@ -204,8 +206,9 @@ class Lane {
       try {
         messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, timeoutMs));
         if (entries !== null) this.#options.replicated?.(id, entries, this.#options.now() - startedMs);
-      } catch {
+      } catch (error) {
         // After any error, treat the messages as lost.
+        if (!this.#stopped) this.#options.failed?.(id, error);
       }
     }
     if (this.#stopped) return;

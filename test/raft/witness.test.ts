@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { applyChange, decodeConfiguration, encodeConfiguration } from "../../src/raft/configuration.ts";
 import type { RequestVote } from "../../src/raft/types.ts";
-import { configurationOf, diskOf, Group } from "./group.ts";
+import { bytes, configurationOf, diskOf, Group, type Member } from "./group.ts";
 import { append, commands, Machine, ok, only, sent } from "./machine.ts";
 
 const configuration = configurationOf(["a", "b", "w"]);
@@ -203,4 +203,84 @@ test("a witness that was offline catches up on all entries", () => {
   group.heal();
   group.run(2500);
   assert.equal(group.member("w").raft.lastIndex, one.raft.lastIndex);
+});
+
+/** A group whose leader has been cut off from the other server for long enough to let the witness rest. */
+function resting(): { group: Group; one: Member; other: Member; told: string[] } {
+  const group = new Group();
+  group.bootstrap(["a", "b", "w"]);
+  const one = group.elect();
+  const other = group.member(one.id === "a" ? "b" : "a");
+  group.run(T);
+  group.cut("a", "b");
+  group.run(60 * T);
+  const told: string[] = [];
+  group.onStep = ({ id }, input) => void (id === "w" && input.type === "message" && told.push(input.message.type));
+  return { group, one, other, told };
+}
+
+test("a leader that depends on the witness sends it one heartbeat in six election timeouts", () => {
+  const { group, one, other, told } = resting();
+  other.crash();
+  const { term } = one.raft;
+  group.run(600 * T);
+  assert.deepEqual([told.length, one.raft.role, one.raft.term], [100, "leader", term]);
+});
+
+test("a write and a read each reach a resting witness at once, with one message", () => {
+  const { group, one, told } = resting();
+  one.step({ type: "propose", entries: [{ ref: 1, data: bytes("x") }] });
+  group.settle();
+  assert.deepEqual([told.length, one.raft.commitIndex], [1, one.raft.lastIndex]);
+  one.step({ type: "read-index", ref: 2 });
+  assert.equal(one.raft.canReadLocally(group.now), false);
+  group.settle();
+  assert.deepEqual([told.length, one.events.at(-1)?.type], [2, "read-ready"]);
+});
+
+test("a server that is cut off from the leader does not win between two heartbeats, and asks less often", () => {
+  const { group, one, told } = resting();
+  const { term } = one.raft;
+  group.run(600 * T);
+  assert.deepEqual([group.leader, one.raft.term], [one, term]);
+  const asks = told.filter((type) => type === "request-vote").length;
+  assert.ok(asks > 50 && asks < 110, `${asks} requests for a vote`);
+});
+
+test("a leader that loses a resting witness steps down before the other server takes over, which is soon", () => {
+  for (let phaseMs = 0; phaseMs < 12 * T; phaseMs += 35) {
+    const { group, one, other } = resting();
+    one.step({ type: "propose", entries: [{ ref: 1, data: bytes("x") }] });
+    group.run(phaseMs);
+    const index = one.raft.commitIndex;
+    group.isolate(one.id);
+    const cutMs = group.now;
+    while (other.raft.role !== "leader") {
+      group.run(10);
+      assert.ok(group.up.filter(({ raft }) => raft.role === "leader").length <= 1);
+      assert.ok(group.now - cutMs <= 18 * T, `no leader after ${group.now - cutMs} ms`);
+    }
+    assert.equal(other.raft.termAt(index), one.raft.termAt(index));
+  }
+});
+
+test("a leader outlasts the loss of several heartbeats to a resting witness", () => {
+  const { group, one, other, told } = resting();
+  other.crash();
+  while (told.length === 0) group.run(10);
+  const { term } = one.raft;
+  group.cut(one.id, "w");
+  group.run(7 * T);
+  group.heal();
+  group.run(20 * T);
+  assert.deepEqual([one.raft.role, one.raft.term], ["leader", term]);
+});
+
+test("once the other server is back, it takes over as fast as before", () => {
+  const { group, one, other } = resting();
+  group.heal();
+  group.run(10 * T);
+  one.crash();
+  group.run(3 * T);
+  assert.equal(group.leader, other);
 });

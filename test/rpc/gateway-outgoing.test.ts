@@ -119,3 +119,18 @@ test("gateway transport: a call times out even if its request ignores the abort"
   timers.wake();
   await assert.rejects(answer, { code: "timeout", message: /no answer in time/ });
 });
+
+test("gateway transport: the error of a call to a witness names a quota that is used up", async () => {
+  const address = `${EDGE}/witness/dc1`;
+  const failing = (status: number, body: string, type: string): Promise<Uint8Array> => {
+    const fetch = async () => new Response(body, { status, headers: { "Content-Type": type } });
+    const { peers: others, timers } = make(fetch);
+    return new GatewayPeers({ others, fetch, timers, token: () => "t" }).call(address, "/p", Uint8Array.of(), 1000);
+  };
+  await assert.rejects(failing(429, "<h1>Error <b>1027</b></h1>", "text/html"), /daily quota of Worker requests/);
+  await assert.rejects(
+    failing(503, "The quota of rows is used up\n", "text/plain"),
+    /503: The quota of rows is used up$/,
+  );
+  await assert.rejects(failing(502, "<h1>Bad gateway</h1>", "text/html"), /502: the gateway behind the proxy/);
+});

@@ -38,6 +38,8 @@ const ENTRIES_TIMEOUT_MIN_MS = 2000;
 /** A witness is far away, and may have to be woken. */
 const FAR = { small: { timeoutMs: 2000, hangsMs: 200 }, entries: { timeoutMs: 10_000, hangsMs: 1000 } };
 const CALLERS_MAX = 256;
+/** How often the same failure of a witness is logged. */
+const COMPLAINT_MS = 60_000;
 
 /** This server's connections to its Raft peers. */
 export class RaftTransport {
@@ -49,6 +51,8 @@ export class RaftTransport {
   readonly #callers = new Map<string, string>();
   /** Decoded snapshots that the machine has not yet accepted or refused, by index. */
   readonly #stores = new Map<number, StateStore>();
+  /** When each kind of failure of a witness was last logged. */
+  readonly #complaints = new Map<string, number>();
 
   constructor(options: RaftTransportOptions) {
     const { platform, timers, client, electionTimeoutMs, address, log, metrics } = options;
@@ -67,6 +71,7 @@ export class RaftTransport {
       client,
       address,
       unreachable: (id) => options.consensus()?.unreachable(id),
+      failed: (id, error) => this.#failed(id, error),
       received,
       replicated: (id, entries, tookMs) => metrics?.replicated(id, entries, tookMs),
       now: () => platform.now(),
@@ -134,6 +139,16 @@ export class RaftTransport {
   /** The address that a server gave when it called. A new server has no other source for its peers' addresses. */
   callerAddress(id: string): string | null {
     return this.#callers.get(id) ?? null;
+  }
+
+  /** Gossip tells of a server that fails, but only these calls can tell what is wrong with a witness. */
+  #failed(id: string, error: unknown): void {
+    if (this.witnessOf(id) === null) return;
+    const { platform, log } = this.#options;
+    const kind = error instanceof OperationalError ? error.code : "";
+    if (platform.now() - (this.#complaints.get(kind) ?? -Infinity) < COMPLAINT_MS) return;
+    this.#complaints.set(kind, platform.now());
+    log("warn", "a call to the witness failed", { error });
   }
 
   #heard({ id, address }: Peer): void {
