@@ -75,6 +75,8 @@ export interface CheckSchedulerOptions {
   updateIntervalMs: number;
   /** Present if the agent sleeps. */
   waking?: Waking | undefined;
+  /** Drops all outputs, so that none is stored. */
+  discardsOutput?: boolean;
 }
 
 interface Entry {
@@ -111,6 +113,7 @@ export class CheckScheduler {
   /** Null if the agent never sleeps. */
   readonly #rounds: RoundClock | null;
   readonly #offsetMs: number;
+  readonly #discardsOutput: boolean;
   readonly #entries = new Map<string, Entry>();
   readonly #deadlines = new Heap<Entry>();
   #now = 0;
@@ -122,6 +125,7 @@ export class CheckScheduler {
     this.#updateIntervalMs = options.updateIntervalMs;
     this.#rounds = options.waking === undefined ? null : new RoundClock(options.waking);
     this.#offsetMs = options.waking?.offsetMs ?? 0;
+    this.#discardsOutput = options.discardsOutput ?? false;
   }
 
   /** When the next `timeout` input is due, on the clock of `step`; null if no timer is needed. */
@@ -251,7 +255,7 @@ export class CheckScheduler {
   #showResult(now: number, entry: Entry, status: CheckStatus, output: string, effects: CheckEffect[]): void {
     if (this.#rounds === null) return this.#show(now, entry, status, output, effects);
     let shown = output;
-    if (status === entry.status && output !== entry.output && entry.ranAt !== null) {
+    if (status === entry.status && output !== entry.output && entry.ranAt !== null && !this.#discardsOutput) {
       const paidAt = outputPaidAt(now, entry.outputPaidAt, this.#updateIntervalMs);
       if (paidAt === null) shown = entry.output;
       else entry.outputPaidAt = paidAt;
@@ -278,7 +282,7 @@ export class CheckScheduler {
       return;
     }
     const { id, spec, dueAt } = entry;
-    const output = pushedOutput(input.output, spec.outputBytesMax);
+    const output = this.#discardsOutput ? "" : pushedOutput(input.output, spec.outputBytesMax);
     const isRepeat =
       this.#rounds !== null && dueAt !== null && input.status === entry.status && output === entry.pushed;
     entry.pushed = output;
@@ -345,10 +349,11 @@ export class CheckScheduler {
     now: number,
     entry: Entry,
     status: CheckStatus,
-    output: string,
+    said: string,
     effects: CheckEffect[],
     isNews: boolean = status !== entry.status,
   ): void {
+    const output = this.#discardsOutput ? "" : said;
     if (status !== "critical") {
       entry.criticalSince = null;
       entry.reapAt = null;

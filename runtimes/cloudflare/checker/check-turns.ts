@@ -36,6 +36,7 @@ interface Run {
 export class CheckTurns implements CheckQueue<Probes> {
   readonly #allowance: CallAllowance;
   readonly #changed: () => void;
+  readonly #open: typeof openSocket;
   readonly #waiting = { quick: [] as Turn[], slow: [] as Turn[] };
   readonly #runs = new Set<Run>();
   /**
@@ -47,9 +48,10 @@ export class CheckTurns implements CheckQueue<Probes> {
   #interrupted: () => void = () => {};
 
   /** @param changed called when checks have started, ended or begun to wait. */
-  constructor(allowance: CallAllowance, changed: () => void) {
+  constructor(allowance: CallAllowance, changed: () => void, open: typeof openSocket = openSocket) {
     this.#allowance = allowance;
     this.#changed = changed;
+    this.#open = open;
   }
 
   get isWaiting(): boolean {
@@ -128,7 +130,7 @@ export class CheckTurns implements CheckQueue<Probes> {
     const connect = (host: string, port: number, signal: AbortSignal): Promise<void> => {
       const address = `${host} ${port}`;
       run.hasSocket = true;
-      const opened = this.#abandoned.get(address) ?? spend(() => openSocket(host, port, signal));
+      const opened = this.#abandoned.get(address) ?? spend(() => this.#open(host, port, signal));
       const abandon = (): void => this.#abandon(address, opened);
       signal.addEventListener("abort", abandon, { once: true });
       return opened.finally(() => signal.removeEventListener("abort", abandon));

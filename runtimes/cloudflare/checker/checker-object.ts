@@ -170,7 +170,7 @@ class Work {
     let isTold = true;
     try {
       const earlyMs = (alarmAt ?? 0) - Date.now();
-      if (earlyMs > 0 && earlyMs <= EARLY_MS) await new Promise((resolve) => setTimeout(resolve, earlyMs));
+      if (earlyMs > 0 && earlyMs <= EARLY_MS) await new Promise((resolve) => setTimeout(resolve, earlyMs + 1));
       this.#calls.renew();
       this.#timers.wake();
       void this.#report();

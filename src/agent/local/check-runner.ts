@@ -92,7 +92,12 @@ export class CheckRunner {
     this.#kept = KeptChecks.of(platform);
     this.#probes = new QueuedProbes(options);
     this.#host = new MachineHost<CheckInput, CheckEffect>({
-      machine: new CheckScheduler({ random, updateIntervalMs, waking: this.#kept?.waking }),
+      machine: new CheckScheduler({
+        random,
+        updateIntervalMs,
+        waking: this.#kept?.waking,
+        discardsOutput: this.#kept !== null && local.discardsCheckOutput,
+      }),
       lasting: true,
       platform: options.platform,
       timers,
@@ -268,7 +273,12 @@ export class CheckRunner {
 
   #aliased({ serviceId }: AliasTarget): HealthCheck[] {
     const { local } = this.#options;
-    return [...(serviceId === "" ? [] : local.checksOf(serviceId)), ...local.checksOf("")].map(({ check }) => check);
+    const checksOf = (id: string): HealthCheck[] => {
+      const checks = local.checksOf(id).map(({ check }) => check);
+      // An alias quotes the first that fails, and a sleep loses the order of registration.
+      return this.#kept === null ? checks : checks.sort((a, b) => (a.CheckID < b.CheckID ? -1 : 1));
+    };
+    return [...(serviceId === "" ? [] : checksOf(serviceId)), ...checksOf("")];
   }
 
   /** Re-evaluates the aliases that depend on a service's checks, or on the node's checks if `serviceId` is "". */

@@ -142,6 +142,10 @@ export class LocalState {
     return records;
   }
 
+  get discardsCheckOutput(): boolean {
+    return this.#options.discardCheckOutput === true;
+  }
+
   /** Sets `discard_check_output` after a reload. Affects only future results. */
   setDiscardCheckOutput(discard: boolean): void {
     this.#options.discardCheckOutput = discard;

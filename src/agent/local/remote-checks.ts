@@ -71,7 +71,7 @@ export class RemoteChecks {
   readonly #loads: number[] = [];
   /** Checks on which the regions disagree. */
   readonly #uneasy = new Set<string>();
-  /** Consecutive failed calls, by region and shard. */
+  /** Consecutive failed calls, by region and shard. The first is stored in `#times`, under the same name. */
   readonly #failures = new Map<string, number>();
   #failedRounds = 0;
   #timer: Timer | null = null;
@@ -86,6 +86,7 @@ export class RemoteChecks {
     this.#table = platform.tables.table(TABLE);
     this.#times = StoredTimes.of(platform, "remote-checks-times") as StoredTimes;
     for (const [id, bytes] of this.#table.rows(null, null)) this.#take(id, JSON.parse(text(bytes)) as Row);
+    for (const [name] of this.#times.entries()) if (name !== POLL) this.#failures.set(name, 1);
   }
 
   /** Reports whether a check is run remotely. */
@@ -100,7 +101,7 @@ export class RemoteChecks {
       else if (row.spec !== null) this.#judge(id, row);
     }
     if (this.#rows.size === 0) return;
-    this.#schedule(this.#hasOrders() ? 0 : null);
+    this.#schedule(this.#hasOrders() || this.#failures.size > 0 ? 0 : null);
   }
 
   /** Adds or updates a check. Does nothing if all regions are already assigned this spec. */
@@ -276,12 +277,13 @@ export class RemoteChecks {
     if (order.set.length + order.remove.length === 0 && !isPoll && !isSuspect) return true;
     try {
       const answer = await this.#call(region, shard, order);
-      this.#failures.delete(place);
+      if (this.#failures.delete(place)) this.#times.delete(place);
       this.#answered(region, shard, order, answer);
       return true;
     } catch (error) {
       const failures = (this.#failures.get(place) ?? 0) + 1;
       this.#failures.set(place, failures);
+      if (failures === 1) this.#times.set(place, this.#options.platform.now());
       const fields = { region, shard, error };
       if (failures === FAILURES_MAX) this.#options.logger.warn("checker is not responding, will retry", fields);
       if (failures >= FAILURES_MAX) this.#markSilent(region, shard);
