@@ -209,6 +209,20 @@ test("checkers are polled when regions disagree about a check, and unresponsive 
   assert.match(world.shown.get("a") ?? "", /^passing/);
 });
 
+test("a checker that misses two calls is ignored, even if the agent slept between them", async () => {
+  const world = new World("weur", "enam");
+  world.set("a", http("http://a/"));
+  await world.time.advance(10);
+  world.says("enam", "a", "passing");
+  world.checker("enam").isReachable = false;
+  world.says("weur", "a", "critical");
+  await world.time.advance(10);
+  await world.sleep();
+  assert.match(world.shown.get("a") ?? "", /^passing/);
+  await world.time.advance(5000);
+  assert.match(world.shown.get("a") ?? "", /^critical/);
+});
+
 test("a checker's result is ignored once it is three intervals old", async () => {
   const world = new World("weur", "enam");
   world.set("a", http("http://a/", 60_000));

@@ -7,6 +7,8 @@ import { DatacenterObject } from "../../../runtimes/cloudflare/datacenter/datace
 import type { ObjectNamespace, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
 import type { Environment } from "../../../runtimes/cloudflare/worker-variables.ts";
 import type { CheckerReport } from "../../../src/check/checker-orders.ts";
+import { boundedSpec } from "../../../src/check/defaults-and-limits.ts";
+import { check } from "../../agent/local/local-fixture.ts";
 import { FakeStorage } from "./fake-storage.ts";
 
 const stateOf = (storage: FakeStorage): ObjectState =>
@@ -82,7 +84,37 @@ test("Worker: checks beyond an alarm's subrequest limit wait for the next alarm,
   assert.deepEqual(new Set(reports.map(({ status }) => status)), new Set(["passing"]));
   assert.equal(new Set(reports.map(({ id }) => id)).size, CHECKS);
   assert.ok(storage.alarm !== null && storage.alarm > Date.now() + 100, "then the next round");
+  // An alarm that comes twice, to a new instance, runs nothing and writes nothing.
+  const written = storage.written;
+  left = SUBREQUESTS;
+  await new CheckerObject(stateOf(storage), environment).alarm();
+  assert.deepEqual([left, storage.written], [SUBREQUESTS, written]);
   // Not every runtime's Request has it.
   if ("cache" in Request.prototype)
     assert.deepEqual([...cached], ["no-store"], "Cloudflare's cache says nothing of a service");
+});
+
+test("Worker: a checker's round writes nothing but its alarm, and an early alarm waits for the round", async (t) => {
+  const { fetch: before } = globalThis;
+  t.after(() => (globalThis.fetch = before));
+  let asked = 0;
+  globalThis.fetch = async () => new Response(String(++asked));
+  const storage = new FakeStorage();
+  const datacenter = { idFromName: () => "", get: () => ({ fetch: async () => Response.json({ gone: [] }) }) };
+  const environment = { DATACENTERS: "dc1", DATACENTER: datacenter } as unknown as Environment;
+  const woken = (): CheckerObject => new CheckerObject(stateOf(storage), environment);
+  const { spec } = boundedSpec(check({ Name: "web", HTTP: "http://web.example/", Interval: "1s" }).spec, 0);
+  const set = Array.from({ length: 20 }, (_, at) => ({ id: `c${at}`, revision: 1, spec }));
+  const order = { set, remove: [], place: { datacenter: "dc1", region: "weur", shard: 0 } };
+  await woken().fetch(new Request("https://checker/", { method: "POST", body: JSON.stringify(order) }));
+  const ring = (): Promise<void> => {
+    const scheduledTime = storage.alarm!;
+    storage.alarm = null;
+    return woken().alarm({ scheduledTime });
+  };
+  await ring();
+  const [written, first] = [storage.written, asked];
+  await ring();
+  assert.ok(asked - first >= 20, `${asked - first} runs`);
+  assert.equal(storage.written, written);
 });

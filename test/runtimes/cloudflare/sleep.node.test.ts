@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { before, test, type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../support/eventually.ts";
 import { until } from "./leaf-process.ts";
 import { bundle, HARNESS, LocalWorker, type WorkerCode } from "./local-worker.ts";
 
@@ -134,6 +135,28 @@ test("a Durable Object's alarm runs an HTTP check, whose first result survives a
     checks.map(({ CheckID, Status }) => [CheckID, Status]),
     [["h", "passing"]],
   );
+});
+
+test("an alarm for other work repeats no round of checks, though the Durable Object slept", async (t) => {
+  let asked = 0;
+  const web = createServer((_request, response) => response.end(String(++asked)));
+  await new Promise<void>((resolve) => web.listen(0, "127.0.0.1", resolve));
+  t.after(() => web.close());
+  const { worker } = await Datacenter.start(t);
+  const HTTP = `http://127.0.0.1:${(web.address() as AddressInfo).port}/`;
+  // The first check's rounds are years apart, so that none falls into the test.
+  const Checks = [
+    { HTTP, Interval: "100000h" },
+    { TTL: "3s", Status: "passing" },
+  ];
+  await worker.put("/v1/agent/service/register", { Name: "web", Checks });
+  await eventually("the check has run", async () => asked > 0);
+  await worker.letSleep();
+  const { alarms } = await worker.usage();
+  await eventually("the TTL's alarm has rung", async () => (await worker.usage()).alarms > alarms);
+  await eventually("it has expired", async () => (await worker.text("/v1/health/checks/web")).includes("TTL expired"));
+  await worker.letSleep();
+  assert.equal(asked, 1);
 });
 
 test("an idle Durable Object sleeps, and sets no alarm if nothing is due", async (t) => {

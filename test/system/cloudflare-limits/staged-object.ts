@@ -127,7 +127,9 @@ export class StagedObject {
     const ring = async (): Promise<void> => {
       if (this.#alarm !== alarm) return;
       this.#alarm = null;
-      await this.send("alarm", (object) => object.alarm?.()).catch((error) => console.log(`alarm failed: ${error}`));
+      await this.send("alarm", (object) => object.alarm?.({ scheduledTime: at! })).catch((error) =>
+        console.log(`alarm failed: ${error}`),
+      );
     };
     // An alarm waits until the handler of the last one has ended.
     const due = (): void => void (this.#alarms = this.#alarms.then(ring));
