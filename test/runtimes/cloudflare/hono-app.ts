@@ -2,7 +2,8 @@
 import { Hono } from "hono";
 import { secureHeaders } from "hono/secure-headers";
 import { type Bindings, datacenterFetch, serveDatacenter } from "../../../runtimes/cloudflare/library.ts";
-import { createClient } from "../../../src/client/index.ts";
+import { consul } from "../../../runtimes/hono/index.ts";
+import { createClient, text } from "../../../src/client/index.ts";
 
 export { CheckerObject, DatacenterObject, ReplicaObject, WitnessObject } from "./harness.ts";
 
@@ -18,6 +19,15 @@ app.post("/own/:key", async (c) => {
   return c.text(new TextDecoder().decode((await kv.get(c.req.param("key"))).value?.Value ?? undefined));
 });
 app.get("/own-path", (c) => datacenterFetch(c.env)(`http://datacenter${c.req.query("path")}`));
+// One client for all requests. Its clock is the last `?now=`.
+let nowMs = 0;
+const followers = consul<Bindings>((env) => ({ fetch: datacenterFetch(env), clock: { now: () => nowMs } }));
+app.get("/followed", followers, async (c) => {
+  nowMs = Number(c.req.query("now"));
+  const values = [];
+  for (const key of "xyz") values.push((await c.var.consul.kv.follow(key, text).ready()).value);
+  return c.json([...values, (await c.var.consul.discover("consul").ready()).value.length]);
+});
 // A mistake: the app passes on its visitors' requests.
 app.all("/v1/*", (c) => datacenterFetch(c.env)(c.req.raw));
 

@@ -1,6 +1,7 @@
 // Tests a datacenter inside a Hono app (hono-app.ts), in workerd.
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
+import { eventually } from "../../support/eventually.ts";
 import { bundle, LocalWorker, type WorkerCode } from "./local-worker.ts";
 import { TestSocket } from "./socket.ts";
 
@@ -31,6 +32,20 @@ describe("in an app without a secret", () => {
     const [entry] = await app().json<{ Key: string; Flags: number }[]>(`${BASE}/v1/kv/a%20b/c`);
     assert.deepEqual([entry?.Key, entry?.Flags], ["a b/c", 3]);
     assert.match(await app().text(`${BASE}/dns-query?name=consul.service.consul&type=A`), /"127.0.0.1"/);
+  });
+
+  test("concurrent requests of an app refresh all that they follow with one call to the object", async () => {
+    const followed = (nowMs: number): Promise<unknown> => app().json(`/followed?now=${nowMs}`);
+    await app().put(`${BASE}/v1/kv/x`, "1");
+    assert.deepEqual(await followed(0), ["1", null, null, 1]);
+    await app().put(`${BASE}/v1/kv/z`, "2");
+    await app().resetUsage();
+    // The refresh outlives the request that began it.
+    const isNew = (values: unknown): boolean => String(values) === "1,,2,1";
+    const crowd = () => Promise.all(Array.from({ length: 10 }, () => followed(9000)));
+    await eventually("the new value", async () => (await crowd()).every(isNew));
+    const { requests, alarms } = await app().usage();
+    assert.equal(requests - alarms, 1);
   });
 
   test("a redirect from a datacenter mounted in an app stays under the mount path", async () => {
