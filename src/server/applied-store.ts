@@ -7,6 +7,7 @@ import type { Change } from "../state/change.ts";
 import type { Command, CommandResult } from "../state/command.ts";
 import { fenceMove } from "../state/source-of-truth-fence.ts";
 import { StateStore } from "../state/store.ts";
+import { isOverQuota } from "../types/error.ts";
 import type { PendingWrite } from "./consensus/pending-write.ts";
 import { refused } from "./consensus/proposal-errors.ts";
 import type { ServerPart } from "./server-part.ts";
@@ -27,6 +28,9 @@ import { type NextStore, startingState, StoredState } from "./stored-state.ts";
 const AWAY_MS = 15_000;
 /** On table storage, the recorded past reaches behind a restore only if the old store fits in this much memory. */
 const COPIED_BYTES_MAX = 4 * 1024 * 1024;
+
+/** Earlier versions seldom compacted the log of a server that sleeps. Each start would read all of it. */
+const LEFT_ENTRIES_MAX = 256;
 
 /** A write of this server that waits for its entry to be applied. */
 export type OwnWrite = PendingWrite<LoggedCommand, CommandResult>;
@@ -101,6 +105,8 @@ export class AppliedStore {
     const stored = await log.load();
     const { point, store, otherMarks } = await startingState(this.#stored, platform, damaged);
     const { base, entries, reset } = reconcileLog(stored, point);
+    if (this.isStored && point !== null && point.index - base.index > LEFT_ENTRIES_MAX && !reset)
+      await trim(log, point);
     if (reset) await log.reset(base.index, base.term);
     if (point === null) this.#state = store;
     else this.#replace(store, point.index);
@@ -230,5 +236,14 @@ export class AppliedStore {
     this.#applied = logIndex;
     this.#indexOffset = store.lastIndex - logIndex;
     for (const part of this.#host.parts) part.replaced?.(logIndex);
+  }
+}
+
+/** Removes the applied entries from storage. They stay in memory for now, where a backup may need them. */
+async function trim(log: Platform["log"], { index, term }: SnapshotPoint): Promise<void> {
+  try {
+    await log.compact(index, term);
+  } catch (error) {
+    if (!isOverQuota(error)) throw error;
   }
 }

@@ -2,6 +2,7 @@
 // the log exceeds the threshold and the interval has passed.
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
+import type { Raft } from "../../raft/raft.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
 import type { OperationalError } from "../../types/error.ts";
 import type { AppliedStore } from "../applied-store.ts";
@@ -27,7 +28,7 @@ export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshol
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
-  consensus(): { readonly raft: { readonly snapshotIndex: number }; pointAt(logIndex: number): SnapshotPoint };
+  consensus(): { readonly raft: Pick<Raft, "snapshotIndex" | "baseIndex">; pointAt(logIndex: number): SnapshotPoint };
   /** Called once a snapshot is durable. */
   taken(point: SnapshotPoint): void;
 }
@@ -42,6 +43,8 @@ export class SnapshotTaker implements ServerPart {
   #snapshotBytes = 0;
   /** After a failure only the timer retries, because each attempt uses disk space that the log needs. */
   #hasFailed = false;
+  /** On table storage, the applied index at the last compaction since the start. */
+  #compactedAt: number | null = null;
   #timer: Timer | null = null;
 
   constructor(host: SnapshotTakerHost) {
@@ -69,7 +72,10 @@ export class SnapshotTaker implements ServerPart {
 
   /** Entries applied since the last snapshot. */
   get #grown(): number {
-    return this.#host.store.appliedIndex - this.#host.consensus().raft.snapshotIndex;
+    const { store, consensus } = this.#host;
+    const { snapshotIndex, baseIndex } = consensus().raft;
+    // A stored state starts as its own snapshot. A server that sleeps often would then never compact its log.
+    return store.appliedIndex - (store.isStored ? (this.#compactedAt ?? baseIndex) : snapshotIndex);
   }
 
   get #point(): SnapshotPoint {
@@ -98,6 +104,7 @@ export class SnapshotTaker implements ServerPart {
     const { platform, timers, instruments, store, log } = this.#host;
     if (store.isStored) {
       this.#logBytes = 0;
+      this.#compactedAt = store.appliedIndex;
       this.#host.taken(this.#point);
       return;
     }
