@@ -12,6 +12,7 @@ import type { ListenAddress, StatsdAddress } from "./config/config-types.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
+import type { QuotaReport } from "./types/usage.ts";
 import type { MemoryBudget } from "./util/memory-budget.ts";
 
 export type { RotatedFileOptions } from "./config/audit.ts";
@@ -58,6 +59,8 @@ export interface Platform {
    * Absent if a second instance cannot exist.
    */
   barrier?(): void;
+  /** What this agent has used. Absent if the platform does not bill for that. */
+  usage?(): QuotaReport;
   /** Files that an operator puts next to the log, such as `peers.json`. Absent if there is no such directory. */
   readonly raftFiles?: Pick<Blobs, "read" | "write" | "delete">;
   /** Records a log line or a metric. Never throws. */

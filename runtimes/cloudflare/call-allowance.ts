@@ -2,6 +2,7 @@
 // and a Worker cannot ask for its plan. So there is no limit here until Cloudflare refuses a call. That is remembered
 // for a day. https://developers.cloudflare.com/workers/platform/limits/#subrequests
 import type { SqlStorage } from "./object-state.ts";
+import { unlessOverQuota } from "./quota/quota-error.ts";
 import { readMeta, writeMeta } from "./storage/schema.ts";
 
 const FREE_CALLS = 50;
@@ -72,6 +73,6 @@ export class CallAllowance {
   #remember(calls: number): void {
     if (this.#limit?.calls === calls && Date.now() < this.#limit.untilMs) return;
     this.#limit = { calls, untilMs: Date.now() + REMEMBERED_MS };
-    writeMeta(this.#sql, LIMIT, JSON.stringify(this.#limit));
+    unlessOverQuota(() => writeMeta(this.#sql, LIMIT, JSON.stringify(this.#limit)));
   }
 }

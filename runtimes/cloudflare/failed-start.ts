@@ -1,9 +1,10 @@
-// Handles objects that cannot start because of a bad setting or tables from a newer version. Requests get the reason,
-// and alarms are rescheduled. Cloudflare drops a failing alarm after six tries within minutes. Without a new alarm,
-// nothing would wake the object for scheduled work once the problem is fixed.
+// Handles objects that cannot start because of a bad setting, a quota or tables from a newer version. Requests get the
+// reason, and alarms are rescheduled. Cloudflare drops a failing alarm after six tries within minutes. Without a new
+// alarm, nothing would wake the object for scheduled work once the problem is fixed.
 import { reasonOf } from "../../src/util/error-reason.ts";
 import { OperationalError } from "../../src/types/error.ts";
 import type { ObjectState } from "./object-state.ts";
+import { quotaReply } from "./quota/quota-error.ts";
 
 /** Delay before an alarm retries a failed start. */
 const RETRY_MS = 60_000;
@@ -25,5 +26,5 @@ export async function startedByAlarm<T>(
 /** Turns an error that an operator can fix into a response. Rethrows bugs. */
 export function startRefusal(error: unknown): Response {
   if (!(error instanceof OperationalError)) throw error;
-  return new Response(`${error.message}\n`, { status: 500 });
+  return quotaReply(error) ?? new Response(`${error.message}\n`, { status: 500 });
 }

@@ -12,7 +12,8 @@ import { SqlLogStore } from "./storage/log-store.ts";
 import type { AlarmInfo, ObjectNamespace, ObjectStorage } from "./object-state.ts";
 import { noPeers, toObject } from "./datacenter/datacenter-calls.ts";
 import { OutgoingCalls } from "./outgoing-calls.ts";
-import { writeMeta } from "./storage/schema.ts";
+import { unlessOverQuota } from "./quota/quota-error.ts";
+import { readMeta, writeMeta } from "./storage/schema.ts";
 import { SqlTables } from "./storage/tables.ts";
 
 /** An alarm that comes at most this much too early waits for its time. Another alarm would cost more. */
@@ -50,6 +51,8 @@ export class ObjectPlatform implements Platform {
   weakSecrets: readonly string[] = [];
   /** Set by a datacenter object. */
   memory: Platform["memory"];
+  /** Set by a datacenter object. */
+  usage?: NonNullable<Platform["usage"]>;
   inheritedAlarm: number | null = null;
   readonly checkRefusal: (spec: CheckSpec) => string | null = checkRefusal;
   readonly report: (event: ReportEvent) => void;
@@ -188,9 +191,10 @@ export class ObjectPlatform implements Platform {
 
   /**
    * Writes a row, so that Cloudflare releases the current reply only if this instance still owns the object. A read
-   * from memory does not prove ownership.
+   * from memory does not prove ownership. While no instance can write, a read of the storage has to do.
    */
   barrier(): void {
-    writeMeta(this.#options.storage.sql, "barrier", ++this.#barriers);
+    const { sql } = this.#options.storage;
+    if (!unlessOverQuota(() => writeMeta(sql, "barrier", ++this.#barriers))) readMeta(sql, "barrier");
   }
 }

@@ -11,6 +11,7 @@ import type { ServiceSummary } from "../../src/features/page/endpoints/service-s
 import type { sessionExpiry } from "../../src/features/page/endpoints/session-expiry.ts";
 import type { AclPreview, TokenListing } from "../../src/types/acl-preview.ts";
 import type { AgentFacts } from "../../src/client/doctor/facts.ts";
+import type { QuotaReport } from "../../src/types/usage.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
 import type { AlertStatus, AlertTest } from "../../src/types/alerts.ts";
@@ -52,6 +53,7 @@ export interface Replies {
   >;
   "GET /v1/agent/host": shown.HostInfo;
   "GET /v1/agent/doctor": AgentFacts;
+  "GET /v1/operator/quotas": QuotaReport;
   "GET /v1/agent/authority": { Certificate: string };
   "GET /v1/agent/monitor": Text;
   "GET /v1/agent/metrics": MetricsSummary | Text;
@@ -144,7 +146,7 @@ export interface Replies {
   "PUT /v1/operator/autopilot/configuration": boolean;
   "GET /v1/operator/autopilot/health": Status<200 | 429, shown.AutopilotHealth>;
   "GET /v1/operator/autopilot/state": api.AutopilotState;
-  "GET /v1/operator/usage": shown.UsageReport;
+  "GET /v1/operator/usage": shown.QuotaReport;
   "GET /v1/operator/keyring": api.KeyringResponse[];
   "POST /v1/operator/keyring": void;
   "PUT /v1/operator/keyring": void;

@@ -10,6 +10,7 @@
 import type { CheckStatus } from "../types/records.ts";
 import { unreachable } from "../util/assert.ts";
 import { Heap, type HeapEntry } from "../util/heap.ts";
+import { wasMissed } from "../util/missed-deadline.ts";
 import type { Random } from "../util/random.ts";
 import { type AliasedCheck, aliasOutcome } from "./alias.ts";
 import { isSameKept, type KeptCheck, outputPaidAt, renewedExpiry } from "./kept-check.ts";
@@ -414,7 +415,7 @@ export class CheckScheduler {
 
 /** When a TTL expires, or null if it did before the sleep. A deployment may have shortened it. */
 function resumedExpiry(now: number, kept: KeptCheck | null, ttlMs: number): number | null {
-  if (kept === null) return now + ttlMs;
+  if (kept === null || wasMissed(kept.expiresAt ?? now, now)) return now + ttlMs;
   return kept.expiresAt !== null && kept.expiresAt > now + 2 * ttlMs ? now + ttlMs : kept.expiresAt;
 }
 

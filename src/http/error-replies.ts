@@ -15,7 +15,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   "shutting-down": 503,
 };
 
-/** The header of every refusal with status 429. */
+/** The header of a refusal with status 429 that names no time of its own. */
 export const RETRY_AFTER: readonly string[] = ["Retry-After", "1"];
 
 /** An operational error with extra reply headers. */
@@ -44,6 +44,8 @@ export function explainOldServer(error: unknown, feature: string): unknown {
 export function errorReply(error: unknown, report: (error: unknown) => void): Reply {
   if (error instanceof OperationalError) {
     const [status, headers] = [statusOf(error), error instanceof HttpError ? error.headers : []];
+    if (error.retryAfterS !== undefined)
+      return textReply(status, error.message, [...headers, "Retry-After", String(error.retryAfterS)]);
     return textReply(status, error.message, status === 429 ? [...headers, ...RETRY_AFTER] : headers);
   }
   report(error);

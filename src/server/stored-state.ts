@@ -88,8 +88,9 @@ export class StoredState {
   #saveAgain(): void {
     if (this.#saved === null) return;
     const mark = decode(this.#marks.get(MARK) as Uint8Array) as Mark;
+    const bytes = encode({ ...mark, state: this.#saved.store.mark() } satisfies Mark);
     try {
-      this.#marks.set(MARK, encode({ ...mark, state: this.#saved.store.mark() } satisfies Mark), 0);
+      this.#tables.transaction(() => this.#marks.set(MARK, bytes, 0));
     } catch (error) {
       if (!isOverQuota(error)) throw error;
     }

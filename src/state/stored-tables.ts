@@ -34,8 +34,16 @@ export interface StoredTable {
 /** Stored tables by name, created on first use. */
 export interface TableStorage {
   table(name: string): StoredTable;
-  /** Runs `run` atomically. If it throws, nothing is written. */
+  /**
+   * Runs `run` atomically. If it throws, nothing is written. While a quota is used up, a write throws in here. Outside,
+   * it is kept in memory and stored later, which suits deadlines and other notes that the agent keeps for itself.
+   */
   transaction<T>(run: () => T): T;
+  /**
+   * Call it before a change in memory that cannot be undone if its write is refused. It costs a write. Absent if the
+   * storage has no quotas. @throws OperationalError if a quota is used up.
+   */
+  requireWritable?(): void;
   /**
    * Starts a second, empty set of tables. There is one at a time, and a restart discards it. Without this method, a
    * restore passes through memory.

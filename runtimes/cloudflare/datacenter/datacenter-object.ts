@@ -17,6 +17,8 @@ import { memoryOf } from "../memory.ts";
 import { CHECKER_HEADER, DATACENTER_HEADER, DNS_PATH, isCallPath } from "../object-protocol.ts";
 import type { AlarmInfo, ObjectSocket, ObjectState, SqlStorage } from "../object-state.ts";
 import { ObjectPlatform } from "../platform.ts";
+import { DatacenterQuotas, MESSAGE_REQUESTS } from "../quota/datacenter-quotas.ts";
+import { isStayAwake } from "../quota/guarded-storage.ts";
 import { weakSecretsOf } from "../weak-secrets.ts";
 import { checkerRegionsOf, type Environment } from "../worker-variables.ts";
 import { createTables, readMeta, writeMeta } from "../storage/schema.ts";
@@ -53,6 +55,7 @@ export class DatacenterObject {
   readonly #state: ObjectState;
   readonly #environment: Environment;
   readonly #sockets: ObjectSockets;
+  readonly #quotas: DatacenterQuotas;
   #platform: ObjectPlatform | null = null;
   #starting: Promise<RunningAgent> | null = null;
   /** Null while ACLs are off. */
@@ -68,11 +71,13 @@ export class DatacenterObject {
     this.#state = state;
     this.#environment = environment;
     this.#sockets = new ObjectSockets(state, purposes);
+    this.#quotas = new DatacenterQuotas(state, environment.DATACENTER, () => this.#inFlight);
   }
 
   /** Handles a request from the Worker. */
   async fetch(request: Request): Promise<Response> {
-    this.#enter();
+    if (isStayAwake(request)) return this.#quotas.stayAwake();
+    this.#enter(1);
     let isStreamed = false;
     try {
       const running = await this.#started(request.headers.get(DATACENTER_HEADER)).catch(startRefusal);
@@ -93,9 +98,9 @@ export class DatacenterObject {
   async alarm(info: AlarmInfo = {}): Promise<void> {
     this.#ringing = info;
     this.#platform?.alarmRang(info);
-    this.#enter();
+    this.#enter(1);
     try {
-      const running = await startedByAlarm(this.#state, () => this.#started(null));
+      const running = await startedByAlarm(this.#quotas, () => this.#started(null));
       if (running === null) return;
       const { agent } = running;
       try {
@@ -118,7 +123,7 @@ export class DatacenterObject {
 
   /** Handles a message on a socket accepted by this instance or an earlier one. */
   async webSocketMessage(socket: ObjectSocket, data: string | ArrayBuffer): Promise<void> {
-    await this.#heard((running) => this.#sockets.message(socket, data, running));
+    await this.#heard((running) => this.#sockets.message(socket, data, running), MESSAGE_REQUESTS);
   }
 
   /** The other end of a socket has closed it. */
@@ -131,8 +136,8 @@ export class DatacenterObject {
     await this.#heard((running) => this.#sockets.closed(socket, 1006, String(error), running));
   }
 
-  async #heard(tell: (running: RunningAgent) => Promise<void>): Promise<void> {
-    this.#enter();
+  async #heard(tell: (running: RunningAgent) => Promise<void>, requests = 0): Promise<void> {
+    this.#enter(requests);
     try {
       const running = await this.#started(null);
       await this.#acl?.management.update();
@@ -187,7 +192,7 @@ export class DatacenterObject {
   }
 
   async #start(asked: string | null): Promise<RunningAgent> {
-    const { storage } = this.#state;
+    const { storage } = this.#quotas;
     createTables(storage.sql);
     let running: RunningAgent | null = null;
     const datacenter = kept(storage.sql, "datacenter", () => asked);
@@ -207,6 +212,7 @@ export class DatacenterObject {
     platform.logLevel = settings.logLevel;
     platform.hasAcls = settings.acl.enabled;
     platform.memory = memoryOf(this.#environment);
+    platform.usage = () => this.#quotas.report();
     platform.weakSecrets = weakSecretsOf(this.#environment);
     platform.openArchive = async (backup) =>
       (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup);
@@ -214,9 +220,10 @@ export class DatacenterObject {
     if (note !== "") console.log(`[WARN] ${note}: a deployment may fail`);
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
     const config = { ...settings, nodeId };
-    const stopped = (): void => this.#state.abort("the agent has stopped: the log says why");
+    const stopped = (): void => this.#quotas.abort();
     running = withTextHeaders(await startAgent({ config, platform, stopped }, { pools: null, features, isLean: true }));
     this.#platform = platform;
+    this.#quotas.isStarted = true;
     this.#backup = continuousBackups.get(running.agent) ?? null;
     // Run any timer that fired while the agent was starting.
     running.wake();
@@ -240,8 +247,9 @@ export class DatacenterObject {
     await this.#sockets.woken(running);
   }
 
-  /** Marks the start of an event and resumes the timer. */
-  #enter(): void {
+  /** Marks the start of an event, which is billed as this many requests, and resumes the timer. */
+  #enter(requests: number): void {
+    this.#quotas.entered(requests);
     this.#inFlight += 1;
     clearTimeout(this.#idleTimer);
     this.#platform?.resume();
@@ -250,6 +258,7 @@ export class DatacenterObject {
 
   #exit(): void {
     this.#inFlight -= 1;
+    this.#quotas.exited();
     this.#checkIdle();
   }
 
@@ -261,8 +270,9 @@ export class DatacenterObject {
     this.#idleTimer = setTimeout(() => {
       this.#backup?.flush();
       // A socket's answer is made in turns, after the event that asked for it has ended.
-      if (this.#backup?.isBusy === true || platform.isDue) this.#checkIdle();
-      else platform.pause();
+      if (this.#backup?.isBusy === true || platform.isDue) return this.#checkIdle();
+      platform.pause();
+      this.#quotas.paused();
     }, IDLE_MS);
   }
 

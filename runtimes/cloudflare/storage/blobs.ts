@@ -4,6 +4,7 @@ import type { Blobs, BlobWriter } from "../../../src/platform.ts";
 import { assert } from "../../../src/util/assert.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage } from "../object-state.ts";
+import { unlessOverQuota } from "../quota/quota-error.ts";
 import { DOWNGRADE_PART } from "./downgrade.ts";
 import { bytesOf, first, PART_BYTES } from "./schema.ts";
 
@@ -28,9 +29,10 @@ export class SqlBlobs implements Blobs {
   constructor(storage: Storage) {
     this.#storage = storage;
     this.#sql = storage.sql;
-    const parts = `FROM blob_part WHERE id > ${DOWNGRADE_PART}`;
-    if (first(this.#sql, `SELECT 1 ${parts} LIMIT 1`) !== undefined)
-      this.#sql.exec(`DELETE ${parts} AND id NOT IN (SELECT parts FROM blob WHERE parts IS NOT NULL)`);
+    const owners = "SELECT parts FROM blob WHERE parts IS NOT NULL";
+    const orphans = `FROM blob_part WHERE id > ${DOWNGRADE_PART} AND id NOT IN (${owners})`;
+    if (first(this.#sql, `SELECT 1 ${orphans} LIMIT 1`) !== undefined)
+      unlessOverQuota(() => this.#sql.exec(`DELETE ${orphans}`));
   }
 
   async read(name: string): Promise<Uint8Array<ArrayBuffer> | null> {

@@ -4,28 +4,49 @@
 import type { StagedTables, StoredTable, TableStorage } from "../../../src/state/stored-tables.ts";
 import { concat, text, utf8 } from "../../../src/util/bytes.ts";
 import type { ObjectStorage, SqlStorage, SqlValue } from "../object-state.ts";
+import { unlessOverQuota } from "../quota/quota-error.ts";
 import { prepareDowngrade } from "./downgrade.ts";
-import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf } from "./schema.ts";
+import { bytesOf, first, INLINE_BYTES_MAX, LIVE, PART_BYTES, type Shelf, writeMeta } from "./schema.ts";
+import { type Later, PatientTable } from "./patient-table.ts";
 import { beginStaging, commitStaged, discardStaged, STAGED } from "./restore-staging.ts";
+
+/** With `later`, writes outside a transaction wait while a quota is used up (patient-table.ts). */
+type Storage = Pick<ObjectStorage, "sql" | "transactionSync"> & { later?: Later };
 
 /** All tables of one object. */
 export class SqlTables implements TableStorage {
-  readonly #storage: Pick<ObjectStorage, "sql" | "transactionSync">;
+  readonly #storage: Storage;
   readonly #live: OpenShelf;
+  readonly #patient = new Map<string, PatientTable>();
+  #transactions = 0;
 
   /** Deletes the staged rows that an earlier instance left. */
-  constructor(storage: Pick<ObjectStorage, "sql" | "transactionSync">) {
+  constructor(storage: Storage) {
     this.#storage = storage;
     this.#live = new OpenShelf(storage.sql, LIVE);
-    discardStaged(storage.sql);
+    unlessOverQuota(() => discardStaged(storage.sql));
   }
 
   table(name: string): StoredTable {
-    return this.#live.table(name);
+    const later = this.#storage.later?.bind(this.#storage);
+    if (later === undefined) return this.#live.table(name);
+    const table =
+      this.#patient.get(name) ?? new PatientTable(name, this.#live.table(name), later, () => this.#transactions === 0);
+    this.#patient.set(name, table);
+    return table;
   }
 
   transaction<T>(run: () => T): T {
-    return this.#storage.transactionSync(run);
+    this.#transactions += 1;
+    try {
+      return this.#storage.transactionSync(run);
+    } finally {
+      this.#transactions -= 1;
+    }
+  }
+
+  requireWritable(): void {
+    writeMeta(this.#storage.sql, "writable", 1);
   }
 
   stage(): StagedTables {
@@ -38,7 +59,7 @@ export class SqlTables implements TableStorage {
         this.transaction(() => commitStaged(sql, names));
         this.#live.forget();
       },
-      discard: () => discardStaged(sql),
+      discard: () => void unlessOverQuota(() => discardStaged(sql)),
     };
   }
 }
@@ -152,7 +173,7 @@ class SqlTable implements StoredTable {
   }
 
   set(key: string, value: Uint8Array, weight: number): void {
-    if (this.#size !== null && !this.has(key)) this.#size += 1;
+    const added = Number(this.#size !== null && !this.has(key));
     if (value.length > PART_BYTES) this.#rest.set(key, value.subarray(PART_BYTES), 0);
     else if (this.#rest.size > 0) this.#rest.delete(key);
     const column = encodeKey(key);
@@ -167,14 +188,16 @@ class SqlTable implements StoredTable {
       weight,
       isLarge ? value.length : value,
     );
+    if (this.#size !== null) this.#size += added;
   }
 
   delete(key: string): void {
-    if (this.#size !== null && this.has(key)) this.#size -= 1;
+    const removed = Number(this.#size !== null && this.has(key));
     if (this.#rest.size > 0) this.#rest.delete(key);
     const column = encodeKey(key);
     this.#shelf.deleteLarge("t = ? AND k = ?", this.#name, column);
     this.#sql.exec(`DELETE FROM ${this.#rows} WHERE t = ? AND k = ?`, this.#name, column);
+    if (this.#size !== null) this.#size -= removed;
   }
 
   *rows(from: string | null, to: string | null, afterFrom = false, limit = -1): Generator<[string, Uint8Array]> {

@@ -1,6 +1,7 @@
 // Handles calls to an object that fail. Cloudflare resets objects at deployments and moves, and sheds load.
 // https://developers.cloudflare.com/durable-objects/best-practices/error-handling/
 import type { ObjectStub } from "../object-state.ts";
+import { quotaReply } from "../quota/quota-error.ts";
 
 /** The properties that Cloudflare sets on the error of a call. */
 interface CallError {
@@ -24,6 +25,9 @@ export const surviving = (reach: () => ObjectStub): ObjectStub => ({
         return await reach().fetch(request);
       } catch (error) {
         if (request.signal.aborted) throw error;
+        const overQuota = quotaReply(error);
+        // A read may succeed at the next instance, if only the rows written are used up.
+        if (overQuota !== null && !(isRead && tries === 0 && (error as CallError).durableObjectReset)) return overQuota;
         const { retryable, durableObjectReset, overloaded = false } = (error ?? {}) as CallError;
         const pauseMs = isRead && !overloaded && (retryable || durableObjectReset) ? PAUSES_MS[tries] : undefined;
         if (pauseMs === undefined) return failure(error, overloaded, isRead);

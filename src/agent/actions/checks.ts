@@ -49,7 +49,8 @@ export const localCheckDeregister: AgentAction<string, void> = {
   load: loadIfItFits,
   needs: (id, agent) => (agent.local.onDemand?.oversized ? [] : writesCheck(id, agent)),
   async run(agent, id, { asker }) {
-    const { local } = agent;
+    const { local, platform } = agent;
+    platform.tables?.requireWritable?.();
     if (local.onDemand?.oversized) return removeUnloaded(agent, "check", id, asker);
     local.state.removeCheck(id);
     await local.settled();

@@ -104,7 +104,8 @@ export const localServiceDeregister: AgentAction<string, void> = {
   load: loadIfItFits,
   needs: (id, agent) => (agent.local.onDemand?.oversized ? [] : localServiceNeeds(agent, id, "write")),
   async run(agent, id, { asker }) {
-    const { local } = agent;
+    const { local, platform } = agent;
+    platform.tables?.requireWritable?.();
     if (local.onDemand?.oversized) return removeUnloaded(agent, "service", id, asker);
     local.state.removeService(id);
     await local.settled();
@@ -121,6 +122,7 @@ export const localMaintenance: AgentAction<{ id: string; enable: boolean; reason
   run(agent, { id, enable, reason }, { asker }) {
     const { local } = agent;
     if (enable) return local.enableMaintenance(id, reason, tokenToStore(agent, asker));
+    agent.platform.tables?.requireWritable?.();
     if (id === "") local.state.disableNodeMaintenance();
     else local.state.disableServiceMaintenance(id);
     return local.settled();

@@ -123,10 +123,12 @@ export class CheckRunner {
    * @throws OperationalError `not-found` for an unknown check, `refused` for one that has no TTL.
    */
   updateTtl(id: string, status: CheckStatus, output: string): void {
-    const { spec } = this.#options.local.requireCheck(id);
+    const { spec, check } = this.#options.local.requireCheck(id);
     if (spec?.kind !== "ttl") {
       throw new OperationalError("refused", `CheckID ${JSON.stringify(id)} does not have associated TTL`);
     }
+    // A mere renewal needs no storage, so it also works while a quota is used up.
+    if (status !== check.Status) this.#options.platform.tables?.requireWritable?.();
     this.#host.dispatch({ type: "ttl-update", id, status, output });
   }
 

@@ -5,7 +5,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import type { CheckOutcome } from "../../check/alias.ts";
 import { isCheckStatus } from "../../check/status-and-thresholds.ts";
 import type { Blobs, Platform } from "../../platform.ts";
-import { OperationalError } from "../../types/error.ts";
+import { isOverQuota, OperationalError } from "../../types/error.ts";
 import type { CheckStatus } from "../../types/records.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import type { Decoder } from "../../util/decode-json.ts";
@@ -272,6 +272,7 @@ export function blobName(prefix: string, id: string): string {
 }
 
 function failureOf(name: string, error: unknown): OperationalError {
+  if (isOverQuota(error)) return error;
   const code = error instanceof OperationalError && error.code === "disk-full" ? "disk-full" : "storage-failed";
   return new OperationalError(code, `failed to persist ${name}: ${messageOf(error)}`, { cause: error });
 }

@@ -1,5 +1,6 @@
 // The feature's routes and endpoints.
 import type { Api } from "../../http/feature.ts";
+import { quotaRoutes, quotaUsage } from "./doctor/quotas.ts";
 import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
 import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
@@ -8,13 +9,14 @@ import { invitationRoutes } from "./routes.ts";
 
 /** See `Feature.rest`. */
 export const setupApi: Api = {
-  routes: [...invitationRoutes, ...lockOutRoutes, ...doctorRoutes],
+  routes: [...invitationRoutes, ...lockOutRoutes, ...doctorRoutes, ...quotaRoutes],
   endpoints: [
     invitationCreate,
     invitationDelete,
     invitationList,
     invitationUse,
     serverClock,
+    quotaUsage,
     rotationStep,
     rotationSurvey,
   ],

@@ -12,6 +12,7 @@ export const setup: Feature = {
     [/^invitation\.create$/, "operator/invitation"],
     [/^invitation\.list$/, "operator/invitations"],
     [/^invitation\.delete$/, "operator/invitation/*"],
+    [/^operator\.quotas$/, "operator/quotas"],
   ],
   async attach(agent) {
     const { tls, server } = agent.config;

@@ -19,7 +19,7 @@ import type {
   SnapshotPoint,
 } from "../../raft/types.ts";
 import { noLeader } from "../../rpc/errors.ts";
-import { OperationalError } from "../../types/error.ts";
+import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { assert, unreachable } from "../../util/assert.ts";
 import type { ConsensusHost, Proposal } from "./consensus-host.ts";
 import { GroupCommit } from "./group-commit.ts";
@@ -56,6 +56,8 @@ export class Consensus {
   #fateTimer: Timer | null = null;
   /** True if the last write failed because the disk was full. */
   isDiskFull = false;
+  /** Set if a write was refused because of a quota. The machine takes that for a full disk. */
+  #overQuota: OperationalError | null = null;
   /** The highest compaction that failed because the disk was full. */
   #refusedCompaction: { index: number; term: number } | null = null;
   #compactTimer: Timer | null = null;
@@ -267,7 +269,7 @@ export class Consensus {
           const proposal = this.#waiting.get(ref) ?? this.#transfers.get(ref);
           this.#waiting.delete(ref);
           this.#transfers.delete(ref);
-          proposal?.failed(rejection(effect.reason));
+          proposal?.failed((effect.reason === "disk-full" && this.#overQuota) || rejection(effect.reason));
         }
         return;
       case "transfer-done":
@@ -284,7 +286,7 @@ export class Consensus {
         for (const [index, { proposal }] of this.#accepted) {
           if (index < effect.fromIndex) continue;
           this.#accepted.delete(index);
-          proposal.failed(effect.lost ? diskFull() : outcomeUnknown());
+          proposal.failed(effect.lost ? (this.#overQuota ?? diskFull()) : outcomeUnknown());
         }
         return;
       case "read-ready":
@@ -459,6 +461,9 @@ export class Consensus {
     if (refused !== undefined && error instanceof OperationalError && error.code === "disk-full") {
       this.#spaceChanged(error);
       this.#host.spaceWanted?.();
+      refused();
+    } else if (refused !== undefined && isOverQuota(error)) {
+      this.#overQuota = error;
       refused();
     } else this.#stopped(error);
   }

@@ -5,9 +5,11 @@
 import type { StoredTimes } from "../../host/stored-times.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import { WorkQueue } from "../../host/work-queue.ts";
+import { isOverQuota } from "../../types/error.ts";
 import type { Session } from "../../types/records.ts";
 import { backoffMs } from "../../util/backoff.ts";
 import { nsPerMs, parseDuration } from "../../util/duration.ts";
+import { wasMissed } from "../../util/missed-deadline.ts";
 
 const TTL_FACTOR = 2;
 /**
@@ -68,11 +70,11 @@ export class SessionTimers {
     if (written === null || timer.at - written > ttlMs * WRITTEN_SHARE) this.#times?.set(session.ID, timer.at);
   }
 
-  /** Resumes a timer from its stored deadline, or renews it if there is none. A running timer stays. */
+  /** Resumes a timer from its stored deadline, or renews it if that is absent or was missed. A running timer stays. */
   resume(session: Session, now: number): void {
     if (this.#running.has(session.ID)) return;
     const at = this.#times?.get(session.ID) ?? null;
-    if (at === null) this.renew(session);
+    if (at === null || wasMissed(at, now)) this.renew(session);
     else this.#start(session.ID, Math.max(0, at - now), 0);
   }
 
@@ -103,9 +105,10 @@ export class SessionTimers {
     const end = (): number => {
       // The session was renewed at the last moment, or this server is no longer leader.
       if (this.#running.get(id) !== timer) return 1;
-      void this.#expire(id).catch(() => {
+      void this.#expire(id).catch((error: unknown) => {
         if (this.#running.get(id) !== timer) return;
-        this.#start(id, backoffMs(retries, RETRY_MS, RETRY_MAX_MS), retries + 1);
+        // A quota may refuse for hours, and the locks should be free soon after.
+        this.#start(id, backoffMs(retries, RETRY_MS, RETRY_MAX_MS), isOverQuota(error) ? 0 : retries + 1);
       });
       return 1;
     };

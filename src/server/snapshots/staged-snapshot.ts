@@ -1,10 +1,11 @@
 // Builds a snapshot in the file format of util/snapshot-tar.ts. The tar needs each file's length up front, so
 // an immutable view of the state is encoded twice: once for the length and checksum, and again while streaming. This
-// works even on a full disk. If the state lives in table storage, it is staged in a blob and streamed from there.
+// works even on a full disk. If the state lives in table storage, it is staged in a blob and streamed from there,
+// unless a quota forbids that.
 import { sha256 } from "@noble/hashes/sha2.js";
 import type { Blobs } from "../../platform.ts";
 import type { SnapshotPoint } from "../../raft/types.ts";
-import { OperationalError } from "../../types/error.ts";
+import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { snapshotTarEnds } from "../../util/snapshot-tar.ts";
 
 /** Blobs that one request needs. They are deleted at each start. */
@@ -30,7 +31,18 @@ export interface StagingOptions {
 }
 
 /** Creates a snapshot. @throws OperationalError from blob storage, such as `disk-full`. */
-export async function stageSnapshot({ blobs, id, wallMs, point, chunks }: StagingOptions): Promise<StagedSnapshot> {
+export function stageSnapshot(options: StagingOptions): Promise<StagedSnapshot> {
+  return stage(options).catch((error: unknown) => {
+    if (!isOverQuota(error) || options.blobs === null) throw error;
+    return stage({ ...options, blobs: null });
+  });
+}
+
+/** A blob that a quota keeps from being deleted is left to a later start. */
+const deleteStaged = (blobs: Blobs, name: string): Promise<void> =>
+  blobs.delete(name).catch((error: unknown) => (isOverQuota(error) ? undefined : Promise.reject(error)));
+
+async function stage({ blobs, id, wallMs, point, chunks }: StagingOptions): Promise<StagedSnapshot> {
   const name = `${STAGED_PREFIX}${id}`;
   const file = blobs === null ? null : await blobs.create(name);
   const hash = sha256.create();
@@ -57,11 +69,11 @@ export async function stageSnapshot({ blobs, id, wallMs, point, chunks }: Stagin
       yield* state;
       yield* tail;
     },
-    discard: async () => blobs?.delete(name),
+    discard: async () => (blobs === null ? undefined : deleteStaged(blobs, name)),
   };
 }
 
 /** Deletes staged snapshots left behind by a crash or power loss. */
 export async function discardStagedSnapshots(blobs: Blobs): Promise<void> {
-  for (const name of await blobs.list(STAGED_PREFIX)) await blobs.delete(name);
+  for (const name of await blobs.list(STAGED_PREFIX)) await deleteStaged(blobs, name);
 }

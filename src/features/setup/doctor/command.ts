@@ -38,7 +38,7 @@ there are none, but the agent could not be asked or a check could not be made.`,
   },
 };
 
-function print(call: Invocation, { Findings, Unchecked, Passed }: Report): void {
+function print(call: Invocation, { Findings, Unchecked, Passed, Usage }: Report): void {
   for (const { Severity, Check, Problem, Remedy, Commands } of Findings) {
     call.printRow(`${Severity.toUpperCase()} ${Check}: ${Problem}`);
     call.printRow(`  ${Remedy}`);
@@ -52,6 +52,7 @@ function print(call: Invocation, { Findings, Unchecked, Passed }: Report): void 
   }
   if (Unchecked.some(({ Reason }) => Reason.includes("anonymous token")))
     call.print('Set CONSUL_HTTP_TOKEN or CONSUL_HTTP_TOKEN_FILE. "init" left a token on the first server.\n');
+  if (Usage !== undefined) call.print(`${Usage}\n`);
   const unchecked = new Set(Unchecked.map(({ Check }) => Check)).size;
   if (Findings.length + unchecked === 0) call.print(`All is well: ${Passed.length} checks passed.`);
   else call.print(`Findings: ${Findings.length}. Could not check: ${unchecked}. Passed: ${Passed.length}.`);
