@@ -13,6 +13,7 @@ import { ClusterHead } from "./report-parts.tsx";
 import { summaryOf } from "./server-summary.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
+import { Usage } from "./usage.tsx";
 
 interface Member {
   Name: string;
@@ -34,6 +35,7 @@ const MEMBER_STATES = ["unknown", "alive", "leaving", "left", "failed"];
 
 export function Cluster({ name }: { name: string }) {
   if (name === "backups") return <Backups />;
+  if (name === "usage") return <Usage />;
   if (name === "invitations") return <Invitations />;
   return name === "doctor" ? <Doctor /> : <Servers />;
 }

@@ -1,4 +1,4 @@
-// Pieces of the views that report on the datacenter itself: Alerts, Backups, Invitations and Doctor.
+// Pieces of the views that report on the datacenter itself: Alerts, Backups, Invitations, Doctor and Usage.
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { agent } from "../data/agent.ts";
@@ -14,7 +14,7 @@ export const ClusterHead = (props: { tab: string; text?: ComponentChildren; chil
   <>
     <Head title="Cluster" />
     <Bar>
-      {Object.entries(TABS).map(([name, title]) => (
+      {Object.entries(agent.value?.Sleeps ? { ...TABS, usage: "Usage" } : TABS).map(([name, title]) => (
         <a class="chip" href={href("cluster", name)} aria-current={name === props.tab}>
           {title}
         </a>

@@ -146,7 +146,7 @@ export interface Replies {
   "PUT /v1/operator/autopilot/configuration": boolean;
   "GET /v1/operator/autopilot/health": Status<200 | 429, shown.AutopilotHealth>;
   "GET /v1/operator/autopilot/state": api.AutopilotState;
-  "GET /v1/operator/usage": shown.QuotaReport;
+  "GET /v1/operator/usage": shown.UsageReport;
   "GET /v1/operator/keyring": api.KeyringResponse[];
   "POST /v1/operator/keyring": void;
   "PUT /v1/operator/keyring": void;

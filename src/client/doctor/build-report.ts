@@ -17,6 +17,7 @@ import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
+import { quotas, usageSummary } from "./quota-checks.ts";
 
 /** The output of `doctor -format=json`. */
 export interface Report {
@@ -24,6 +25,8 @@ export interface Report {
   readonly Findings: (Finding & { Check: string })[];
   readonly Unchecked: { Check: string; Reason: string }[];
   readonly Passed: string[];
+  /** On Cloudflare: today's use against the free plan's caps, and the month's likely bill, in words. */
+  readonly Usage?: string;
 }
 
 /** Null if the check is not for this kind of agent. */
@@ -39,6 +42,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   ports: ofAgent(ports),
   "worker-secrets": ({ agent }) => (agent instanceof Unknown ? null : workerSecrets(agent)),
   "idle-settings": ({ agent }) => (agent instanceof Unknown ? null : idleSettings(agent)),
+  quotas,
   disk: ofAgent(disk),
   heap: ofAgent(heap),
   memory: ({ agent }) => (agent instanceof Unknown ? null : heldMemory(agent)),
@@ -67,5 +71,7 @@ export function judge(facts: Facts): Report {
       else report.Findings.push({ Check, ...each });
   }
   report.Findings.sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical"));
-  return report;
+  return facts.usage === undefined || facts.usage instanceof Unknown
+    ? report
+    : { ...report, Usage: usageSummary(facts.usage) };
 }

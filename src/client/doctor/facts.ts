@@ -1,6 +1,7 @@
 // What `doctor` knows before it judges.
 import type { Exposure } from "../../util/describe-exposure.ts";
 import type { BackupStatus } from "../../types/backup.ts";
+import type { QuotaReport } from "../../types/usage.ts";
 import type { XdsUnobeyedLists } from "../../types/xds.ts";
 import type { HeldMemory } from "../../types/held-memory.ts";
 
@@ -106,5 +107,7 @@ export interface Facts {
   readonly members: MemberFacts | Unknown;
   /** Null if backups are off. */
   readonly backup: BackupStatus | null | Unknown;
+  /** Only from a datacenter on Cloudflare. */
+  readonly usage?: QuotaReport | Unknown;
   readonly mesh?: XdsUnobeyedLists | Unknown;
 }

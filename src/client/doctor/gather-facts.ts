@@ -1,5 +1,6 @@
 // Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
 import type { BackupStatus } from "../../types/backup.ts";
+import type { QuotaReport } from "../../types/usage.ts";
 import type { XdsUnobeyedLists } from "../../types/xds.ts";
 import { parseJson } from "../json.ts";
 import { ClientError, type RequestOptions, type Transport } from "../transport.ts";
@@ -83,7 +84,11 @@ export async function gather(
   ]);
   if (silences.length === answers.length) return new Unknown(silences[0]!);
   const [agent, group, members, backup, mesh] = answers;
-  return { agent, group, members, backup, mesh };
+  if (agent instanceof Unknown || !agent.OnWorkers) return { agent, group, members, backup, mesh };
+  const readUsage = async (): Promise<QuotaReport> =>
+    (await transport.read<QuotaReport>("operator/quotas", options)).value;
+  const usage = await ask("operator/quotas", readUsage, ({ Days }) => Array.isArray(Days));
+  return { agent, group, members, backup, mesh, usage };
 }
 
 /** Some builds after 0.2.0 still had its number. Only their levels tell them apart. */

@@ -1,0 +1,67 @@
+// The check of a datacenter on Cloudflare against the caps of the free plan. A Worker cannot ask for its plan.
+import type { QuotaReport, Used } from "../../types/usage.ts";
+import { forecast, FREE_CAPS, FREE_STORED_BYTES, QUOTA_NAMES, QUOTAS } from "../cloudflare-costs.ts";
+import { type Facts, Unknown } from "./facts.ts";
+import type { Finding, Verdict } from "./finding.ts";
+
+/** The counts are estimates, and the account's other objects count too. */
+const WARNING_SHARE = 0.8;
+/** The time awake is missing, because one object cannot reach that cap. */
+const LESS = {
+  Requests: "let clients watch instead of polling, and run checks less often",
+  RowsWritten: "write less often, lengthen TTLs, and run checks less often",
+  RowsRead: "read smaller prefixes, and let clients watch instead of listing",
+};
+
+/** An amount as a share of its free cap, such as "12%". */
+export const percentOf = (used: Used, quota: keyof Used): string =>
+  `${Math.round((100 * used[quota]) / FREE_CAPS[quota])}%`;
+
+const warning = (Problem: string, less: string): Finding => ({
+  Severity: "warning",
+  Problem,
+  Remedy: `On the Workers Paid plan there is nothing to do. On the free plan, move to that one, or ${less}.`,
+  Commands: [],
+});
+
+/** What to mend about an object's use. */
+export function quotaFindings(usage: QuotaReport): Finding[] {
+  if (usage.WritesRefused)
+    return [
+      {
+        Severity: "critical",
+        Problem: "The account has used up the free plan's rows written. Writes are refused until 00:00 UTC.",
+        Remedy: `Move the account to the Workers Paid plan, or wait. From then on, ${LESS.RowsWritten}.`,
+        Commands: [],
+      },
+    ];
+  const { today, byMidnight, storedBytes, isPaid } = forecast(usage);
+  if (isPaid) return [];
+  const findings = (Object.keys(LESS) as (keyof typeof LESS)[])
+    .filter((quota) => byMidnight[quota] >= WARNING_SHARE * FREE_CAPS[quota])
+    .map((quota) =>
+      warning(
+        `The datacenter has used ${percentOf(today, quota)} of the free plan's daily ${QUOTA_NAMES[quota]}, and is heading for ${percentOf(byMidnight, quota)} by 00:00 UTC. At the cap, ${quota === "RowsWritten" ? "writes are refused" : "it stops answering"}.`,
+        LESS[quota],
+      ),
+    );
+  if (storedBytes < WARNING_SHARE * FREE_STORED_BYTES) return findings;
+  const stored = `The datacenter stores ${(storedBytes / 1e9).toFixed(1)} GB of the free plan's ${FREE_STORED_BYTES / 1e9} GB.`;
+  return [...findings, warning(stored, "delete keys")];
+}
+
+/** Whether the free plan is enough. */
+export const quotas = ({ usage }: Facts): Verdict | null =>
+  usage === undefined ? null : usage instanceof Unknown ? [usage] : quotaFindings(usage);
+
+/** Today's use and the month's bill, in words. */
+export function usageSummary(usage: QuotaReport): string {
+  const { today, byMidnight, dollars } = forecast(usage);
+  const each = QUOTAS.map(
+    (quota) => `${QUOTA_NAMES[quota]} ${percentOf(today, quota)} (${percentOf(byMidnight, quota)})`,
+  );
+  return (
+    `Today's use of the free plan's caps (and by 00:00 UTC, at this pace): ${each.join(", ")}. ` +
+    `On the paid plan, a month costs about $${dollars.toFixed(2)}. This counts only the datacenter's object, not the whole account.`
+  );
+}
