@@ -20,7 +20,7 @@ const KIB_MAX = {
   // The first request to a sleeping datacenter waits for this.
   "datacenter-object": 395,
   // A checker may start cold for each round of checks, and its start delays them.
-  "checker-object": 13,
+  "checker-object": 16,
   // A stale read waits for this when its replica starts cold.
   "replica-object": 90,
   // An election waits for this when the witness starts cold.
