@@ -66,7 +66,7 @@ export class Agent implements Topology {
   readonly keyring: Keyring;
   readonly dns: AgentDns;
   readonly local: LocalAgent;
-  readonly events: Events = new Events();
+  readonly events: Events;
   /** What other agents may call on a server, by name. It is filled before the start. */
   readonly endpoints: Map<string, AnyEndpoint> = new Map();
   /** Member tags beside the configured ones. Features add them before the start. */
@@ -91,6 +91,7 @@ export class Agent implements Topology {
     this.config = this.reloaded = config;
     this.platform = platform;
     this.stopped = options.stopped;
+    this.events = new Events(platform.tables?.table("events"));
     const timers = (this.timers = new Timers(platform));
     const logs = (this.logs = new Logs(platform));
     const logger = (this.log = logs.logger("agent"));

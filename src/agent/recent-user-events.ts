@@ -1,6 +1,8 @@
 // Keeps the last 256 user events that this agent received. https://developer.hashicorp.com/consul/api-docs/event
 import { decode, encode } from "../codec/value.ts";
 import { loadPatterns, matchesPattern } from "../filter/regex.ts";
+import type { StoredTable } from "../platform.ts";
+import { isOverQuota } from "../types/error.ts";
 import { isUuid } from "../util/bytes.ts";
 
 /** A user event. The filters are regular expressions that each receiver evaluates. */
@@ -23,17 +25,31 @@ interface EventTarget {
 
 const KEPT = 256;
 const EVENT_VERSION = 1;
+/** All events share one row, because rows are billed and an event is small. */
+const ROW = "recent";
 /** The gossip name of all user events. Their own name is in the payload. */
 export const USER_EVENT = "consul:event";
 
 /** The events that one agent has seen. */
 export class Events {
-  readonly #events: ReceivedEvent[] = [];
+  readonly #table: StoredTable | undefined;
+  #loaded: ReceivedEvent[] | null = null;
   readonly #waiting = new Set<() => void>();
   /** Whether an event is meant for this node; null before `start`. */
   #isMine: ((event: ReceivedEvent) => boolean) | null = null;
   /** Events received before `start`, or while RE2 loads. */
   readonly #early: ReceivedEvent[] = [];
+
+  /** @param table keeps the events while the agent sleeps */
+  constructor(table?: StoredTable) {
+    this.#table = table;
+  }
+
+  get #events(): ReceivedEvent[] {
+    if (this.#loaded !== null) return this.#loaded;
+    const stored = this.#table?.get(ROW);
+    return (this.#loaded = stored === undefined ? [] : (decode(stored) as ReceivedEvent[]));
+  }
 
   /** Starts filtering events. Call it once the local services are loaded. */
   start(nodeName: string, services: ReadonlyMap<string, { readonly service: EventTarget }>): void {
@@ -60,6 +76,12 @@ export class Events {
     if (this.#events.some(({ ID }) => ID === event.ID)) return;
     this.#events.push(event);
     if (this.#events.length > KEPT) this.#events.shift();
+    try {
+      this.#table?.set(ROW, encode(this.#events), 0);
+    } catch (error) {
+      // Other agents have the event already, so it cannot be refused. The next one saves it too.
+      if (!isOverQuota(error)) throw error;
+    }
     for (const wake of Array.from(this.#waiting)) wake();
   }
 
