@@ -13,8 +13,8 @@ import { wasMissed } from "../../util/missed-deadline.ts";
 
 const TTL_FACTOR = 2;
 /**
- * A renewal is persisted only if it moves the deadline by more than this fraction of the TTL. So a session loses at
- * most that much time when the server sleeps.
+ * Where deadlines are stored, a renewal moves one only by more than this fraction of the TTL, which saves rows. The
+ * timer follows the stored deadline, so that a session ends at the same time whether the server sleeps or not.
  */
 const WRITTEN_SHARE = 0.5;
 /** The first and the longest retry delay for a failed expiry. The locks stay held until it succeeds. */
@@ -65,9 +65,10 @@ export class SessionTimers {
     this.#cancel(session.ID);
     const ttlMs = sessionTtlMs(session);
     if (ttlMs === 0) return;
-    const timer = this.#start(session.ID, ttlMs * TTL_FACTOR, 0);
-    const written = this.#times?.get(session.ID) ?? null;
-    if (written === null || timer.at - written > ttlMs * WRITTEN_SHARE) this.#times?.set(session.ID, timer.at);
+    const storedMs = (this.#times?.get(session.ID) ?? -Infinity) - this.#timers.now;
+    const isMoved = ttlMs * TTL_FACTOR - storedMs > ttlMs * WRITTEN_SHARE;
+    const timer = this.#start(session.ID, isMoved ? ttlMs * TTL_FACTOR : storedMs, 0);
+    if (isMoved) this.#times?.set(session.ID, timer.at);
   }
 
   /** Resumes a timer from its stored deadline, or renews it if that is absent or was missed. A running timer stays. */
