@@ -48,6 +48,8 @@ export class Agent implements Topology {
   /** The configuration as it was last reloaded. Only its reloadable settings are in effect. */
   reloaded: AgentConfig;
   readonly platform: Platform;
+  /** When this run began, in epoch milliseconds. */
+  readonly startedWallMs: number;
   readonly timers: Timers;
   readonly logs: Logs;
   readonly log: Logger;
@@ -90,6 +92,7 @@ export class Agent implements Topology {
     const now = (): number => platform.now();
     this.config = this.reloaded = config;
     this.platform = platform;
+    this.startedWallMs = platform.wall();
     this.stopped = options.stopped;
     this.events = new Events(platform.tables?.table("events"));
     const timers = (this.timers = new Timers(platform));

@@ -50,6 +50,8 @@ export interface AgentFacts {
   Server: boolean;
   /** The agent's clock, in epoch milliseconds. */
   TimeMs: number;
+  /** When the agent started, which a Durable Object does at each wake-up. Older agents do not say. */
+  StartedMs?: number;
   /** `init` set this agent up. */
   Managed: boolean;
   /** The datacenter's server is a Durable Object. */

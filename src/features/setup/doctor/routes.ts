@@ -111,6 +111,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Domain: config.domain.replace(/\.$/, ""),
       Server: config.server,
       TimeMs: platform.wall(),
+      StartedMs: agent.startedWallMs,
       Managed: config.tls.isManaged,
       OnWorkers: isWorker || config.anchor !== "",
       ...(platform.weakSecrets && { WeakSecrets: [...platform.weakSecrets] }),
