@@ -21,6 +21,7 @@ export const cliFeatures: CliFeatures = {
     ["migrate check", async () => (await import("./migration/commands/migrate-check.ts")).migrateCheck],
     ["ui", async () => (await import("./page/commands/ui.ts")).ui],
     ["doctor", async () => (await import("./setup/doctor/command.ts")).doctor],
+    ["try", async () => (await import("./setup/try/command.ts")).tryOut],
     ["init", async () => (await import("./setup/commands/init.ts")).init],
     ["invite", async () => (await import("./setup/commands/invite.ts")).inviteCommands],
     [["lock-out", "authority"], async () => (await import("./setup/commands/lock-out.ts")).lockOutCommands],
