@@ -6,14 +6,20 @@ import type { ArchivePlace } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { webCipher } from "../../browser/cipher.ts";
 import { gzip } from "../../storage/gzip.ts";
+import type { CheckTurns } from "../checker/check-turns.ts";
 import type { Environment } from "../worker-variables.ts";
 
 const invalid = (flaw: string): OperationalError => new OperationalError("invalid-request", `CONFIG: ${flaw}`);
 
-/** The binding decides the bucket. The bucket in the URL is for commands on other machines. @throws OperationalError */
+/**
+ * The binding decides the bucket. The bucket in the URL is for commands on other machines.
+ * @param checks they share the object's connections with the bucket, and must make room.
+ * @throws OperationalError
+ */
 export function bucketArchive(
   { BACKUP: bucket, PROCONSUL_BACKUP_KEY: keys }: Environment,
   { to, keyFile }: BackupConfig,
+  checks: Pick<CheckTurns, "ahead">,
 ): ArchivePlace {
   if (!to.startsWith("r2://")) throw invalid("backup.to must be r2://bucket/path here");
   if (keyFile !== "") throw invalid("a Worker has no backup.key_file: set the secret PROCONSUL_BACKUP_KEY instead");
@@ -25,18 +31,22 @@ export function bucketArchive(
     readKeys: () => (keys === undefined ? [] : parseKeys(keys, "PROCONSUL_BACKUP_KEY", webCipher)),
     storage: {
       async get(name) {
-        const object = await bucket.get(prefix + name);
+        const object = await checks.ahead(() => bucket.get(prefix + name));
         return object && new Uint8Array(await object.arrayBuffer());
       },
-      has: async (name) => (await bucket.head(prefix + name)) !== null,
-      set: async (name, bytes) => void (await bucket.put(prefix + name, bytes)),
+      has: async (name) => (await checks.ahead(() => bucket.head(prefix + name))) !== null,
+      set: async (name, bytes) => void (await checks.ahead(() => bucket.put(prefix + name, bytes))),
       create: async (name, bytes) =>
-        (await bucket.put(prefix + name, bytes, { onlyIf: new Headers({ "if-none-match": "*" }) })) !== null,
-      delete: (names) => bucket.delete(names.map((name) => prefix + name)),
+        (await checks.ahead(() =>
+          bucket.put(prefix + name, bytes, { onlyIf: new Headers({ "if-none-match": "*" }) }),
+        )) !== null,
+      delete: (names) => checks.ahead(() => bucket.delete(names.map((name) => prefix + name))),
       async list(folder) {
         const names: string[] = [];
         for (let from = {}; ;) {
-          const page = await bucket.list?.({ prefix: prefix + folder, delimiter: "/", ...from });
+          const page = await checks.ahead(async () =>
+            bucket.list?.({ prefix: prefix + folder, delimiter: "/", ...from }),
+          );
           if (page === undefined) return null;
           names.push(...page.objects.map(({ key }) => key), ...page.delimitedPrefixes);
           if (!page.truncated) return names.map((name) => name.slice(prefix.length + folder.length));

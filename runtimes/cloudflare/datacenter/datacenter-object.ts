@@ -215,7 +215,7 @@ export class DatacenterObject {
     platform.usage = () => this.#quotas.report();
     platform.weakSecrets = weakSecretsOf(this.#environment);
     platform.openArchive = async (backup) =>
-      (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup);
+      (await import("./backup-archive.ts")).bucketArchive(this.#environment, backup, platform.calls.checks);
     const note = sizeNote(this.#environment);
     if (note !== "") console.log(`[WARN] ${note}: a deployment may fail`);
     const nodeId = settings.nodeId || kept(storage.sql, "node-id", () => uuid(platform.random(16)));
