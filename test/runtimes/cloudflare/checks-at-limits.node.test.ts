@@ -33,6 +33,11 @@ const shown = (look: Look, id: string): string => `${look.agent[id]?.Status}: ${
 const opened = ({ deliveries }: Look): string[] =>
   deliveries.flatMap(({ body }) => (body.includes("alert.opened") ? JSON.parse(body).data.name : [])).sort();
 
+/** Allows one more row, in which the object saves its count of what it has used. */
+function assertRows({ usage: { rowsWritten } }: Look, rows: number): void {
+  assert.ok(rowsWritten === rows || rowsWritten === rows + 1, `${rowsWritten} rows`);
+}
+
 /** Asserts that these checks passed all the time between two looks, and ran at least so often. */
 function assertUnhurt(from: Look, to: Look, ids: string[], runsMin: number): void {
   for (const id of ids) {
@@ -53,7 +58,8 @@ for (const [count, sleepsAfterMs] of [
     const config = { alerts: { ...ALERTS, heartbeat_url: "https://beat.test/" } };
     const [look] = await play(steps, { config, sleepsAfterMs });
     t.diagnostic(JSON.stringify(look!.usage));
-    assert.deepEqual([look!.usage.alarms, look!.usage.rowsWritten, runs(look!, "beat")], [60, 60, 10]);
+    assert.deepEqual([look!.usage.alarms, runs(look!, "beat")], [60, 10]);
+    assertRows(look!, 60);
     assert.deepEqual(new Set(ids.map((id) => runs(look!, id))), new Set([60]));
   });
 
@@ -61,7 +67,8 @@ test("checks from CONFIG, and outputs that are discarded, cost no more", async (
   const checks = names("web", 3).map((id) => ({ id, name: id, http: `https://${id}.test/`, interval: "10s" }));
   const steps: Step[] = ["look", wait(25), "reset", answers("web0", 201), wait(100), "look"];
   const [, look] = await play(steps, { config: { checks, discard_check_output: true } });
-  assert.deepEqual([look!.usage.alarms, look!.usage.rowsWritten, shown(look!, "web0")], [10, 10, "passing: "]);
+  assert.deepEqual([look!.usage.alarms, shown(look!, "web0")], [10, "passing: "]);
+  assertRows(look!, 10);
 });
 
 test("mixed intervals share the rounds of the shortest, and a new check runs at once", async () => {
@@ -142,7 +149,7 @@ test("frequent heartbeats write every other time, and their TTL never expires ea
   const [busy, last, expired] = await play([...steps, wait(29.9), "look", wait(15.2), "look"]);
   t.diagnostic(JSON.stringify(busy!.usage));
   // 30 deadlines, 15 alarms, and as many notes of when the checks must be loaded.
-  assert.ok(busy!.usage.rowsWritten <= 60, `${busy!.usage.rowsWritten} rows`);
+  assertRows(busy!, 60);
   assert.deepEqual([last!.agent.app?.Status, shown(expired!, "app")], ["passing", "critical: TTL expired"]);
 });
 
@@ -152,7 +159,8 @@ test("an output that differs at each run is written three times, and then once a
     Array.from({ length: count }, (_, at) => [answers("web", 230 + (at % 60)), wait(10)]).flat();
   const [first, later] = await play([url("web"), wait(5), ...changes(3), "look", "reset", ...changes(50), "look"]);
   assert.match(first!.catalog.web!.Output, /status 232$/);
-  assert.deepEqual([later!.usage.rowsWritten, later!.agent.web?.Output], [50, first!.catalog.web!.Output]);
+  assert.equal(later!.agent.web?.Output, first!.catalog.web!.Output);
+  assertRows(later!, 50);
 });
 
 const HEALTHY = names("well", 4);
