@@ -140,21 +140,21 @@ async function waking(services: number): Promise<void> {
 }
 
 const FILLS: Record<string, [count: number, add: (worker: LocalWorker, at: number) => Promise<void>]> = {
-  "small services in the catalog": [4000, registerInCatalog],
-  "small services of the agent": [3000, registerAtAgent],
+  "small services in the catalog": [2000, registerInCatalog],
+  "small services of the agent": [1500, registerAtAgent],
   "services of the agent with 32 KB of Meta": [
-    300,
+    150,
     (worker, at) => registerAtAgent(worker, at, { Meta: meta(at, 64, 500) }),
   ],
   "services with 64 short pairs of Meta": [
-    1500,
+    600,
     (worker, at) => registerInCatalog(worker, at, { Meta: meta(at, 64, 8) }),
   ],
   "services with 1,000 short tags": [
     150,
     (worker, at) => registerInCatalog(worker, at, { Tags: range(1000).map((tag) => `${at}-${tag}`) }),
   ],
-  sessions: [4000, (worker) => call(worker, "/v1/session/create", { TTL: "1h" })],
+  sessions: [2000, (worker) => call(worker, "/v1/session/create", { TTL: "1h" })],
 };
 
 /** Measures after a wake-up, when the agent and the catalog share no strings. */

@@ -5,7 +5,7 @@ import { TABLES } from "./schema.ts";
 import type { StateStorage } from "./stored-tables.ts";
 
 /** What the indexes of one row take. */
-const INDEX_BYTES = 300;
+const INDEX_BYTES = 100;
 /** Sessions, check results and the server's own node may go this far beyond the limit. */
 export const RESERVE = 1.1;
 

@@ -34,6 +34,8 @@ const SLOT_BYTES = 4;
 /** A decoded object is a hash table. Any other counts the same, so that a restart changes no row's size. */
 const OBJECT_BYTES = 64;
 const FIELD_BYTES = 24;
+/** Shorter names of fields are mostly shared. */
+const NAME_CHARS = 20;
 const BUFFER_BYTES = 192;
 const WIDE = /[\u0100-\uffff]/;
 
@@ -46,6 +48,9 @@ export function heapBytes(value: unknown): number {
   if (value instanceof Map) return heapBytes([...value]);
   const fields = value as Record<string, unknown>;
   let bytes = OBJECT_BYTES;
-  for (const key in fields) if (fields[key] !== undefined) bytes += FIELD_BYTES + key.length + heapBytes(fields[key]);
+  for (const key in fields) {
+    const field = fields[key];
+    if (field !== undefined) bytes += FIELD_BYTES + (key.length > NAME_CHARS ? key.length : 0) + heapBytes(field);
+  }
   return bytes;
 }

@@ -5,10 +5,10 @@ import type { LocalChange, LocalState } from "./local-state.ts";
 import type { CheckRegistration, ServiceRegistration } from "./registration.ts";
 
 /** What the maps, the scheduler and persistence keep for each record. */
-const SERVICE_BYTES = 300;
-const CHECK_BYTES = 900;
+const SERVICE_BYTES = 100;
+const CHECK_BYTES = 200;
 /** A check's row in the catalog, without its texts and tags. */
-const CHECK_ROW_BYTES = 1000;
+const CHECK_ROW_BYTES = 800;
 /** A registration that grows by less is the same one with another address. */
 const NOISE_BYTES = 256;
 
