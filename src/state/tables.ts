@@ -168,7 +168,12 @@ export class Tables {
     return cache.isFull ? null : (cache as RowCache<RowOf<N>>);
   }
 
-  // Catalog lookups that avoid loading a whole table from storage.
+  // Lookups that avoid loading a whole table from storage.
+
+  aclRow<N extends "aclPolicies" | "aclRoles">(name: N, id: string): RowOf<N> | null {
+    const cache = this.rowCache(name, true);
+    return cache === null ? (this[name].get(id) as RowOf<N> | null) : (cache.get(fold(id)) ?? null);
+  }
 
   node(name: string): Node | undefined {
     const cache = this.rowCache("nodes", true);

@@ -46,7 +46,7 @@ export class AclReads extends FederationReads {
   }
 
   aclPolicy(id: string): Read<AclPolicy | null> {
-    return this.read(this.tables.aclPolicies.get(id), aclPolicyTopic(id));
+    return this.read(this.tables.aclRow("aclPolicies", id), aclPolicyTopic(id));
   }
   aclPolicyNamed(name: string): Read<AclPolicy | null> {
     return this.read(this.tables.aclPolicies.named(name), ACL_POLICIES_TOPIC);
@@ -56,7 +56,7 @@ export class AclReads extends FederationReads {
   }
 
   aclRole(id: string): Read<AclRole | null> {
-    return this.read(this.tables.aclRoles.get(id), aclRoleTopic(id));
+    return this.read(this.tables.aclRow("aclRoles", id), aclRoleTopic(id));
   }
   aclRoleNamed(name: string): Read<AclRole | null> {
     return this.read(this.tables.aclRoles.named(name), ACL_ROLES_TOPIC);

@@ -5,6 +5,7 @@ import { OperationalError } from "../../../src/types/error.ts";
 import { Sleeper } from "./sleeper.ts";
 
 const REGISTER = "/v1/agent/service/register";
+const ROOT = "00000000-0000-4000-8000-000000000001";
 const MINUTE_MS = 60_000;
 
 async function withServices(count: number, Check?: object): Promise<Sleeper> {
@@ -23,18 +24,25 @@ const statusOf = async (object: Sleeper): Promise<string> => (await object.get("
 test("Worker: waking for a key reads as many rows with many records of every kind as with few", async () => {
   const rowsWith = async (count: number): Promise<number> => {
     const object = new Sleeper();
-    object.settings = { alerts: { receivers: [{ name: "chat", url: "https://chat.example/" }] } };
+    const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: ROOT, agent: ROOT } };
+    object.settings = { acl, alerts: { receivers: [{ name: "chat", url: "https://chat.example/" }] } };
+    object.headers = { "x-consul-token": ROOT };
+    let token = "";
     for (let at = 0; at < count; at++) {
       await object.put(REGISTER, { Name: `web-${at}`, Check: { TTL: "1h", Status: "passing" } });
       await object.put("/v1/catalog/register", { Node: `node-${at}`, Address: "10.0.0.1", Service: { Service: "db" } });
       await object.put("/v1/session/create", { TTL: "1h" });
       await object.put("/v1/config", { Kind: "service-defaults", Name: `web-${at}` });
       await object.put("/v1/query", { Name: `query-${at}`, Service: { Service: "db" } });
+      await object.put("/v1/acl/policy", { Name: `policy-${at}`, Rules: 'key "key" { policy = "write" }' });
+      await object.put("/v1/acl/role", { Name: `role-${at}`, Policies: [{ Name: `policy-${at}` }] });
+      token = (await object.put("/v1/acl/token", { Roles: [{ Name: `role-${at}` }], ExpirationTTL: "10h" })).json()
+        .SecretID;
       await object.put(`/v1/kv/gone/${at}`);
       await object.fetch("DELETE", `/v1/kv/gone/${at}`);
     }
     await object.sleep();
-    await object.put("/v1/kv/key", "value");
+    assert.equal((await object.fetch("PUT", "/v1/kv/key", "value", { "x-consul-token": token })).text.trim(), "true");
     assert.equal((await object.get("/v1/agent/self")).Stats.agent.check_ttls, String(count));
     await object.stayAwake(2 * MINUTE_MS);
     return object.rowsRead;
