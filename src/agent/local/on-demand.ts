@@ -132,7 +132,7 @@ export class OnDemand {
     const { summary } = this;
     // A version that keeps no summary may have run in between.
     if (this.#stored === null && server.memory !== null && !(summary.isSynced && this.#fits(summary.size!.bytes))) {
-      const stored = await StoredRegistrations.scan(blobs);
+      const stored = await StoredRegistrations.scan(blobs, summary.size);
       if (!this.#fits(stored.size.bytes)) {
         this.#stored = stored;
         summary.measured(stored.size);

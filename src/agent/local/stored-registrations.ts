@@ -7,6 +7,9 @@ import type { PersistedCheck, PersistedService } from "./persisted-record.ts";
 import { blobName } from "./persistence.ts";
 import { blobsIn } from "./read-folder.ts";
 
+/** The default limit of an output, in wide characters. */
+const OUTPUT_BYTES_MAX = 8192;
+
 /** Reads a blob's first line. Loading verifies the rest, and skips a damaged blob as this does. */
 function parsed<T>(bytes: Uint8Array | null, field: keyof T): T | null {
   try {
@@ -21,6 +24,8 @@ function parsed<T>(bytes: Uint8Array | null, field: keyof T): T | null {
 export class StoredRegistrations {
   readonly #blobs: Blobs;
   readonly #size = { bytes: 0, services: 0, checks: 0, ttls: 0 };
+  /** The average size of a check's output, which the blobs lack. */
+  #outputBytes = 0;
   /** Check ids by service id. */
   readonly #checksOf = new Map<string, string[]>();
 
@@ -28,8 +33,8 @@ export class StoredRegistrations {
     this.#blobs = blobs;
   }
 
-  /** Reads every blob, and keeps none. */
-  static async scan(blobs: Blobs): Promise<StoredRegistrations> {
+  /** Reads every blob, and keeps none. @param known the size when they were last loaded, which includes outputs. */
+  static async scan(blobs: Blobs, known: LocalSize | null): Promise<StoredRegistrations> {
     const stored = new StoredRegistrations(blobs);
     for await (const [, bytes] of blobsIn(blobs, "services/")) stored.#countService(parsed(bytes, "Service"), 1);
     for await (const [, bytes] of blobsIn(blobs, "checks/")) {
@@ -39,11 +44,15 @@ export class StoredRegistrations {
       const { ServiceID, CheckID } = record.Check;
       if (stored.#checksOf.get(ServiceID)?.push(CheckID) === undefined) stored.#checksOf.set(ServiceID, [CheckID]);
     }
+    const { bytes, checks } = stored.#size;
+    if (checks > 0 && known !== null && known.checks >= checks)
+      stored.#outputBytes = Math.min(OUTPUT_BYTES_MAX, Math.max(0, Math.ceil((known.bytes - bytes) / checks)));
     return stored;
   }
 
   get size(): LocalSize {
-    return { ...this.#size };
+    const { bytes, checks } = this.#size;
+    return { ...this.#size, bytes: bytes + checks * this.#outputBytes };
   }
 
   async service(id: string): Promise<PersistedService | null> {

@@ -193,6 +193,19 @@ test("Worker: an agent with more than it can load serves keys, sets no alarm, an
   assert.equal(Object.keys(await object.get("/v1/agent/checks")).length, 10);
 });
 
+test("Worker: outputs of checks count towards what the agent cannot load", async () => {
+  const object = new Sleeper();
+  for (let at = 0; at < 20; at++) {
+    await object.put("/v1/agent/check/register", { Name: `c${at}`, TTL: "1h" });
+    await object.put(`/v1/agent/check/update/c${at}`, { Status: "passing", Output: "x".repeat(4000) });
+  }
+  await object.sleep();
+  object.heldBytes = 100_000;
+  assert.equal((await object.fetch("GET", "/v1/agent/checks")).status, 507);
+  for (let at = 0; at < 15; at++) await object.put(`/v1/agent/check/deregister/c${at}`);
+  assert.equal(Object.keys(await object.get("/v1/agent/checks")).length, 5);
+});
+
 test("Worker: MEMORY_MB scales the budget, and must be a number", () => {
   assert.deepEqual(memoryOf({}), { cacheBytes: 12 * MIB, heldBytes: 80 * MIB });
   assert.deepEqual(memoryOf({ MEMORY_MB: "64" }), { cacheBytes: 6 * MIB, heldBytes: 40 * MIB });
