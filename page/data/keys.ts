@@ -5,7 +5,7 @@ import { decodeBase64, parseJson, stringifyJson } from "../../src/client/json.ts
 import type { Uint64 } from "../../src/types/records.ts";
 import type { JournalRow } from "../../src/causes/changes.ts";
 import { batchesOf, isFolder, type KeyEdit, type KeyEntry, TRANSACTION_CHARS_MAX } from "../model/keys.ts";
-import { api, get, inTime, isRefusal, messageOf, statusOf } from "./agent.ts";
+import { agent, api, get, inTime, isRefusal, messageOf, statusOf } from "./agent.ts";
 import { Feed, type FeedState } from "./feed.ts";
 import { counted } from "./key-counts.ts";
 import { useFeed } from "./live.ts";
@@ -18,6 +18,8 @@ export const pathOf = (key: string): string =>
 
 /** Above this many keys, names are listed one folder at a time. */
 const NAMES_MAX = 50_000;
+/** On a Worker each name is a billed row, so only a search reads more. */
+const BILLED_NAMES_MAX = 5000;
 
 const namesBelow = (prefix: string, separator?: string): Feed<unknown> =>
   new Feed({
@@ -65,8 +67,9 @@ allNames.state.subscribe(({ rows, error }) => {
 });
 
 /** The names of all keys. If there are too many, `isWhole` is false and only the children of `folder` are listed. */
-export function useNames(folder: string, isWanted = true): FeedState<unknown> & { isWhole: boolean } {
-  const isWhole = !byFolder.value && (counted.value?.value.Keys ?? 0) <= NAMES_MAX;
+export function useNames(folder: string, isWanted = true, isSearch = false): FeedState<unknown> & { isWhole: boolean } {
+  const namesMax = agent.value?.Sleeps && !isSearch ? BILLED_NAMES_MAX : NAMES_MAX;
+  const isWhole = !byFolder.value && (counted.value?.value.Keys ?? 0) <= namesMax;
   const state = useFeed(
     useMemo(() => (isWhole ? allNames : namesBelow(folder, "/")), [isWhole, folder]),
     isWanted && counted.value !== undefined,

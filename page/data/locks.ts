@@ -23,7 +23,7 @@ export function useLocks(folder: string): { entries: FeedState<Lock>; isTooLarge
   const listed = useFeed(lockFeed, !isConsul);
   // An older server behind this agent cannot list locks either.
   const mustSearch = isConsul || listed.error !== undefined;
-  const names = useNames("", mustSearch);
+  const names = useNames("", mustSearch, true);
   const isTooLarge = mustSearch && folder === "" && (!names.isWhole || names.rows.size > SEARCHED_KEYS_MAX);
   const searched = useEntries(folder, mustSearch && (folder !== "" || (names.isLoaded && !isTooLarge)));
   return { entries: mustSearch ? searched : listed, isTooLarge };

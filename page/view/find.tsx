@@ -72,7 +72,7 @@ function keyResults(keys: Iterable<string>): Result[] {
 export function Find() {
   const [query, setQuery] = useState("");
   const [chosen, choose] = useState(0);
-  const names = useNames(query.slice(0, query.lastIndexOf("/") + 1));
+  const names = useNames(query.slice(0, query.lastIndexOf("/") + 1), true, true);
   const sessions = useFeed(sessionFeed);
   // Later changes are ignored, so that results do not move while the reader picks one.
   const all = useMemo(

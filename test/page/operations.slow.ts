@@ -259,6 +259,7 @@ test("on a Worker the reports are read once, so that the object can sleep", asyn
     ["cluster", /Datacenters.*primary.*Members.*alive/],
     ["cluster/invitations", "a datacenter on Cloudflare has none"],
     ["cluster/backups", "Give the Worker an archive"],
+    ["cluster/usage", /Today, against the free plan.*Rows written.*A month on the paid plan: about \$5\.00/],
     [
       "cluster/doctor",
       /WITNESS_TOKEN is short.*There is no continuous backup.*Could not be checked.*A Worker has no ports/,

@@ -8,6 +8,7 @@ import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
 import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
+import { untilListChanges } from "./unchanged-list.ts";
 
 /** The state of a query, stored in its socket's attachment. */
 interface KeptPoll extends SocketClient {
@@ -63,6 +64,8 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
     const asked = whileRightsLast(rights, over.signal, (signal) => {
       // The rights may have changed while the object slept. That changes no index, so the query would not notice.
       if (isHeld && fingerprint !== kept.fingerprint) return null;
+      const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, signal) : null;
+      if (changed !== null) return changed;
       let reply = ask(target, signal);
       // A query that already waits on an empty prefix goes on waiting, although its index has risen.
       if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(target, reply))

@@ -120,6 +120,21 @@ test("Worker: a watch on many keys reads only those that changed", async () => {
   assert.ok(rowsRead < 150, `${rowsRead} rows`);
 });
 
+test("Worker: a wake-up does not read the list on which a blocking query waits", async () => {
+  const path = "/v1/kv/folder4/?recurse";
+  const index = await indexOf(path);
+  await evict();
+  const from = await worker.usage();
+  const waiting = text(`${path}&index=${index}&wait=60s`);
+  await eventually("the query is held", async () => (await worker.usage()).rowsRead > from.rowsRead + KEYS / 10);
+  await worker.letSleep();
+  const { rowsRead } = await worker.usage();
+  await put("/v1/kv/small/b", "other");
+  assert.ok((await worker.usage()).rowsRead - rowsRead < 150);
+  await put("/v1/kv/folder4/new", "1");
+  assert.match(await waiting, /folder4\/new/);
+});
+
 test("Worker: a prefix that needed a long scan does not need another", async () => {
   const list = (): Promise<number> => indexOf("/v1/kv/fold?keys&separator=/");
   assert.ok((await cost(list)).rowsRead > KEYS / 2);
@@ -188,6 +203,9 @@ test("Worker: with the rows written used up, reads work, writes are refused, and
     assert.equal(reply.status, 200, `${path}: ${await reply.text()}`);
     await renew();
   }
+  const watch = await get("/v1/watch/kv/small/a");
+  assert.equal(watch.status, 200);
+  await watch.body?.cancel();
   await assertRefused(await send("/v1/kv/small/a", "2"));
   await assertRefused(await send("/v1/kv/small/a", "", "DELETE"));
   await assertRefused(await send("/v1/session/create"));
