@@ -9,7 +9,7 @@ import { startTestAgent, type TestAgent, type TestBody, type TestReply } from ".
 import { FakeStorage } from "./fake-storage.ts";
 
 /** How long an object keeps its timers after the last request. */
-export const IDLE_MS = 1000;
+const IDLE_MS = 1000;
 
 /** One datacenter over several instances. Change `settings` or `heldBytes` between two of them. */
 export class Sleeper {
