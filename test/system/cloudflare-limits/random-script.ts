@@ -1,0 +1,113 @@
+// Makes a seeded script: writes of every kind, hosts that fail and recover, pauses, and reads of every route.
+import { isServed } from "../../../scripts/reference/served-routes.ts";
+import { routes } from "../../../scripts/whole-api.ts";
+import { Random } from "../../../src/util/random.ts";
+import type { Asking, Step } from "./script.ts";
+import { HANGS } from "./stage-constants.ts";
+
+/** Routes that are left out, and why. */
+const NOT_COMPARED: readonly RegExp[] = [
+  // They never end, or are not text.
+  /^\/v1\/(?:watch|snapshot|agent\/monitor|agent\/metrics\/stream)/,
+  // They describe the running instance, or what it costs.
+  /^\/debug|^\/v1\/(?:agent\/(?:metrics|self|doctor)|operator\/(?:autopilot\/(?:health|state)|quota))/,
+  // Keys are random. Those of services are never stored.
+  /\/connect\/ca\/(?:roots|leaf)/,
+  // It is large and fixed.
+  /openapi/,
+];
+
+const NAMES = ["web", "db", "cache"];
+const PAUSES_MS = [1500, 1500, 1500, 3000, 3000, 7000, 12_000, 26_000, 70_000];
+/** Steps stay off whole seconds, at which checks run. Which of two things at one time comes first is not defined. */
+const FIRST_MS = 1250;
+
+/** A request to every GET route, with `web` for each name. A new route is included by itself. */
+const EVERY_READ = routes
+  .filter((row) => isServed(row) && row.method === "GET" && !NOT_COMPARED.some((pattern) => pattern.test(row.path)))
+  .map(({ path }) => path.replace("*", "web"));
+
+const COMMON_READS = [
+  "/v1/health/state/any",
+  "/v1/health/state/any",
+  "/v1/agent/checks",
+  "/v1/agent/services",
+  "/v1/kv/?recurse",
+  "/v1/kv/?keys&separator=/",
+  "/v1/session/list",
+  "/v1/event/list",
+  "/v1/alerts",
+  "/v1/catalog/services",
+  "/dns-query?name=web.service.consul&type=ANY",
+];
+
+const put = (path: string, body?: unknown): Asking => ({
+  method: "PUT",
+  path,
+  ...(body !== undefined && { body: JSON.stringify(body) }),
+});
+
+/** Returns about three steps for each of `count` operations. */
+export function randomScript(seed: number, count: number): Step[] {
+  const random = new Random(seed);
+  const pick = <T>(list: readonly T[]): T => list[random.below(list.length)] as T;
+  const steps: Step[] = [{ atMs: 0, method: "GET", path: "/v1/status/leader" }];
+  const sessions: number[] = [];
+  const session = (): string => `<from-${pick(sessions.slice(-3)) ?? 0}>`;
+  const key = (): string => pick(["web", "web/a", "web/b", "db/a", "lock"]);
+  const status = (): string => pick(["passing", "warning", "critical"]);
+  const check = (name: string): object => ({
+    ...pick<object>([
+      { TTL: pick(["10s", "45s", "5m"]) },
+      { HTTP: `https://${name}.test/`, Interval: pick(["10s", "15s"]), Timeout: "2s" },
+      { HTTP: `https://${name}.test/`, Interval: "10s", Timeout: "2s", FailuresBeforeCritical: 3 },
+      { TCP: `${name}.test:80`, Interval: "10s", Timeout: "2s", SuccessBeforePassing: 2, FailuresBeforeWarning: 1 },
+      { AliasService: pick(NAMES) },
+    ]),
+    ...pick([{}, { Status: status() }]),
+    ...pick([{}, {}, { DeregisterCriticalServiceAfter: "1m" }]),
+  });
+
+  const operations: ((name: string) => Asking | { host: string; status: number })[] = [
+    (Name) => put("/v1/agent/service/register", { Name, Address: "10.0.0.1", Port: 80, Check: check(Name) }),
+    (Name) => put("/v1/agent/service/register", { Name, Address: "10.0.0.1", Port: 80, Check: check(Name) }),
+    (name) => put("/v1/agent/check/register", { Name: `own-${name}`, ServiceID: name, ...check(name) }),
+    (name) => put(`/v1/agent/check/update/service:${name}`, { Status: status(), Output: pick(["", "one", "two"]) }),
+    (name) => put(`/v1/agent/check/pass/service:${name}`),
+    (name) => put(pick([`/v1/agent/service/deregister/${name}`, `/v1/agent/check/deregister/own-${name}`])),
+    (name) => put(`/v1/agent/service/maintenance/${name}?enable=${random.below(3) === 0}`),
+    (name) => ({ host: `${name}.test`, status: pick([200, 200, 429, 503, HANGS]) }),
+    (name) => ({ host: `${name}.test`, status: pick([200, 503]) }),
+    (name) => {
+      const Check = { Name: "outside", ServiceID: name, Status: status() };
+      return put("/v1/catalog/register", { Node: "web", Address: "10.0.0.2", Service: { Service: name }, Check });
+    },
+    (ServiceID) => put("/v1/catalog/deregister", { Node: "web", ...pick([{}, { ServiceID }]) }),
+    () => put(`/v1/kv/${key()}`, random.below(100)),
+    () => ({ method: "DELETE", path: `/v1/kv/${key()}${pick(["", "?recurse"])}` }),
+    () => {
+      sessions.push(steps.length);
+      const settings = { TTL: pick(["10s", "30s", "2m"]), LockDelay: "15s", Behavior: pick(["release", "delete"]) };
+      return put("/v1/session/create", settings);
+    },
+    () => put(`/v1/session/${pick(["renew", "renew", "renew", "destroy"])}/${session()}`),
+    () => put(`/v1/kv/lock?${pick(["acquire", "acquire", "release"])}=${session()}`, "held"),
+    (name) => put(`/v1/event/fire/${name}${pick(["", "", `?service=${pick(NAMES)}`])}`, random.below(100)),
+    (Name) => put("/v1/config", { Kind: "service-defaults", Name, Protocol: pick(["tcp", "http"]) }),
+    (Name) => ({ ...put("/v1/query", { Name, Service: { Service: Name } }), method: "POST" }),
+    (Name) => put("/v1/acl/policy", { Name, Rules: `service "${Name}" { policy = "write" }` }),
+    () => put("/v1/acl/token", { ExpirationTTL: "1m" }),
+  ];
+
+  let atMs = FIRST_MS;
+  const read = (path: string): void => void steps.push({ atMs: (atMs += pick(PAUSES_MS)), method: "GET", path });
+  for (let done = 0; done < count; done++) {
+    steps.push({ atMs: (atMs += pick(PAUSES_MS)), ...pick(operations)(pick(NAMES)) });
+    read(pick(COMMON_READS));
+    read(pick(pick([COMMON_READS, EVERY_READ])));
+  }
+  // Long enough for tombstones to be reaped.
+  atMs += 20 * 60_000;
+  for (const path of EVERY_READ) steps.push({ atMs: (atMs += 1500), method: "GET", path });
+  return steps;
+}

@@ -1,0 +1,93 @@
+// Gives the same steps to an object that is always busy, and to one that loses its memory whenever it is idle. All
+// replies, alerts and calls of watches must agree. `SLEEP_SEEDS=3-40` tries other seeds.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bundle } from "../../runtimes/cloudflare/local-worker.ts";
+import { FREE_PLAN } from "./account.ts";
+import { randomScript } from "./random-script.ts";
+import { runStage } from "./run-stage.ts";
+import type { Step, Transcript } from "./script.ts";
+import { HOOKS } from "./stage-constants.ts";
+
+const [FIRST = 1, LAST = FIRST] = (process.env.SLEEP_SEEDS ?? "1-2").split("-").map(Number);
+const OPERATIONS = 60;
+
+const watch = (type: string, more: object): object => ({
+  type,
+  ...more,
+  handler_type: "http",
+  http_handler_config: { path: `https://${HOOKS}/${type}` },
+});
+const configOf = (hasAcls: boolean): string =>
+  JSON.stringify({
+    acl: { enabled: hasAcls, default_policy: "allow" },
+    connect: { enabled: true },
+    alerts: { receivers: [{ name: "hook", url: `https://${HOOKS}/alerts`, secret: `whsec_${btoa("s".repeat(32))}` }] },
+    watches: [watch("keyprefix", { prefix: "web" }), watch("service", { service: "web" }), watch("event", {})],
+  });
+
+/** Lists that are ordered by random IDs, or shuffled, are sorted. */
+function sorted(body: string): unknown {
+  try {
+    return JSON.parse(body, (_, value) =>
+      Array.isArray(value) && value.every((each) => each?.ID?.startsWith?.("<id") || each?.AccessorID || each?.TTL >= 0)
+        ? value.toSorted((a, b) => JSON.stringify(a).localeCompare(JSON.stringify(b)))
+        : value,
+    );
+  } catch {
+    return body;
+  }
+}
+
+const TIME = /\d{4}-\d\d-\d\dT[\d:.]+Z/g;
+/** Alerts look at the catalog once a second at most, and a new instance does not know when the last one looked. */
+const ALERTS_WITHIN_MS = 1000;
+
+/** Each reply and delivery, with the times taken out of it. */
+function comparable({ replies, deliveries }: Transcript): { seen: unknown; times: number[]; withinMs: number }[] {
+  const sent = deliveries.toSorted((a, b) => a.path.localeCompare(b.path));
+  return [
+    ...replies.map(({ asked, status, body }) => ({ what: asked, status, body: sorted(body) })),
+    ...sent.map(({ path, atMs, body }) => ({ what: path, at: new Date(atMs), body: sorted(body) })),
+  ].map((each) => {
+    const json = JSON.stringify(each);
+    const times = (json.match(TIME) ?? []).map((time) => Date.parse(time));
+    const withinMs = /\/alerts|\/history /.test(each.what) ? ALERTS_WITHIN_MS : 0;
+    return { seen: JSON.parse(json.replaceAll(TIME, "<time>")), times, withinMs };
+  });
+}
+
+async function compare(steps: Step[], hasAcls: boolean): Promise<Transcript> {
+  const code = await bundle();
+  const play = (isKeptBusy: boolean): Promise<Transcript> => {
+    const options = {
+      variables: { CONFIG: configOf(hasAcls) },
+      limits: FREE_PLAN,
+      sleepsAfterMs: isKeptBusy ? null : 0,
+    };
+    return runStage(code, options, "playScript", { steps, isKeptBusy });
+  };
+  const [busy, evicted] = await Promise.all([play(true), play(false)]);
+  const [expected, actual] = [comparable(busy), comparable(evicted)];
+  for (const [at, { seen, times, withinMs }] of expected.entries()) {
+    assert.deepEqual(actual[at]?.seen, seen);
+    const gaps = times.map((time, which) => Math.abs(time - actual[at]!.times[which]!));
+    assert.ok(Math.max(0, ...gaps) <= withinMs, `times differ by ${gaps} ms in ${JSON.stringify(seen)}`);
+  }
+  assert.equal(actual.length, expected.length);
+  // Reaping tombstones raises the index of an answer that has not changed, unless that answer is still in the cache.
+  // The index of events is made from a random ID.
+  for (const [at, { asked, index }] of busy.replies.entries())
+    assert.ok(asked.includes("/event/") || Number(evicted.replies[at]?.index) >= Number(index), asked);
+  assert.equal(busy.instances, 1);
+  return evicted;
+}
+
+for (let seed = FIRST; seed <= LAST; seed++)
+  test(`sleep does not show in any reply, alert or watch (seed ${seed})`, async () => {
+    const steps = randomScript(seed, OPERATIONS);
+    const { instances, replies, deliveries } = await compare(steps, seed % 2 === 0);
+    assert.ok(instances > steps.length / 2, `${instances} instances for ${steps.length} steps`);
+    assert.ok(replies.filter(({ status }) => status === 200).length > replies.length / 2);
+    assert.ok(deliveries.some(({ path }) => path === "/alerts"));
+  });
