@@ -9,7 +9,7 @@ import type { Reply, ReplyBody } from "./reply.ts";
 /** The most reads in one batch. */
 export const BATCH_READS_MAX = 32;
 /** The largest body of one read, and of all that a reply carries. */
-export const BATCH_BYTES_MAX: number = 1024 * 1024;
+const BATCH_BYTES_MAX = 1024 * 1024;
 
 const READS = /^\/v1\/(?:kv|catalog|health|discovery-chain)\//;
 /** These would hold up the other reads, change the asker, or give a body that is not text. */
