@@ -14,8 +14,9 @@ type Storage = Pick<ObjectStorage, "sql" | "transactionSync">;
 const PIECE_BYTES = 64 * 1024;
 /** https://developers.cloudflare.com/durable-objects/platform/limits/ */
 const DATABASE_BYTES_MAX = 10_000_000_000;
+const PAGE_ROWS = 256;
 const PAGE_BYTES = 256 * 1024;
-const AFTER = "SELECT name, data, parts FROM blob WHERE name > ? AND name < ? ORDER BY name";
+const AFTER = "SELECT name, data, parts FROM blob WHERE name > ? AND name < ? ORDER BY name LIMIT ?";
 const SET =
   "INSERT INTO blob (name, data, parts) VALUES (?, ?, ?) " +
   "ON CONFLICT (name) DO UPDATE SET data = excluded.data, parts = excluded.parts";
@@ -73,7 +74,7 @@ export class SqlBlobs implements Blobs {
     const end = `${folder}\x7f`;
     for (let after = folder; after < end;) {
       const page: [string, Uint8Array<ArrayBuffer>][] = [];
-      const rows = this.#sql.exec(AFTER, after, end).raw();
+      const rows = this.#sql.exec(AFTER, after, end, PAGE_ROWS).raw();
       let size = 0;
       after = end;
       for (const [column, data, id] of rows) {
@@ -85,7 +86,7 @@ export class SqlBlobs implements Blobs {
         }
         const bytes = id === null ? bytesOf(data) : concat([...this.#parts(id as number)]);
         page.push([name, bytes]);
-        if ((size += bytes.length) < PAGE_BYTES) continue;
+        if ((size += bytes.length) < PAGE_BYTES && page.length < PAGE_ROWS) continue;
         after = name;
         break;
       }

@@ -53,10 +53,10 @@ test("Worker: waking for a key reads as many rows with many records of every kin
 });
 
 test("Worker: a load reads the registrations once, and does not compare them with the catalog", async () => {
-  const object = await withServices(200);
-  assert.equal(Object.keys(await object.get("/v1/agent/services")).length, 200);
+  const object = await withServices(300);
+  assert.equal(Object.keys(await object.get("/v1/agent/services")).length, 300);
   await object.stayAwake(10_000);
-  assert.ok(object.rowsRead < 300, `${object.rowsRead} rows`);
+  assert.ok(object.rowsRead < 400, `${object.rowsRead} rows`);
 });
 
 test("Worker: checks run on time while reads of keys keep the object awake, and after it sleeps", async () => {
