@@ -6,6 +6,8 @@ import type { StateStorage } from "./stored-tables.ts";
 
 /** What the indexes of one row take. */
 const INDEX_BYTES = 100;
+/** A session also has its timers. */
+const SESSION_BYTES = 650;
 /** Sessions, check results and the server's own node may go this far beyond the limit. */
 export const RESERVE = 1.1;
 
@@ -18,7 +20,8 @@ export interface HeldMark {
 }
 
 /** The memory of a loaded row, or 0 for none. */
-export const rowBytes = (row: object | null | undefined): number => (row ? INDEX_BYTES + heapBytes(row) : 0);
+export const rowBytes = (row: object | null | undefined): number =>
+  row ? ("LockDelay" in row ? SESSION_BYTES : INDEX_BYTES) + heapBytes(row) : 0;
 
 const isMember = (row: object | null): number =>
   Number((row as { CheckID?: string } | null)?.CheckID?.toLowerCase() === "serfhealth");

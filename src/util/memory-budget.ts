@@ -30,7 +30,8 @@ export function cacheSize(budget: MemoryBudget | undefined, cache: CacheName, en
 
 const STRING_BYTES = 16;
 const ARRAY_BYTES = 32;
-const SLOT_BYTES = 4;
+/** Items of lists are often indexed too, as tags are. */
+const SLOT_BYTES = 16;
 /** A decoded object is a hash table. Any other counts the same, so that a restart changes no row's size. */
 const OBJECT_BYTES = 64;
 const FIELD_BYTES = 24;
