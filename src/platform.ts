@@ -81,7 +81,7 @@ export interface Platform {
    */
   readonly checkers?: Checkers;
   /** Gives HTTP and TCP checks their turns. Absent if connections are not scarce. */
-  readonly checkQueue?: CheckQueue<{ http: HttpProbe; tcp: TcpProbe }>;
+  readonly checkQueue?: CheckQueue<{ http: HttpProbe; tcp: TcpProbe }, AbortSignal>;
   /** Runs a UDP, Docker or OS service check once, within its timeout. A rejection makes the check critical. */
   systemCheck?(spec: SystemCheckSpec, signal: AbortSignal): Promise<CheckOutcome>;
   /** Returns why a check can never run here, or null. If absent, such checks are accepted and turn critical. */

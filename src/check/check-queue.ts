@@ -1,10 +1,11 @@
-// The queue in which checks wait for a connection, on a platform that has few.
+// The queue in which checks wait for a connection, on a platform that has few. This folder is pure, so the
+// platform names the types of its probes and of its abort signal.
 
 /** One try of a check. It must use these probes, and end when `signal` aborts. */
-export type CheckAttempt<Probes, T> = (probes: Probes, signal: AbortSignal) => Promise<T>;
+export type CheckAttempt<Probes, Signal, T> = (probes: Probes, signal: Signal) => Promise<T>;
 
 /** The checks that wait for a connection. */
-export interface CheckQueue<Probes> {
+export interface CheckQueue<Probes, Signal> {
   /**
    * Calls `attempt` when a connection is free, and again if the platform's limits spoiled that try. Resolves to null if
    * `signal` aborts first.
@@ -12,8 +13,8 @@ export interface CheckQueue<Probes> {
    */
   run<T extends { isSlow: boolean }>(
     isSlow: boolean,
-    signal: AbortSignal,
-    attempt: CheckAttempt<Probes, T>,
+    signal: Signal,
+    attempt: CheckAttempt<Probes, Signal, T>,
   ): Promise<T | null>;
   /** Sets the function that is called when the agent may lose its memory although checks are unfinished. */
   onInterrupted(listener: () => void): void;

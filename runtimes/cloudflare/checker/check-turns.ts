@@ -20,7 +20,7 @@ interface Probes {
 interface Turn {
   isSlow: boolean;
   readonly signal: AbortSignal;
-  readonly attempt: CheckAttempt<Probes, { isSlow: boolean }>;
+  readonly attempt: CheckAttempt<Probes, AbortSignal, { isSlow: boolean }>;
   end(outcome: { isSlow: boolean } | null): void;
   fail(error: unknown): void;
 }
@@ -33,7 +33,7 @@ interface Run {
 }
 
 /** The checks of one object that run or wait. */
-export class CheckTurns implements CheckQueue<Probes> {
+export class CheckTurns implements CheckQueue<Probes, AbortSignal> {
   readonly #allowance: CallAllowance;
   readonly #changed: () => void;
   readonly #open: typeof openSocket;
@@ -65,7 +65,7 @@ export class CheckTurns implements CheckQueue<Probes> {
   run<T extends { isSlow: boolean }>(
     isSlow: boolean,
     signal: AbortSignal,
-    attempt: CheckAttempt<Probes, T>,
+    attempt: CheckAttempt<Probes, AbortSignal, T>,
   ): Promise<T | null> {
     return new Promise((end, fail) => {
       const turn: Turn = { isSlow, signal, attempt, end: end as Turn["end"], fail };
