@@ -1,11 +1,13 @@
-// Counts what a simulated day uses on Cloudflare: a small production, and one of ten times its size. The Worker runs in
-// workerd on a virtual clock, so the rows are SQLite's own counts (test/system/cloudflare-limits/production-day.ts).
+// Counts what a simulated day uses on Cloudflare: a quiet production, a small one and one of ten times its size, and
+// then single operations. The Worker runs in workerd on a virtual clock, so the rows are SQLite's own counts
+// (test/system/cloudflare-limits). docs/operating/cloudflare-costs.md is made from these counts.
 //
-//   node bench/cloudflare-day.ts [--hours 24] [--only small] [--version fbef0ca0] [--evicted]
+//   node bench/cloudflare-day.ts [--hours 24] [--only small,operations] [--version fbef0ca0] [--evicted]
 //
 // With fewer hours, the day's work is cut down in proportion, and the counts are scaled up to a day. With
 // --evicted, the object loses its memory whenever it is idle, instead of after ten seconds.
 import { parseArgs } from "node:util";
+import { billOf } from "../src/client/cloudflare-costs.ts";
 import { bundle } from "../test/runtimes/cloudflare/local-worker.ts";
 import { FREE_PLAN, PAID_PLAN } from "../test/system/cloudflare-limits/account.ts";
 import { DAY_VARIABLES, type DaySize, SMALL } from "../test/system/cloudflare-limits/production-day.ts";
@@ -29,14 +31,21 @@ const SIZES: Record<string, DaySize> = {
 /** Cloudflare bills 128 MB for each second that an object is awake. */
 const GB = 0.128;
 
+const isWanted = (name: string): boolean => values.only?.split(",").includes(name) ?? true;
 const code = values.version === undefined ? await bundle() : releasedWorker(values.version);
 const options = { variables: DAY_VARIABLES, limits: PAID_PLAN, sleepsAfterMs: values.evicted ? 0 : 10_000 };
 const table: Record<string, Record<string, string | number>> = {};
 for (const [name, size] of Object.entries(SIZES)) {
-  if (values.only !== undefined && !values.only.split(",").includes(name)) continue;
+  if (!isWanted(name)) continue;
   const used = await runStage(code, options, "productionDay", { size, hours });
   const aDay = (count: number): number => Math.round((count * 24) / hours);
   const share = (count: number, cap: number): string => `${aDay(count)} (${Math.round((100 * aDay(count)) / cap)}%)`;
+  const month = {
+    Requests: 30 * aDay(used.requests),
+    RowsWritten: 30 * aDay(used.rowsWritten),
+    RowsRead: 30 * aDay(used.rowsRead),
+    AwakeMs: 30 * aDay(used.awakeMs),
+  };
   const rows = {
     "requests to objects": share(used.requests, FREE_PLAN.requests),
     "of which alarms": aDay(used.alarms),
@@ -47,8 +56,13 @@ for (const [name, size] of Object.entries(SIZES)) {
     "writes to R2": aDay(used.backupWrites),
     "wake-ups": aDay(used.wakeUps),
     "runs of the rarest check": aDay(used.runsMin),
+    "a month on the paid plan": `$${billOf(month, 0).toFixed(2)}`,
   };
   for (const [row, value] of Object.entries(rows)) (table[row] ??= {})[name] = value;
 }
 console.log("A day, with the share of the free plan's cap:");
 console.table(table);
+if (isWanted("operations")) {
+  console.log("One operation, after the object has slept:");
+  console.table(await runStage(code, { ...options, variables: {} }, "operationCosts", null));
+}

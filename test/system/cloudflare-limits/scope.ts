@@ -29,7 +29,7 @@ export interface Scope {
 }
 
 /** The globals as they were. */
-export const real = {
+export const real: Network & Pick<typeof globalThis, "setTimeout" | "clearTimeout"> & Pick<Clock, "now"> = {
   now: Date.now,
   setTimeout: setTimeout.bind(globalThis),
   clearTimeout: clearTimeout.bind(globalThis),

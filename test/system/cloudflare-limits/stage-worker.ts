@@ -1,16 +1,22 @@
 // The Worker that runs a scenario on a stage. run-stage.ts starts it, and posts the scenario's name and input.
 import type { ObjectSocket, ObjectState } from "../../../runtimes/cloudflare/object-state.ts";
 import { playSteps } from "./check-steps.ts";
+import { operationCosts } from "./operation-costs.ts";
 import { productionDay } from "./production-day.ts";
 import { playScript } from "./script.ts";
 import { type Product, Stage, type StageOptions } from "./stage.ts";
 
 export { connect } from "./scope.ts";
 
-const SCENARIOS = { productionDay, playScript, playSteps };
-
 /** The scenarios, by name. */
-export type Scenarios = typeof SCENARIOS;
+export interface Scenarios {
+  operationCosts: typeof operationCosts;
+  playScript: typeof playScript;
+  playSteps: typeof playSteps;
+  productionDay: typeof productionDay;
+}
+
+const SCENARIOS: Scenarios = { operationCosts, playScript, playSteps, productionDay };
 
 /** Returns the class of the object that holds a stage. */
 export function stageFor(product: Product): new (state: ObjectState) => object {
