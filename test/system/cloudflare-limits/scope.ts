@@ -29,7 +29,9 @@ export interface Scope {
 }
 
 /** The globals as they were. */
-export const real: Network & Pick<typeof globalThis, "setTimeout" | "clearTimeout"> & Pick<Clock, "now"> = {
+export const real: Pick<Network, "connect"> &
+  Pick<typeof globalThis, "fetch" | "setTimeout" | "clearTimeout"> &
+  Pick<Clock, "now"> = {
   now: Date.now,
   setTimeout: setTimeout.bind(globalThis),
   clearTimeout: clearTimeout.bind(globalThis),
