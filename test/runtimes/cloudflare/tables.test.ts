@@ -34,7 +34,7 @@ function counts(store: StateStore): string {
 
 function sameStores(stored: StateStore, memory: StateStore): void {
   assert.equal(canonical([...stored.snapshot().records()]), canonical([...memory.snapshot().records()]));
-  const { keys: _, ...mark } = stored.mark();
+  const { keys: _keys, held: _held, ...mark } = stored.mark();
   assert.deepEqual(mark, memory.mark());
   assert.equal(counts(stored), counts(memory));
   for (const prefix of PREFIXES) {
@@ -88,7 +88,13 @@ for (const seed of [1, 2, 3]) {
           storage.sql.exec("UPDATE state SET w = 0 WHERE t IN ('services', 'checks') AND random() % 2");
         sameLookUps(stored, memory);
       }
-      if (index % 20 === 0) sameStores(stored, memory);
+      if (index % 20 !== 0) continue;
+      sameStores(stored, memory);
+      // The running account of memory equals a count of all rows.
+      const { held, ...uncounted } = stored.mark();
+      const recounted = new StateStore(over(storage), uncounted).held!.counts;
+      const used = Object.entries(held!.bytes).filter(([, bytes]) => bytes > 0);
+      assert.deepEqual({ bytes: Object.fromEntries(used), members: held!.members }, recounted);
     }
     sameStores(stored, memory);
     assert.deepEqual(stored.tombstones(), memory.tombstones());
