@@ -12,6 +12,7 @@ import { checkSnapshotRecord } from "../../src/state/record-form.ts";
 import { RowTable } from "../../src/state/row-table.ts";
 import { type ListedTable, STATE_TABLES, TABLES } from "../../src/state/schema.ts";
 import type { SnapshotRecord } from "../../src/state/snapshot.ts";
+import type { StateMark } from "../../src/state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../../src/state/store.ts";
 import type { StateStorage } from "../../src/state/stored-tables.ts";
 import { Tables } from "../../src/state/tables.ts";
@@ -172,9 +173,30 @@ test("at feature level 1, the store's rows, snapshot and metadata are byte-ident
     const storage = { ...newStorage(), encode, decode };
     const store = new StateStore(storage);
     for (const [at, command] of LEVEL_1.entries()) store.apply(at + 2, command);
-    return { snapshot: encode(recordsOf(store)), mark: encode(store.mark()), rows: storage.dump() };
+    // The next test covers these two summaries.
+    const { keys: _keys, held: _held, ...mark } = store.mark();
+    return { snapshot: encode(recordsOf(store)), mark: encode(mark), rows: storage.dump() };
   });
   assert.deepEqual(own, released);
+});
+
+test("version 0.1.0 ignores and drops the summaries in the metadata, and this version makes them again", async () => {
+  const released = await loadRelease();
+  const [storage, memory] = [newStorage(), new StateStore()];
+  const first = new StateStore(storage);
+  for (const [at, command] of LEVEL_1.entries()) for (const store of [first, memory]) store.apply(at + 2, command);
+  assert.ok(first.mark().keys !== undefined && first.mark().held !== undefined);
+
+  const mark = released.decode(encode(first.mark())) as StateMark;
+  const old = new released.StateStore({ ...storage, encode: released.encode, decode: released.decode }, mark);
+  const write: Command = { type: "kv.set", key: "folder/later", value: new Uint8Array(1), flags: 0 };
+  for (const store of [old, memory]) store.apply(first.lastIndex + 1, write);
+  assert.deepEqual(old.mark(), memory.mark());
+
+  const again = new StateStore(storage, old.mark());
+  assert.equal(canonical(recordsOf(again)), canonical(recordsOf(memory)));
+  for (const prefix of ["", "folder/"]) assert.deepEqual(again.kvKeys(prefix, "/"), memory.kvKeys(prefix, "/"));
+  assert.deepEqual(again.held!.counts, first.held!.counts);
 });
 
 test("a state table's secondary index tracks rows with zero, one or several index keys", () => {
