@@ -61,4 +61,14 @@ test("an idle Worker backs up its log to R2, and continues the same backup after
   assert.equal(await worker.text("/v1/snapshot", { method: "PUT", body: file as BodyInit }), "");
   await worker.put("/v1/kv/c", "1");
   assert.ok((await stored("a=40 c=1")).store.lastIndex > index);
+
+  // At the cap on rows, a piece reaches the archive, but the object cannot note that.
+  await worker.put("/v1/kv/d", "1");
+  await worker.setLimits({ rowsWritten: 0 });
+  await stored("a=40 c=1 d=1");
+  await worker.evict();
+  await worker.setLimits({ rowsWritten: 100_000 });
+  await worker.put("/v1/kv/e", "1");
+  await stored("a=40 c=1 d=1 e=1");
+  assert.equal((await status()).LastFailure, undefined);
 });

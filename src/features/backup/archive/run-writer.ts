@@ -35,6 +35,13 @@ export interface RunCursor {
   readonly last: string;
 }
 
+/** A name in the run has content that this writer does not know. */
+export class TakenOver extends ArchiveDamaged {
+  constructor(name: string) {
+    super(name, "is not what this server wrote");
+  }
+}
+
 /**
  * The writer of one run. After ArchiveDamaged the run cannot go on. After any other error, the same call must be
  * repeated before another is made.
@@ -114,7 +121,7 @@ export class RunWriter {
   async audit(): Promise<void> {
     const { record } = this.cursor;
     const name = runName(record.number);
-    if ((await this.#archive.require<RunRecord>(name)).header.id !== record.id) throw takenOver(name);
+    if ((await this.#archive.require<RunRecord>(name)).header.id !== record.id) throw new TakenOver(name);
     await this.#checkLast();
   }
 
@@ -128,7 +135,7 @@ export class RunWriter {
   }
 
   async #put(packed: Packed): Promise<Packed> {
-    if (!(await this.#archive.create(packed))) throw takenOver(packed.name);
+    if (!(await this.#archive.create(packed))) throw new TakenOver(packed.name);
     if (!(await this.#archive.has(packed.name))) throw notReturned(packed.name);
     await this.#checkLast();
     this.#pending = null;
@@ -140,8 +147,6 @@ export class RunWriter {
     if (!(await this.#archive.has(this.cursor.last))) throw new ArchiveDamaged(this.cursor.last, "has disappeared");
   }
 }
-
-const takenOver = (name: string): ArchiveDamaged => new ArchiveDamaged(name, "is not what this server wrote");
 
 async function nextPart(records: Iterator<SnapshotRecord>, pace?: Pace): Promise<Uint8Array[]> {
   const items: Uint8Array[] = [];

@@ -22,7 +22,7 @@ import {
 } from "../archive/format.ts";
 import { commandOf } from "../archive/apply-log.ts";
 import { canReplay } from "../archive/proof.ts";
-import { type RunCursor, RunWriter } from "../archive/run-writer.ts";
+import { type RunCursor, RunWriter, TakenOver } from "../archive/run-writer.ts";
 import {
   type Continuation,
   type ShippedEntry,
@@ -79,6 +79,8 @@ export class Shipping {
   #beforeRestore: Quiet | null = null;
   /** The highest run number that is known to be taken. */
   #newestRun = 0;
+  /** The cursor that was saved before a sleep. */
+  #resumed: RunCursor | null = null;
 
   /** @param needsUpkeep is called after each snapshot, and when somebody else has begun a run */
   constructor(host: LeadingHost, needsUpkeep: () => void) {
@@ -195,6 +197,10 @@ export class Shipping {
     } catch (error) {
       if (this.#driver.stopped) return;
       const isLost = error instanceof ArchiveDamaged;
+      if (isLost) this.storedIndex = 0;
+      // This server wrote that piece itself, and then could not save its cursor. That is no damage.
+      if (job.type === "piece" && error instanceof TakenOver && this.#writer?.cursor === this.#resumed)
+        return this.#dispatch({ type: "failed", isLost });
       if (isLost || this.error === "")
         this.#host.log(
           "warn",
@@ -203,7 +209,6 @@ export class Shipping {
         );
       this.error = messageOf(error);
       this.#host.countFailure(this.error);
-      if (isLost) this.storedIndex = 0;
       outcome = { type: "failed", isLost };
     }
     this.#dispatch(outcome);
@@ -319,6 +324,7 @@ export class Shipping {
     const backlog = place === this.#place ? this.#backlogAfter(cursor.end.position) : null;
     if (backlog === null) return null;
     this.#writer = new RunWriter(archive, cursor);
+    this.#resumed = cursor;
     this.#snapshot = snapshot;
     this.storedIndex = cursor.end.position.index;
     return this.#continuation(backlog, snapshot, cursor.end.bytes);
