@@ -109,6 +109,14 @@ describe("`try` at a Worker", () => {
     await assertClean();
   });
 
+  test("a datacenter that goes away is not blamed on the step", async () => {
+    const fetch: CliIo["fetch"] = (url, init) =>
+      url.includes("check/register") ? Promise.reject(new TypeError("fetch failed")) : real.fetch(url, init);
+    const { step } = await run({ fetch });
+    assert.match(step("http-check").Remedy, /^The datacenter could not be reached/);
+    await assertClean();
+  });
+
   test("a missing right is named, and a wrong token tries nothing", async () => {
     const { secret } = await acl.token('key_prefix "proconsul-try/" { policy = "write" }');
     const { code, step, unpassed, report } = await run({ token: secret });

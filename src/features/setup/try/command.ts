@@ -121,6 +121,12 @@ function ownUrl(address: string, isWorker: boolean): string {
   return /^http:\/\/.*:\d+$/.test(base) ? `${base}/v1/status/leader` : "";
 }
 
+/** Failures that have nothing to do with their step, by status. The agent's own refusals say the rest. */
+const REMEDIES: Readonly<Record<number, string>> = {
+  0: "The datacenter could not be reached. Check that it runs, and try again.",
+  429: "Try again later.",
+};
+
 async function outcomeOf(step: Step, trial: Trial, settings: StepSettings, interrupted: AbortSignal): Promise<Outcome> {
   const over = new AbortController();
   trial.signal = either(interrupted, over.signal);
@@ -134,9 +140,8 @@ async function outcomeOf(step: Step, trial: Trial, settings: StepSettings, inter
       const Remedy = `Use a token with ${step.rights.join(", ")}.`;
       return { Status: "not tried", Detail: error.body || error.message, Remedy };
     }
-    // The agent's own refusals say what to do.
-    const isRefusal = error instanceof ClientError && error.status === 429;
-    return { Status: "failed", Detail: errorText(error), Remedy: isRefusal ? "Try again later." : step.remedy };
+    const Remedy = (error instanceof ClientError && REMEDIES[error.status]) || step.remedy;
+    return { Status: "failed", Detail: errorText(error), Remedy };
   } finally {
     over.abort();
   }
