@@ -117,7 +117,7 @@ const VARIANTS: Record<string, Variant[]> = {
   "DELETE /v1/kv/*": RECURSE,
   "/v1/watch/kv/*": RECURSE,
   "/v1/watch": [{ label: "that of each watch, such as", suffix: "?of=kv/web" }],
-  "/v1/batch": [{ label: "that of each read, such as", suffix: "?read=kv/web" }],
+  "/v1/batch": [{ label: "that of each read, such as", suffix: "?read=catalog/services" }],
   "/v1/catalog/register": [{ body: { Node: "n2", Address: "10.0.0.2", Service: { Service: "web" } } }],
   "/v1/catalog/deregister": [
     { label: "node", body: { Node: "n1" } },

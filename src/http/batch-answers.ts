@@ -15,19 +15,21 @@ const READS = /^\/v1\/(?:kv|catalog|health|discovery-chain)\//;
 /** These would hold up the other reads, change the asker, or give a body that is not text. */
 const REFUSED = ["index", "token", "raw"];
 
+/** Each group of the batch's own parameters applies to the reads that have none of that group. */
+const INHERITED = [["dc"], ["stale", "consistent"]];
+
 const LEFT_OUT: BatchAnswer = { Status: 413, Headers: {}, Tag: "", Body: "The answer does not fit: read it alone" };
 
 /**
- * @param reads paths below `/v1/`, with their queries
- * @param tags the tag that the client has for each read, in the same order
+ * @param query has each `read` as a path below `/v1/` with its query, and the client's `tag` for each in the same order
  * @param read answers a GET of a whole path and query
  * @throws OperationalError `invalid-request` if there are no reads, or too many
  */
 export async function batchAnswers(
-  reads: readonly string[],
-  tags: readonly string[],
+  query: (name: string) => readonly string[],
   read: (target: string) => Reply | Promise<Reply>,
 ): Promise<BatchAnswer[]> {
+  const [reads, tags] = [query("read"), query("tag")];
   if (reads.length === 0 || reads.length > BATCH_READS_MAX)
     throw new OperationalError("invalid-request", `A batch takes 1 to ${BATCH_READS_MAX} reads, each as ?read=kv/a`);
   let roomBytes = BATCH_BYTES_MAX;
@@ -39,7 +41,7 @@ export async function batchAnswers(
         const Body = `A batch reads kv/, catalog/, health/ and discovery-chain/, without ${REFUSED.join(", ")}`;
         return { Status: 400, Headers: {}, Tag: "", Body };
       }
-      const { status: Status, headers, body } = await read(pathname + search);
+      const { status: Status, headers, body } = await read(pathname + withInherited(search, searchParams, query));
       const bytes = await bytesOf(body);
       if (bytes === null) return LEFT_OUT;
       const Headers = consulHeaders(headers);
@@ -51,6 +53,13 @@ export async function batchAnswers(
       return { Status, Headers, Tag, Body: text(bytes) };
     }),
   );
+}
+
+function withInherited(search: string, own: URLSearchParams, query: (name: string) => readonly string[]): string {
+  const more = INHERITED.filter((group) => !group.some((name) => own.has(name)))
+    .flat()
+    .flatMap((name) => query(name).map((value) => `${name}=${encodeURIComponent(value)}`));
+  return more.length === 0 ? search : `${search === "" ? "?" : `${search}&`}${more.join("&")}`;
 }
 
 /** Null if the body is too large, or breaks off. */

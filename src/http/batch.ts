@@ -10,10 +10,15 @@ export const batchRoutes: readonly RouteRow[] = [
   {
     method: "GET",
     path: "/v1/batch",
-    params: ["read", "tag", "stale"],
+    params: ["read", "tag", "stale", "consistent"],
     summary: "Answers several reads of keys and services at once; not in Consul",
     handle: async (c) =>
-      c.reply(await batchAnswers(c.query.all("read"), c.query.all("tag"), (target) => c.api.handle(readOf(c, target)))),
+      c.reply(
+        await batchAnswers(
+          (name) => c.query.all(name),
+          (target) => c.api.handle(readOf(c, target)),
+        ),
+      ),
   },
 ];
 

@@ -75,3 +75,11 @@ withAgent("answers that do not fit in a batch are left out, and are never compre
   const tags = answers.map(({ Tag }) => Tag);
   assert.deepEqual(statuses(await batch(agent, pathOf(reads, tags))), [413, 200, 200, 200]);
 });
+
+withAgent("the datacenter and the consistency of a batch apply to the reads that name none", {}, async (agent) => {
+  await agent.fetch("PUT", "/v1/kv/a", "1");
+  const far = await batch(agent, `${pathOf(["kv/a", "kv/a?recurse", "kv/a?dc=dc1"])}&dc=far`);
+  assert.deepEqual(statuses(far), [500, 500, 200]);
+  assert.match(far[0]?.Body ?? "", /No path to datacenter/);
+  assert.deepEqual(statuses(await batch(agent, `${pathOf(["kv/a", "kv/a?stale"])}&stale&consistent`)), [400, 200]);
+});

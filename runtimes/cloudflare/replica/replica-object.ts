@@ -50,10 +50,13 @@ export class ReplicaObject {
     const reads = isStaleBatch(url, config.datacenter) ? url.searchParams.getAll("read") : [];
     // The datacenter refuses a batch of the wrong size.
     if (reads.length === 0 || reads.length > BATCH_READS_MAX) return this.#read(config, request);
-    const answers = await batchAnswers(reads, url.searchParams.getAll("tag"), async (target) => {
-      const { status, headers, body } = await this.#read(config, new Request(url.origin + target, request));
-      return { status, headers: [...headers].flat(), body };
-    });
+    const answers = await batchAnswers(
+      (name) => url.searchParams.getAll(name),
+      async (target) => {
+        const { status, headers, body } = await this.#read(config, new Request(url.origin + target, request));
+        return { status, headers: [...headers].flat(), body };
+      },
+    );
     return Response.json(answers, { headers: { [REPLICA_HEADER]: this.#region } });
   }
 

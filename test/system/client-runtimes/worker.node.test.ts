@@ -16,7 +16,9 @@ before(async () => {
   agent = await startTestAgent({ fetch: () => new Response() });
   const CONSUL = async (request: WorkerRequest): Promise<Response> => {
     const { url, method } = request;
-    if (method === "GET") reads.push(new URL(url).pathname);
+    const { pathname, searchParams } = new URL(url);
+    if (pathname === "/v1/batch") reads.push(...searchParams.getAll("read").map((read) => `/v1/${read.split("?")[0]}`));
+    else if (method === "GET") reads.push(pathname);
     await gate;
     return agent.fetch(url, { method, body: method === "GET" ? null : await request.text() });
   };
