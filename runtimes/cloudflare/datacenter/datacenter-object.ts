@@ -239,7 +239,7 @@ export class DatacenterObject {
   async #resume(running: RunningAgent): Promise<void> {
     const { agent } = running;
     if (agent.gate.isOn) {
-      this.#acl = { management: new ManagementToken(agent.server, this.#environment), dns: new TokenDns(agent) };
+      this.#acl = { management: new ManagementToken(agent, this.#environment), dns: new TokenDns(agent) };
       // Replicas hold answers for the agent's default and DNS tokens.
       agent.tokens.onChange(() => resetReplicas(this.#sockets.of(replicaSockets.name)));
       await this.#acl.management.update();

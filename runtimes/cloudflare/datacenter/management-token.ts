@@ -1,10 +1,14 @@
 // Keeps the Worker's secret in the store as a management token. Its accessor is fixed instead of random, so the token
 // with the previous secret can be found after a rotation, or after a restore has brought that token back.
+// The services and checks that were registered with the secret follow it to the next one.
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
 import { ACL_LEVEL } from "../../../src/acl/rights.ts";
+import type { Agent } from "../../../src/agent/agent.ts";
 import { managementToken } from "../../../src/endpoint/acl/token-writes-and-bootstrap.ts";
+import type { StoredTable } from "../../../src/platform.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { text, utf8 } from "../../../src/util/bytes.ts";
 import { datacentersOf, type Environment } from "../worker-variables.ts";
 
 /** In the reserved range, so that no client can create a token with it. */
@@ -12,13 +16,22 @@ const ACCESSOR_ID = "00000000-0000-0000-0000-0000000000cf";
 
 /** The management token of one datacenter object. */
 export class ManagementToken {
+  readonly #agent: Agent;
   readonly #server: Server;
+  /**
+   * One row: the secrets that registrations may have been made with. The store cannot tell, because a secondary may
+   * have no copy of the token, and a restore brings back a secret that must gain nothing.
+   */
+  readonly #secrets: StoredTable;
+  #hasFollowed = false;
   readonly #secret: string;
   readonly #datacenters: readonly string[];
   #writing: Promise<void> | null = null;
 
-  constructor(server: Server, environment: Environment) {
-    this.#server = server;
+  constructor(agent: Agent, environment: Environment) {
+    this.#agent = agent;
+    this.#server = agent.server;
+    this.#secrets = agent.platform.tables!.table("worker-secrets");
     this.#secret = environment.PROCONSUL_TOKEN ?? "";
     this.#datacenters = datacentersOf(environment);
   }
@@ -28,7 +41,8 @@ export class ManagementToken {
    * @throws OperationalError
    */
   update(): Promise<void> | null {
-    if (this.#writing === null && !this.#isCurrent) this.#writing = this.#write().finally(() => (this.#writing = null));
+    if (this.#writing === null && !(this.#hasFollowed && this.#isCurrent))
+      this.#writing = this.#write().finally(() => (this.#writing = null));
     return this.#writing;
   }
 
@@ -43,9 +57,33 @@ export class ManagementToken {
 
   async #write(): Promise<void> {
     const server = this.#server;
-    await server.aclDuties?.settingUp;
+    if (!this.#isCurrent) await server.aclDuties?.settingUp;
+    const old = this.#hasFollowed ? [] : this.#noteSecret();
     if (server.state.level >= ACL_LEVEL && !this.#isCurrent) await this.#replace();
     if (!this.#isCurrent) throw new OperationalError("refused", "The ACL system is not set up yet: try again");
+    if (old.length > 0) {
+      await this.#agent.local.replaceTokens(old, this.#secret);
+      this.#keep([this.#secret]);
+    }
+    this.#hasFollowed = true;
+  }
+
+  /** Returns the earlier secrets that registrations may still have. The row keeps them until those have followed. */
+  #noteSecret(): string[] {
+    const { state, federation } = this.#server;
+    // The secret is no token under a primary outside this Worker.
+    if (this.#secret === "" || !(federation.isPrimary || this.#datacenters.includes(federation.primary.Datacenter)))
+      return [];
+    const row = this.#secrets.get("");
+    // Earlier versions keep no row.
+    const known = row ? (JSON.parse(text(row)) as string[]) : [state.aclToken(ACCESSOR_ID).value?.SecretID ?? ""];
+    const old = known.filter((secret) => secret !== "" && secret !== this.#secret);
+    if (row === undefined || !known.includes(this.#secret)) this.#keep([...old, this.#secret]);
+    return old;
+  }
+
+  #keep(secrets: readonly string[]): void {
+    this.#secrets.set("", utf8(JSON.stringify(secrets)), 0);
   }
 
   async #replace(): Promise<void> {

@@ -19,6 +19,7 @@ import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
 import { CheckRunner } from "./check-runner.ts";
 import { aliasQuery, aliasRights, catalogClient } from "./catalog-access.ts";
+import { ConfigOverrides, type Configured } from "./config-overrides.ts";
 import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
 import { notLoaded, OnDemand, type OnDemandOptions } from "./on-demand.ts";
 import { type LocalService, LocalState } from "./local-state.ts";
@@ -32,6 +33,7 @@ import {
   type Source,
 } from "./registration.ts";
 import { sidecarDefinition, SidecarPorts } from "./sidecar.ts";
+import { replaceStoredTokens } from "./stored-tokens.ts";
 
 /** A longer reason for maintenance counts as growth. */
 const REASON_CHARS = 1024;
@@ -71,6 +73,8 @@ export class LocalAgent {
   #config: AgentConfig;
   /** A load that fails later is tried again, and a second restore would take every record for a duplicate. */
   #isRestored = false;
+  /** Null unless the agent sleeps and has begun to load. */
+  #overrides: ConfigOverrides | null = null;
   #runner: CheckRunner | null = null;
   #antiEntropy: AntiEntropy | null = null;
 
@@ -154,7 +158,7 @@ export class LocalAgent {
   async #open(checkTimers: Timers): Promise<void> {
     const { platform, timers, random, route, gate, tokens, logs, clusterSize, failed } = this.#options;
     if (this.#persistence === null) this.#configure(this.#config);
-    else if (!this.#isRestored) await this.#persistence.restore(this.#state, () => this.#configure(this.#config));
+    else if (!this.#isRestored) await this.#restore(this.#persistence);
     this.#isRestored = true;
     const persistence = this.#persistence;
     this.#runner = new CheckRunner({
@@ -187,6 +191,26 @@ export class LocalAgent {
       failed,
     });
     this.#antiEntropy.start(this.onDemand?.summary.loaded());
+  }
+
+  /** For an agent that sleeps, only a change to the configured services or checks counts as a restart. */
+  async #restore(persistence: LocalPersistence): Promise<void> {
+    const { tables } = this.#options.platform;
+    const config = this.#config;
+    if (tables !== undefined) this.#overrides ??= new ConfigOverrides(tables, this.#state);
+    const overrides = this.#overrides;
+    if (overrides?.holdFor(config) === true) {
+      const configure = (checkIds: ReadonlySet<string>): void =>
+        this.#configure(config, (all) => overrides.remaining(all, checkIds));
+      return persistence.restore(this.#state, configure, true);
+    }
+    await persistence.restore(this.#state, () => this.#configure(config));
+    if (overrides === null) return;
+    // The registrations that the configuration has displaced must be gone first, or they would win at the next load.
+    await persistence.settled().then(
+      () => overrides.reset(config),
+      () => {},
+    );
   }
 
   /** The check runner. `updateTtl` throws `not-found`, or `refused` for a check that has no TTL. */
@@ -230,7 +254,10 @@ export class LocalAgent {
    * @throws OperationalError for an invalid definition, without changing anything.
    */
   reload(config: AgentConfig): void {
-    const apply = (): void => this.#configure(config);
+    const apply = (): void => {
+      this.#configure(config);
+      this.#overrides?.reset(config);
+    };
     if (this.#antiEntropy !== null) this.#antiEntropy.paused(apply);
     else if (this.onDemand === null) apply();
     this.#config = config;
@@ -297,6 +324,18 @@ export class LocalAgent {
     await this.#durably({ serviceIds: [], checkIds }, enable);
   }
 
+  /**
+   * Gives `token` to the services, checks and maintenance modes that were registered with one of `old`. Resolves once
+   * that is durable. No request may be served meanwhile. @throws OperationalError if storage fails.
+   */
+  async replaceTokens(old: readonly string[], token: string): Promise<void> {
+    await this.onDemand?.loadIfItFits();
+    if (this.#antiEntropy === null) return replaceStoredTokens(this.#options.platform.blobs, old, token);
+    for (const record of this.#state.replaceTokens(old, token)) this.#persistence?.rewrite(record);
+    this.#antiEntropy.tokenChanged();
+    await this.settled();
+  }
+
   async #durably(subject: Subject, change: () => void): Promise<void> {
     const undo = undoable(this.state, subject, change);
     try {
@@ -325,11 +364,14 @@ export class LocalAgent {
     await this.#persistence?.settled();
   }
 
-  #configure({ services, checks }: AgentConfig): void {
+  #configure({ services, checks }: AgentConfig, select = (all: Configured): Configured => all): void {
     const ofServices = this.#registrations(services, "local");
     const others = checks.map((definition) => ({ ...checkRegistration(definition), token: definition.token }));
     this.#allow([...ofServices.flatMap((service) => service.checks), ...others]);
-    this.#state.setConfigured(ofServices, others);
+    const all = { services: ofServices, checks: others };
+    const selected = select(all);
+    this.#state.setConfigured(selected.services, selected.checks);
+    this.#overrides?.watch(all);
   }
 
   /**

@@ -26,7 +26,7 @@ import {
 export interface LocalService {
   readonly service: NodeService;
   /** The ACL token it is registered with; "" means the agent's. */
-  readonly token: string;
+  token: string;
   readonly source: Source;
   /** Registered as another service's sidecar, and removed with that service. */
   readonly isSidecar: boolean;
@@ -43,7 +43,7 @@ export interface LocalCheck {
   readonly spec: CheckSpec | null;
   /** The spec as it was registered. */
   readonly declared: CheckSpec | null;
-  readonly token: string;
+  token: string;
   readonly source: Source;
   inSync: boolean;
   /** True while an output change waits for `check_update_interval` before it is synced. */
@@ -305,6 +305,20 @@ export class LocalState {
       // Maintenance checks are set by the operator and survive a reload.
       if (source === "local" && spec !== null && !checkIds.has(id)) this.#removeCheck(id, false, true);
     }
+  }
+
+  /** Gives `token` to what was registered through the API with one of `old`, and returns that. Deadlines stay. */
+  replaceTokens(old: readonly string[], token: string): (LocalService | LocalCheck)[] {
+    const records = [
+      ...[...this.services.values()].filter(({ source }) => source === "remote"),
+      ...[...this.checks.values()].filter(({ source, spec }) => source === "remote" || spec === null),
+    ].filter((record) => old.includes(record.token));
+    for (const record of records) {
+      record.token = token;
+      // What an alias can see depends on its token.
+      if ("check" in record && record.spec?.kind === "alias") this.#setCheck(record, false);
+    }
+    return records;
   }
 
   /** Adopts the catalog's tags (EnableTagOverride) and server-assigned tagged addresses. */

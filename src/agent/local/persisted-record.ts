@@ -152,7 +152,7 @@ export function encodeState(state: PersistedState): Uint8Array {
 }
 
 /** Encodes a record as a line of JSON, followed by a line with its SHA-256. */
-function seal(record: object): Uint8Array {
+export function seal(record: object): Uint8Array {
   const line = `${stringifyJson(record)}\n`;
   return utf8(`${line}sha256:${hex(sha256(utf8(line)))}\n`);
 }

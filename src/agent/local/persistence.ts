@@ -10,7 +10,7 @@ import type { CheckStatus } from "../../types/records.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import type { Decoder } from "../../util/decode-json.ts";
 import { messageOf } from "../../util/error-reason.ts";
-import type { LocalChange, LocalCheck, LocalState } from "./local-state.ts";
+import type { LocalChange, LocalCheck, LocalService, LocalState } from "./local-state.ts";
 import type { Logger } from "../telemetry/logger.ts";
 import {
   decodeRecord,
@@ -59,19 +59,30 @@ export class LocalPersistence {
   /**
    * Restores the persisted state and subscribes to `local`. `configure` registers the definitions from config files. It
    * runs first, and its definitions override persisted ones with the same id.
+   * @param overrides true if the persisted ones are newer, and win. `configure` gets the ids of the persisted checks.
    * @throws OperationalError if the blobs cannot be read; any error from `configure`.
    */
-  async restore(local: LocalState, configure: () => void): Promise<void> {
+  async restore(
+    local: LocalState,
+    configure: (checkIds: ReadonlySet<string>) => void,
+    overrides = false,
+  ): Promise<void> {
     const services = await this.#load("services/", persistedService, ({ Service }) => Service.ID);
     const checks = await this.#load("checks/", persistedCheck, ({ Check }) => Check.CheckID);
     const states = await this.#load("checks/state/", persistedState, ({ CheckID }) => CheckID);
     local.setRestored(this.#shown(states));
-    configure();
-    for (const [name, service] of services) this.#restoreService(local, name, service);
+    configure(new Set(Array.from(checks.values(), ({ Check }) => Check.CheckID)));
+    for (const [name, service] of services) this.#restoreService(local, name, service, overrides);
     for (const [name, check] of checks) this.#restoreCheck(local, name, check);
     // Delete orphaned states, which would otherwise stay on disk forever.
     for (const [name, { CheckID }] of states) if (!local.checks.has(CheckID)) this.#put(name, null);
     this.#unsubscribe = local.subscribe((change) => this.#changed(change));
+  }
+
+  /** Persists a service or a check that has changed in place. */
+  rewrite(record: LocalService | LocalCheck): void {
+    if ("service" in record) this.#put(blobName("services/", record.service.ID), encodeService(record));
+    else this.#put(blobName("checks/", record.check.CheckID), encodeCheck(record));
   }
 
   /** Persists a renewed TTL check's state. A restart within `ttlMs` restores it. */
@@ -108,9 +119,9 @@ export class LocalPersistence {
     return shown;
   }
 
-  #restoreService(local: LocalState, name: string, persisted: PersistedService): void {
+  #restoreService(local: LocalState, name: string, persisted: PersistedService, overrides: boolean): void {
     const { ID } = persisted.Service;
-    if (local.services.has(ID)) {
+    if (local.services.has(ID) && !overrides) {
       this.#logger.debug("service exists, not restoring from file", { service: ID, file: name });
       this.#put(name, null);
       return;
