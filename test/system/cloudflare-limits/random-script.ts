@@ -18,6 +18,20 @@ const NOT_COMPARED: readonly RegExp[] = [
 ];
 
 const NAMES = ["web", "db", "cache"];
+
+/** Services and checks for CONFIG. They have the IDs that the script registers, replaces and removes. */
+export const CONFIGURED: object = {
+  services: [
+    { name: "web", port: 1, check: { ttl: "5m", status: "passing" } },
+    { name: "db", port: 1, check: { ttl: "45s", deregister_critical_service_after: "1m" } },
+    { name: "cache", port: 1 },
+  ],
+  checks: [
+    { name: "own-web", service_id: "web", http: "https://web.test/", interval: "15s", timeout: "2s" },
+    { name: "own-cache", service_id: "cache", ttl: "5m", status: "warning" },
+  ],
+};
+
 const PAUSES_MS = [1500, 1500, 1500, 3000, 3000, 7000, 12_000, 26_000, 70_000];
 /** Steps stay off whole seconds, at which checks run. Which of two things at one time comes first is not defined. */
 const FIRST_MS = 1250;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bundle } from "../../runtimes/cloudflare/local-worker.ts";
 import { FREE_PLAN } from "./account.ts";
-import { randomScript } from "./random-script.ts";
+import { CONFIGURED, randomScript } from "./random-script.ts";
 import { runStage } from "./run-stage.ts";
 import type { Step, Transcript } from "./script.ts";
 import { HOOKS } from "./stage-constants.ts";
@@ -20,6 +20,7 @@ const watch = (type: string, more: object): object => ({
 });
 const configOf = (hasAcls: boolean): string =>
   JSON.stringify({
+    ...CONFIGURED,
     acl: { enabled: hasAcls, default_policy: "allow" },
     connect: { enabled: true },
     alerts: { receivers: [{ name: "hook", url: `https://${HOOKS}/alerts`, secret: `whsec_${btoa("s".repeat(32))}` }] },
