@@ -26,6 +26,9 @@ const KINDS: readonly (readonly [table: RegExp, kind: string])[] = [
   [/^stamps$/, "versions of shared keys"],
 ];
 
+/** Sessions may always take this part of the limit, whatever else is held, so that locks keep working. */
+const SESSION_ROOM = 0.1;
+
 /** The guard of a server whose platform has tables and a memory budget. */
 export class MemoryGuard implements ServerPart {
   readonly limitBytes: number;
@@ -59,16 +62,19 @@ export class MemoryGuard implements ServerPart {
   setLocalBytes(bytes: number): void {
     this.#localBytes = bytes;
     this.replaced();
-    this.#state.unloadIfOverfull();
+    this.changed();
   }
 
   replaced(): void {
     this.#state.held!.besideBytes = this.#localBytes;
   }
 
-  /** Check results are never refused, so the tables can outgrow the memory while they are loaded. */
+  /** A new status is never refused, so the tables can outgrow the memory while they are loaded. */
   changed(): void {
     this.#state.unloadIfOverfull();
+    if (this.#hasWarned || this.#used < this.limitBytes * HELD_WARNING) return;
+    this.#hasWarned = true;
+    this.#host.log("warn", `The datacenter's memory is filling up: ${heldText(this.use)}. ${MAKE_ROOM}`);
   }
 
   /** @throws OperationalError `refused` if the command adds to memory that is full. */
@@ -78,17 +84,14 @@ export class MemoryGuard implements ServerPart {
     // Comparing with the present rows is needed only near the limit. A check also gets a copy of its service's tags.
     const atMost = written.length * written.reduce((sum, [, row]) => sum + rowBytes(row), 0);
     if (this.#used + atMost < this.limitBytes * HELD_WARNING) return;
+    const sessionBytes = this.#state.held!.counts.bytes["sessions"] ?? 0;
+    if (command.type === "session.create" && sessionBytes + atMost <= this.limitBytes * SESSION_ROOM) return;
     this.admitBytes(this.#state.growthOf(written), written.every(this.#isVital) ? RESERVE : 1);
   }
 
   /** @throws OperationalError `refused` if this many more bytes do not fit. */
   admitBytes(bytes: number, share = 1): void {
-    if (bytes <= 0) return;
-    const after = this.#used + bytes;
-    if (after > this.limitBytes * share) throw this.full("nothing was written");
-    if (this.#hasWarned || after < this.limitBytes * HELD_WARNING) return;
-    this.#hasWarned = true;
-    this.#host.log("warn", `The datacenter's memory is filling up: ${heldText(this.use)}. ${MAKE_ROOM}`);
+    if (bytes > 0 && this.#used + bytes > this.limitBytes * share) throw this.full("nothing was written");
   }
 
   /** The error that says what is full, and what to do. */

@@ -11,6 +11,8 @@ export type Written = readonly [table: TableName, row: object];
 
 /** A row that grows by less is the same row with another status or address. */
 const NOISE_BYTES = 128;
+/** An output may always grow by this many characters, which is twice what an agent keeps by default. */
+const OUTPUT_NOISE_CHARS = 8192;
 const NOTHING: readonly Written[] = [];
 
 /** The held rows that a command brings. The servers' own records are few and small, and are left out. */
@@ -63,14 +65,18 @@ export function writtenBy(command: Command): readonly Written[] {
   }
 }
 
-/** The bytes by which these rows are larger than those that they replace. A new result of a check counts as none. */
+/**
+ * The bytes by which these rows are larger than those that they replace. The output of a known check counts only if it
+ * grows by much, and no check changes its status.
+ */
 export function growthOf(tables: Tables, written: readonly Written[]): number {
+  const hasNewStatus = written.some(([name, row]) => name === "checks" && changesStatus(tables, row as HealthCheck));
   let bytes = 0;
   for (const [name, given] of written) {
     const table = TABLE_BY_NAME.get(name)!;
     let row = { ...given, CreateIndex: 0, ModifyIndex: 0 };
     if (name === "services") row = { ...row, ...idOfService(given as NodeService) };
-    if (name === "checks") row = { ...row, ...completed(tables, written, given as HealthCheck) };
+    if (name === "checks") row = { ...row, ...completed(tables, written, given as HealthCheck, hasNewStatus) };
     const before = (tables.open(table) as Partial<RowTable<object>>).records?.get(table.key(row));
     const more = rowBytes(row) - rowBytes(before);
     if (more < 0 || more > NOISE_BYTES) bytes += more;
@@ -80,10 +86,21 @@ export function growthOf(tables: Tables, written: readonly Written[]): number {
 
 const idOfService = ({ ID, Service }: Unindexed<NodeService>): { ID: string } => ({ ID: ID || Service });
 
-/** The fields of a check that the store fills in, and its present output. */
-function completed(tables: Tables, written: readonly Written[], check: HealthCheck): Partial<HealthCheck> {
+function changesStatus(tables: Tables, { Node, CheckID, Name, Status }: HealthCheck): boolean {
+  const before = tables.checks.get(Node, CheckID || Name);
+  return before !== undefined && before.Status !== (Status || "critical");
+}
+
+/** The fields of a check that the store fills in, and the output that counts. */
+function completed(
+  tables: Tables,
+  written: readonly Written[],
+  check: HealthCheck,
+  hasNewStatus: boolean,
+): Partial<HealthCheck> {
   const CheckID = check.CheckID || check.Name;
-  const { Output } = tables.checks.get(check.Node, CheckID) ?? check;
+  const before = tables.checks.get(check.Node, CheckID) ?? check;
+  const { Output } = hasNewStatus || check.Output.length - before.Output.length <= OUTPUT_NOISE_CHARS ? before : check;
   const service =
     written
       .flatMap(([name, row]) => (name === "services" ? [row as NodeService] : []))
