@@ -2,6 +2,7 @@
 import { describeExposure } from "../../util/describe-exposure.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
 import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+import { notLoaded } from "./memory-checks.ts";
 
 const CERTIFICATE_DAYS = 30;
 /** A managed certificate is renewed when 15 days are left. */
@@ -75,7 +76,8 @@ export const dnsToken = ({ Tokens }: AgentFacts): Verdict =>
   token("dns", Tokens.DNS, "DNS finds no services", "-templated-policy=builtin/dns");
 
 /** Services and checks whose changes do not reach the catalog. */
-export function registrations({ Unsynced }: AgentFacts): Verdict {
+export function registrations({ Unsynced, NotLoaded, Node }: AgentFacts): Verdict {
+  if (NotLoaded === true) return [notLoaded(Node)];
   if (Unsynced === undefined) return [new Unknown("This version of the agent does not report refused registrations")];
   const [first] = Unsynced;
   if (first === undefined) return [];

@@ -64,6 +64,8 @@ export interface AgentFacts {
   Tokens: { Agent: TokenState; DNS: TokenState };
   /** The first 100 services and checks that the agent cannot update in the catalog. Older agents do not say. */
   Unsynced?: { Kind: "service" | "check"; ID: string; Reason: string }[];
+  /** Set instead of `Unsynced` if the agent's services and checks do not fit in memory. */
+  NotLoaded?: boolean;
   /** `File` is empty for a certificate that renews itself. */
   Certificates: { Kind: "cert" | "ca"; File: string; ExpiresMs: number }[];
   /** Absent before version 0.3.0, and before the first lock-out. */

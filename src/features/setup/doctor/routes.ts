@@ -67,8 +67,6 @@ async function stateOf({ resolver }: Agent, secret: string, needs: readonly Need
 /** A dead token shows in the catalog only at the next change, which is too late, so each token is also tried now. */
 async function unsyncedOf(agent: Agent): Promise<NonNullable<AgentFacts["Unsynced"]>> {
   const { local, tokens } = agent;
-  if (local.onDemand?.oversized)
-    return [{ Kind: "service", ID: "*", Reason: "they do not fit in memory, so no check runs" }];
   const all = [
     ...Array.from(local.state.services, ([ID, record]) => ({ Kind: "service" as const, ID, record })),
     ...Array.from(local.state.checks, ([ID, record]) => ({ Kind: "check" as const, ID, record })),
@@ -97,7 +95,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const [own, dns, Unsynced, Clocks, usage] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
-      unsyncedOf(agent),
+      agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
       clocksOf(agent, asker),
       host?.usage?.(config.dataDir),
     ]);
@@ -118,7 +116,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Exposure: isWorker ? null : exposureOf(config, agent.encryption.enabled, agent.reloaded),
       ...(idle.length > 0 && { IdleSettings: idle }),
       Tokens: { Agent: own, DNS: dns },
-      Unsynced,
+      ...(Unsynced === null ? { NotLoaded: true } : { Unsynced }),
       Certificates: (platform.tls?.expiries() ?? []).map(({ kind, file, expiresAtMs }) => ({
         Kind: kind,
         File: file,
