@@ -4,6 +4,7 @@ import type { FieldSet } from "../filter/field-types.ts";
 import { nodeFields, nodeServiceFields, serviceNodeFields } from "../filter/record-fields.ts";
 import { compileFilter } from "../filter/filter.ts";
 import type { CatalogDeregister, CatalogRegister } from "../state/catalog.ts";
+import { requireRoomForTags } from "../state/room-for-tags.ts";
 import type { NodeServices, Read, ServiceInstance } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { NODES_TOPIC } from "../state/tables/nodes.ts";
@@ -116,7 +117,11 @@ export const catalogServices: QueryEndpoint<Narrowing, ReadonlyMap<string, reado
     const shown = new Map([...services].filter(([name]) => seesService(rights, name)));
     return shown.size === services.size ? services : shown;
   },
-  run: (state, narrowing) => (isNarrowed(narrowing) ? servicesByInstance.run(state, narrowing) : state.services()),
+  run(state, narrowing) {
+    if (isNarrowed(narrowing)) return servicesByInstance.run(state, narrowing);
+    requireRoomForTags(state);
+    return state.services();
+  },
   wide: {
     rows: (state, narrowing, _max, rights) => (needsInstances(narrowing, rights) ? state.catalogRows("services") : 0),
     read: readByInstance,
@@ -142,6 +147,7 @@ function readByInstance(
   rights: Rights,
 ): Read<Work<Shown<ServiceTags>>> {
   const matches = filter === "" ? null : compileFilter(filter, serviceNodeFields);
+  requireRoomForTags(state);
   const read = state.catalogSnapshot(INSTANCES_TOPIC, NODES_TOPIC);
   function* work(): Work<Shown<ServiceTags>> {
     const tags = new Map<string, Set<string>>();

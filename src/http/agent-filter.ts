@@ -25,7 +25,9 @@ export function filteredMap<T extends object>(
   return andThen(c.act(list, null), (keyed) => {
     if (c.query.text === "" && keyed.isFiltered !== true) {
       let plain = plainReplies.get(keyed.byId);
-      if (plain === undefined) plainReplies.set(keyed.byId, (plain = new SharedReply(c.reply(keyed.byId))));
+      if (plain !== undefined) return plain;
+      plain = c.reply(keyed.byId);
+      if (typeof plain.body === "string") plainReplies.set(keyed.byId, (plain = new SharedReply(plain)));
       return plain;
     }
     const filter = c.query.get("filter");

@@ -16,7 +16,7 @@ import { userMap } from "../util/user-map.ts";
 import { checkOf, deregisterBody, judgedServiceOf, registerBody } from "./catalog-body.ts";
 import type { Context } from "./handler-context.ts";
 import { knownDatacenters } from "./datacenters.ts";
-import { asIs, jsonEncoding } from "./json-encoding.ts";
+import { asIs, jsonEncoding, shapeEncoding } from "./json-encoding.ts";
 import { merging, narrowingOf, serviceArgs } from "./filter-params.ts";
 import { type Reply, TRUE } from "./reply.ts";
 import { LIST_PARAMS, READ_PARAMS, type RouteRow } from "./route-table.ts";
@@ -150,26 +150,21 @@ function nodeServiceList(c: Context): Reply | Promise<Reply> {
   return c.read(merging(c, catalogNodeServices, args), args, encoding, CATALOG);
 }
 
-const services = jsonEncoding<ReadonlyMap<string, readonly string[]>>("services", (value, pretty) =>
-  stringifyJson(tagsByService(value), pretty),
-);
+const services = shapeEncoding("services", tagsByService);
 
 const instances = jsonEncoding<readonly ServiceInstance[]>("instances", (value, pretty) =>
   stringifyJson(value.map(serviceNodeShape), pretty),
 );
 
-const byId = jsonEncoding<NodeServices | null>("node-by-id", (value, pretty) => {
-  if (value === null) return "null";
+const byId = shapeEncoding<NodeServices | null>("node-by-id", (value, shaped) => {
+  if (value === null) return null;
   const Services = userMap<unknown>();
-  for (const service of value.Services) Services[service.ID] = nodeServiceShape(service);
-  return stringifyJson({ Node: value.Node, Services }, pretty);
+  for (const service of value.Services) Services[service.ID] = shaped(service, nodeServiceShape);
+  return { Node: value.Node, Services };
 });
 
-const asList = jsonEncoding<NodeServices | null>("node-as-list", (value, pretty) =>
-  stringifyJson(
-    value === null
-      ? { Node: null, Services: null }
-      : { Node: value.Node, Services: value.Services.map(nodeServiceShape) },
-    pretty,
-  ),
+const asList = shapeEncoding<NodeServices | null>("node-as-list", (value, shaped) =>
+  value === null
+    ? { Node: null, Services: null }
+    : { Node: value.Node, Services: value.Services.map((service) => shaped(service, nodeServiceShape)) },
 );

@@ -24,6 +24,7 @@ import { andThen } from "../util/and-then.ts";
 import { text } from "../util/bytes.ts";
 import type { Decoder } from "../util/decode-json.ts";
 import { stringifyJson } from "../util/json.ts";
+import { listIn } from "../util/list-in-answer.ts";
 import { inSteps } from "../util/resumable.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { BODY_BYTES_MAX } from "./body-limits.ts";
@@ -31,6 +32,7 @@ import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
+import { inParts, isTooLarge, requireRoom } from "./large-value.ts";
 import { LongList } from "./long-list.ts";
 import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./blocking-and-consistency.ts";
@@ -182,6 +184,7 @@ export class Context implements Origin {
 
   /** A JSON reply that is not a read of replicated state. */
   reply(value: unknown, status = 200, headers: readonly string[] = []): Reply {
+    if (isTooLarge(this, value)) return inParts(this, value, headers, status);
     return jsonReply(stringifyJson(value, this.pretty), headers, status);
   }
 
@@ -306,6 +309,14 @@ export class Context implements Origin {
   ): Reply | Promise<Reply> {
     const { read, encodings } = answer.shared;
     const wasAsked = encodings.size > 0;
+    const { parts } = encoding;
+    const rows = listIn(read.value, encoding.list);
+    if (parts === undefined || read.rest !== undefined) requireRoom(this, read.value, rows);
+    else if (isTooLarge(this, read.value, rows)) {
+      encodings.set("streamed", null);
+      const streamed: Encoding<R> = { form: "", encode: (value, headers) => inParts(this, parts(value), headers) };
+      return this.#withAge(answer, streamed, asked, { ...options, shared: false }, wasAsked);
+    }
     const list = LongList.of(read.value, encoding, this, read.rest);
     if (list === null && read.rest !== undefined)
       return wholeAnswer(answer, encoding.list).then((whole) => this.#encoded(whole, encoding, asked, options));

@@ -9,7 +9,15 @@ export interface Encoding<R> {
   readonly list?: string;
   /** Builds the reply. It must include `headers` (index, leader, last contact, consistency) unchanged. */
   encode(value: R, headers: readonly string[]): Reply;
+  /** What `encode` writes as JSON, for a value that is too large to encode at once (`large-value.ts`). */
+  parts?(this: void, value: R): unknown;
 }
+
+/** Shapes one record of a value. For a large value, that is put off until the record is written. */
+export type Shaped = <T>(record: T, shape: (record: T) => unknown) => unknown;
+
+const now: Shaped = (record, shape) => shape(record);
+const later: Shaped = (record, shape) => () => shape(record);
 
 /**
  * Builds a compact and an indented JSON encoding, selected by `pretty`. If `isMissing` returns true, the reply is an
@@ -29,5 +37,20 @@ export function jsonEncoding<R>(
   return (pretty) => (pretty ? indented : plain);
 }
 
+/** Like `jsonEncoding`, for a value that can be large although it is no list, or that can have large rows. */
+export function shapeEncoding<R>(
+  form: string,
+  shape: (value: R, shaped: Shaped) => unknown,
+  isMissing?: (value: R) => boolean,
+): (pretty: boolean) => Encoding<R> {
+  const whole = jsonEncoding<R>(form, (value, pretty) => stringifyJson(shape(value, now), pretty), isMissing);
+  const parts = (value: R): unknown => shape(value, later);
+  const [plain, indented] = [
+    { ...whole(false), parts },
+    { ...whole(true), parts },
+  ];
+  return (pretty) => (pretty ? indented : plain);
+}
+
 /** Encodes the value as JSON without reshaping it. */
-export const asIs: (pretty: boolean) => Encoding<unknown> = jsonEncoding<unknown>("json", stringifyJson);
+export const asIs: (pretty: boolean) => Encoding<unknown> = shapeEncoding<unknown>("json", (value) => value);

@@ -224,10 +224,11 @@ export class LongList {
   }
 }
 
-type Text = readonly [text: string, rows: number];
+/** A part of a body, and how many rows of work it took. */
+export type Text = readonly [text: string, rows: number];
 
 /** The next piece of the texts, which is empty at their end. */
-function* nextPiece(texts: Iterator<Text>): Work<Uint8Array> {
+export function* nextPiece(texts: Iterator<Text>): Work<Uint8Array> {
   let piece = "";
   while (piece.length < PIECE_CHARS) {
     const next = texts.next();

@@ -17,7 +17,9 @@ export function withWanAddresses<R>(
 ): Encoding<R> {
   const { config, datacenter } = c.agent;
   if (!config.translateWanAddrs) return encoding;
+  const { parts } = encoding;
   return {
+    ...(parts && { parts: (value: R) => parts(seenFrom(value, datacenter)) }),
     form: `${encoding.form}-wan`,
     encode: (value, headers) => encoding.encode(seenFrom(value, datacenter), headers),
   };

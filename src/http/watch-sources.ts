@@ -16,6 +16,7 @@ import { deleteRow, type FeedStep, type Followed, type Place, putRow } from "./w
 import type { Context } from "./handler-context.ts";
 import { healthArgs } from "./health.ts";
 import { checkKey, entryJson } from "./kv.ts";
+import { requireRoom } from "./large-value.ts";
 import { merging, narrowingOf } from "./filter-params.ts";
 import { instancesSeenFrom, nodesSeenFrom } from "./wan-addresses.ts";
 import { Difference, type Digests, type Row, rowOf, UNSEEN } from "./watch-diff.ts";
@@ -104,11 +105,21 @@ export function followList<A, R>(
     return encodings.get(form) as SharedList;
   };
   const rowsOfPage = (page: readonly unknown[]): Iterable<Row> => rowsOf(page as R);
+  /** In the usual shape, each item of the value is encoded at once. */
+  const requireRoomForItems = ({
+    shared: {
+      read: { value },
+    },
+  }: Answer<R>): void => {
+    if (shape !== "rows" || c.agent.timers.memory === undefined) return;
+    requireRoom(c, value, value instanceof Map ? [...value] : Array.isArray(value) ? value : null);
+  };
   /** Compares an answer with an older one, and remembers it as sent. */
   const changes = async (before: Digests, answer: Answer<R>, signal: AbortSignal): Promise<string[] | null> => {
     const [{ value, rest }, shared] = [answer.shared.read, sharedOf(answer)];
     let work = shared.differences.get(before);
     if (work === undefined) {
+      requireRoomForItems(answer);
       const difference = new Difference(before, answer.index);
       let rows = rowsOf(value);
       // A shared answer has no rest. It must not wait here, or each watcher would start a comparison of its own.
@@ -143,6 +154,7 @@ export function followList<A, R>(
       let name = await identity(signal);
       if (name === "" && (await ensureHistoryId(c))) name = await identity(signal);
       const answer = await querier.ask(endpoint, args, 0, signal, true);
+      requireRoomForItems(answer);
       return {
         place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
         batches: stateRows(answer),

@@ -8,7 +8,7 @@ import type { StateStorage } from "./stored-tables.ts";
 const INDEX_BYTES = 100;
 /** A session also has its timers. */
 const SESSION_BYTES = 650;
-/** Sessions, check results and the server's own node may go this far beyond the limit. */
+/** Sessions and the server's own node may go this far beyond the limit. */
 export const RESERVE = 1.1;
 
 /** The counts, as the mark holds them. */
@@ -75,6 +75,11 @@ export class HeldRows {
   get isOverfull(): boolean {
     const { memory } = this.#storage;
     return memory !== undefined && this.bytes > memory.heldBytes * RESERVE;
+  }
+
+  /** What an answer may copy from rows that stay on storage. Null while the rows are loaded, and answers share them. */
+  get copyBytesMax(): number | null {
+    return this.isOverfull ? 2 * this.#storage.memory!.cacheBytes : null;
   }
 
   /** Call it before the row is stored. */

@@ -38,6 +38,18 @@ test("Worker: an object refuses registrations before its heap is full, and still
   await put(worker, REGISTER, { Name: "small" });
 });
 
+test("Worker: a full catalog can be listed in every way", async (t) => {
+  const worker = await start(t, HEAP_MB);
+  for (let at = 0, isTaken = true; isTaken; at++) {
+    const Service = { Service: "web", ID: `s${at}`, Tags: tags(at) };
+    isTaken =
+      (await (await worker.put("/v1/catalog/register", { Node: "far", Address: "10.0.0.1", Service })).text()) ===
+      "true";
+  }
+  for (const path of ["catalog/services", "catalog/node/far", "internal/ui/nodes", "internal/ui/services"])
+    assert.ok(JSON.stringify(await worker.json(`/v1/${path}`)).length > 35_000_000, path);
+});
+
 test("Worker: an object with more than its heap can hold serves keys, saves a snapshot, and gets well", async (t) => {
   const dir = mkdtempSync(join(tmpdir(), "proconsul-overfull-"));
   const [OWN, FAR] = [130, 170];

@@ -3,10 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryOf } from "../../../runtimes/cloudflare/memory.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
+import { registrations } from "../../../src/client/doctor/agent-checks.ts";
 import { heldMemory } from "../../../src/client/doctor/memory-checks.ts";
 import type { Finding } from "../../../src/client/doctor/finding.ts";
 import { decode, encode } from "../../../src/codec/value.ts";
 import type { Command } from "../../../src/state/command.ts";
+import { stringifyJson } from "../../../src/util/json.ts";
 import { Sleeper } from "./sleeper.ts";
 
 const MIB = 1024 * 1024;
@@ -175,6 +177,9 @@ test("Worker: an agent with more than it can load serves keys, sets no alarm, an
   const listed = await object.fetch("GET", "/v1/agent/services");
   assert.match(`${listed.status} ${listed.text}`, /^507 .*cannot load its services and checks/);
   assert.deepEqual(await findings(object), ["critical"]);
+  const [unloaded] = registrations(await object.get("/v1/agent/doctor")) as Finding[];
+  assert.match(unloaded!.Problem, /services are not loaded.* checks do not run/);
+  assert.match(unloaded!.Commands.join(), /catalog\/node-services\/.*services deregister/);
 
   assert.equal((await object.fetch("PUT", "/v1/agent/service/deregister/s0", undefined, {})).status, 403);
   assert.equal((await object.fetch("PUT", "/v1/agent/check/deregister/service:s0", undefined, {})).status, 403);
@@ -204,6 +209,78 @@ test("Worker: outputs of checks count towards what the agent cannot load", async
   assert.equal((await object.fetch("GET", "/v1/agent/checks")).status, 507);
   for (let at = 0; at < 15; at++) await object.put(`/v1/agent/check/deregister/c${at}`);
   assert.equal(Object.keys(await object.get("/v1/agent/checks")).length, 5);
+});
+
+test("Worker: outputs that fill the memory are warned of, and stop neither a new status nor a lock", async () => {
+  const object = new Sleeper();
+  object.heldBytes = MIB;
+  const set = async (at: number, Status: string, chars: number): Promise<number> => {
+    const Check = { Node: "far", CheckID: `c${at}`, Name: "c", Status, Output: "x".repeat(chars) };
+    return (await object.fetch("PUT", "/v1/txn", [{ Check: { Verb: "set", Check } }])).status;
+  };
+  await object.put("/v1/catalog/register", { Node: "far", Address: "10.0.0.1" });
+  for (let at = 0; at < 20; at++) assert.equal(await set(at, "passing", 0), 200);
+  for (let at = 1; at < 20; at++) assert.equal(await set(at, "critical", 100_000), 200);
+  const { platform } = await object.wake();
+  assert.equal(platform.logs.filter(({ message }) => message.includes("memory is filling up")).length, 1);
+  assert.equal(await set(0, "passing", 4000), 200);
+  assert.equal(await set(0, "passing", 100_000), 507);
+
+  let sessions = 0;
+  while ((await object.fetch("PUT", "/v1/session/create", { Name: large("lock") })).status === 200) sessions++;
+  assert.equal(sessions, 4, "a tenth of the limit");
+});
+
+test("Worker: large answers are sent in parts, with the same text", async () => {
+  const object = new Sleeper();
+  for (let at = 0; at < 20; at++) {
+    await object.put(REGISTER, atAgent(`s<${at}`));
+    await object.put("/v1/catalog/register", inCatalog(`s${at}`));
+  }
+  await object.sleep();
+  const paths = ["catalog/services", "catalog/node/far", "catalog/node-services/far", "agent/services", "agent/checks"];
+  for (const path of [...paths, "internal/ui/nodes", "internal/ui/node/far"]) {
+    const plain = await object.fetch("GET", `/v1/${path}`);
+    assert.ok(plain.text.length > 400_000, path);
+    assert.ok(plain.text === stringifyJson(plain.json(), true), path);
+    assert.ok((await object.fetch("GET", `/v1/${path}?pretty`)).text === `${plain.text}\n`, path);
+  }
+});
+
+test("Worker: an answer that can neither be cut nor fit is refused", async () => {
+  const object = new Sleeper();
+  for (let at = 0; at < 120; at++) {
+    await object.put("/v1/catalog/register", inCatalog(`s${at}`));
+    const Check = { Name: `more-${at}`, ServiceID: "s0" };
+    await object.put("/v1/catalog/register", { Node: "far", Address: "10.0.0.1", Check });
+  }
+  const refusal = async (path: string): Promise<string> => {
+    const { status, text } = await object.fetch("GET", `/v1/${path}`);
+    return `${status} ${text.slice(0, 200)}`;
+  };
+  assert.match(await refusal("health/service/s0"), /^507 The answer is too large/);
+  assert.match(await refusal("watch/internal/ui/nodes"), /^507 The answer is too large/);
+  object.evict();
+  object.heldBytes = MIB;
+  for (const path of ["catalog/services", "catalog/services?filter=ServicePort==0", "internal/ui/services"])
+    assert.match(await refusal(path), /^507 .*List the services of one node/, path);
+  assert.equal((await object.get("/v1/catalog/node-services/far")).Services.length, 120);
+});
+
+test("Worker: doctor's commands fit the largest kind", async () => {
+  const kinds: [path: string, body: object, commands: RegExp][] = [
+    [REGISTER, atAgent("own"), /node-services.*services deregister -id/],
+    ["/v1/catalog/register", inCatalog("s0"), /node-services.*catalog\/deregister.*ServiceID/],
+    ["/v1/session/create", { Name: large("lock") }, /session\/list.*session\/destroy/],
+    ["/v1/config", { Kind: "proxy-defaults", Name: "global", Config: { a: large("a") } }, /config delete/],
+  ];
+  for (const [path, body, commands] of kinds) {
+    const object = new Sleeper();
+    await object.put(path, body);
+    const facts = await object.get("/v1/agent/doctor");
+    const [finding] = heldMemory({ ...facts, Held: { ...facts.Held, Limit: facts.Held.Used } }) as Finding[];
+    assert.match(finding!.Commands.join(), commands);
+  }
 });
 
 test("Worker: MEMORY_MB scales the budget, and must be a number", () => {

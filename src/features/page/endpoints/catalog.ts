@@ -1,5 +1,7 @@
 // The endpoints behind /v1/internal/ui, each of which serves one view. They follow the undocumented API of Consul's web
 // UI: https://developer.hashicorp.com/consul/docs/fundamentals/interface/ui.
+import type { Shaped } from "../../../http/json-encoding.ts";
+import { requireRoomForTags } from "../../../state/room-for-tags.ts";
 import { permissionDenied } from "../../../acl/permission-denied.ts";
 import { type Rights, toRead } from "../../../acl/rights.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
@@ -26,13 +28,16 @@ export interface NodeInfo {
 }
 
 /** A node in the format that the UI expects. */
-export const nodeInfoShape = ({ Node: node, Services, Checks }: NodeInfo): Record<string, unknown> => ({
+export const nodeInfoShape = (
+  { Node: node, Services, Checks }: NodeInfo,
+  shaped: Shaped = (record, shape) => shape(record),
+): Record<string, unknown> => ({
   ID: node.ID,
   Node: node.Node,
   Address: node.Address,
   TaggedAddresses: node.TaggedAddresses,
   Meta: node.Meta,
-  Services: Services.map(nodeServiceShape),
+  Services: Services.map((service) => shaped(service, nodeServiceShape)),
   Checks,
 });
 
@@ -112,6 +117,7 @@ export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   ...wideQuery<string, readonly ListedService[]>({
     rows: catalogRows,
     read(state, filter, rights) {
+      requireRoomForTags(state);
       const view = CatalogView.read(state);
       return { ...view, value: listServices(view.value, matcher(filter, checkServiceNodeFields, healthShape), rights) };
     },

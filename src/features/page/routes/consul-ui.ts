@@ -1,6 +1,6 @@
 // /v1/internal/ui: the undocumented API that Consul's web UI and tools use.
 import type { Context } from "../../../http/handler-context.ts";
-import { type Encoding, jsonEncoding } from "../../../http/json-encoding.ts";
+import { type Encoding, jsonEncoding, shapeEncoding } from "../../../http/json-encoding.ts";
 import { jsonReply, type Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
@@ -100,17 +100,15 @@ const unlessPeer = <R>(c: Context, encoding: Encoding<R>, nothing: R): Encoding<
 
 const filterOf = (c: Context): string => c.query.get("filter") ?? "";
 
-const nodes = jsonEncoding<readonly NodeInfo[]>("ui-nodes", (list, pretty) =>
-  stringifyJson(list.map(nodeInfoShape), pretty),
+const nodes = shapeEncoding<readonly NodeInfo[]>("ui-nodes", (list, shaped) =>
+  list.map((info) => nodeInfoShape(info, shaped)),
 );
-const node = jsonEncoding<NodeInfo | null>(
+const node = shapeEncoding<NodeInfo | null>(
   "ui-node",
-  (info, pretty) => stringifyJson(nodeInfoShape(info as NodeInfo), pretty),
+  (info, shaped) => nodeInfoShape(info as NodeInfo, shaped),
   (info) => info === null,
 );
-const services = jsonEncoding<readonly ListedService[]>("ui-services", (list, pretty) =>
-  stringifyJson(list.map(summaryShape), pretty),
-);
+const services = shapeEncoding<readonly ListedService[]>("ui-services", (list) => list.map(summaryShape));
 
 async function overview(c: Context): Promise<Reply> {
   const answer = await c.ask(uiCatalogOverview, null);

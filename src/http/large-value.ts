@@ -1,0 +1,95 @@
+// Where memory is short, the JSON of one value may not fit beside the value. `long-list.ts` cuts a list between its
+// rows. This file cuts any value, at any depth, and refuses one whose encoding cannot be cut.
+import { turnsOf } from "../host/long-work-turns.ts";
+import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
+import { OperationalError } from "../types/error.ts";
+import { utf8 } from "../util/bytes.ts";
+import { stringifyJson } from "../util/json.ts";
+import { cacheSize, heapBytes } from "../util/memory-budget.ts";
+import { acceptsGzip } from "./gzip.ts";
+import { type ListRequest, nextPiece, type Text } from "./long-list.ts";
+import { jsonReply, readable, type Reply } from "./reply.ts";
+
+/** A part up to this size is encoded at once. */
+const PART_BYTES = 32 * 1024;
+const ROW_CHARS = 1024;
+const FIELD_BYTES = 24;
+const INDENT = "    ";
+const REFUSAL =
+  "The answer is too large for the datacenter's memory. Ask for less, for example with ?filter, or delete what is no longer needed.";
+
+const hasParts = (value: unknown): value is object =>
+  typeof value === "object" && value !== null && !(value instanceof Uint8Array);
+
+/** What is left of `room` after the value. It stops once that is negative. A function is a part of unknown size. */
+function roomAfter(value: unknown, room: number): number {
+  if (typeof value === "function") return -1;
+  if (!hasParts(value)) return room - heapBytes(value);
+  for (const part of Array.isArray(value) || value instanceof Map ? value : Object.values(value))
+    if ((room = roomAfter(part, room - FIELD_BYTES)) < 0) break;
+  return room;
+}
+
+/** The lists in which no row is large. Many readers share one answer, and it is measured once. */
+const ordinary = new WeakSet<object>();
+
+function exceeds(max: number | undefined, value: unknown, rows: readonly unknown[] | null): boolean {
+  if (max === undefined) return false;
+  return rows === null ? roomAfter(value, max) < 0 : rows.some((row) => roomAfter(row, max) < 0);
+}
+
+/** True if the value must be sent in parts. With `rows`, true if one of them must. */
+export function isTooLarge({ agent }: ListRequest, value: unknown, rows: readonly unknown[] | null = null): boolean {
+  const max = cacheSize(agent.timers.memory, "answers");
+  if (max === undefined || (rows !== null && ordinary.has(rows))) return false;
+  if (exceeds(max, value, rows)) return true;
+  if (rows !== null) ordinary.add(rows);
+  return false;
+}
+
+/** @throws OperationalError `refused` if the value, or one of its `rows`, cannot be encoded at once. */
+export function requireRoom(asked: ListRequest, value: unknown, rows: readonly unknown[] | null): void {
+  if (isTooLarge(asked, value, rows) && exceeds(asked.agent.timers.memory!.cacheBytes, value, rows))
+    throw new OperationalError("refused", REFUSAL, { status: 507 });
+}
+
+/**
+ * The value's JSON in parts. A function stands for its result.
+ * @param line what starts a line at this depth, or "" for compact JSON.
+ */
+function* texts(given: unknown, line: string): Generator<Text> {
+  const value: unknown = typeof given === "function" ? given() : given;
+  if (!hasParts(value) || roomAfter(value, PART_BYTES) >= 0) {
+    const text = stringifyJson(value ?? null, line !== "");
+    return yield [line === "" ? text : text.replaceAll("\n", line), text.length / ROW_CHARS];
+  }
+  const isList = Array.isArray(value);
+  const inner = line && line + INDENT;
+  let before = isList ? "[" : "{";
+  for (const [key, part] of isList ? value.entries() : Object.entries(value)) {
+    if (!isList && part === undefined) continue;
+    yield [before + inner + (isList ? "" : `${stringifyJson(key)}:${line && " "}`), 0];
+    yield* texts(part, inner);
+    before = ",";
+  }
+  yield [(before === "," ? line : before) + (isList ? "]" : "}"), 0];
+}
+
+/** A JSON reply that is encoded as fast as its reader takes it. */
+export function inParts(
+  { agent, asker, query, request, pretty }: ListRequest & { readonly pretty: boolean },
+  value: unknown,
+  headers: readonly string[],
+  status = 200,
+): Reply {
+  async function* pieces(): AsyncGenerator<Uint8Array> {
+    for (const parts = texts(value, pretty ? "\n" : ""); ;) {
+      const piece = await turnsOf(agent.timers).run(nextPiece(parts), { asker, name: "encoding a large value" });
+      if (piece.length === 0) break;
+      yield piece;
+    }
+    if (query.has("pretty")) yield utf8("\n");
+  }
+  if (!acceptsGzip(request)) return { ...jsonReply("", headers, status), body: readable(pieces()) };
+  return { ...jsonReply("", [...headers, "Content-Encoding", "gzip"], status), body: readable(gzipChunks(pieces())) };
+}
