@@ -65,7 +65,7 @@ export interface Applied<V = CommandValues[Command["type"]]> {
 /** The store of one datacenter. */
 export class StateStore extends AclReads {
   /** Not replicated. The server fills it, because it needs a clock. */
-  readonly statusTimes: StatusTimes = new StatusTimes();
+  readonly statusTimes: StatusTimes;
   readonly #writes = new AppliedWrites();
 
   /**
@@ -74,6 +74,7 @@ export class StateStore extends AclReads {
    */
   constructor(storage: StateStorage | null = null, mark?: StateMark) {
     super(storage);
+    this.statusTimes = new StatusTimes(storage);
     if (mark === undefined) return;
     this.tables.floor.raise(mark.floor);
     this.tables.hash.load(mark.hash);

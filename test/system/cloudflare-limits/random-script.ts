@@ -28,7 +28,7 @@ export const CONFIGURED: object = {
   ],
   checks: [
     { name: "own-web", service_id: "web", http: "https://web.test/", interval: "15s", timeout: "2s" },
-    { name: "own-cache", service_id: "cache", ttl: "5m", status: "warning" },
+    { name: "own-cache", ttl: "5m", status: "warning" },
   ],
 };
 
@@ -122,6 +122,7 @@ export function randomScript(seed: number, count: number): Step[] {
   }
   // Long enough for tombstones to be reaped.
   atMs += 20 * 60_000;
-  for (const path of EVERY_READ) steps.push({ atMs: (atMs += 1500), method: "GET", path });
+  for (const path of [...EVERY_READ, "/v1/watch?once&of=health/since"])
+    steps.push({ atMs: (atMs += 1500), method: "GET", path });
   return steps;
 }
