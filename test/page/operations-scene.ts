@@ -25,7 +25,7 @@ export interface Receivers {
 }
 
 export async function startReceivers(t: Pick<TestContext, "after">): Promise<Receivers> {
-  const statuses: Record<string, number> = { ops: 200, pager: 503, tickets: 404 };
+  const statuses: Record<string, number> = { ops: 200, pager: 503, tickets: 410 };
   const got: string[] = [];
   const listener = createServer(async (request, response) => {
     const name = request.url!.slice(1);

@@ -174,7 +174,7 @@ test("alerts: the page shows each delivery, links to the cause, and warns on the
     `${HOSTILE} has no healthy instance`,
     "Delivered to ops",
     /Waiting to be delivered to pager, after \d+ attempts?: it answered 503/,
-    "Not delivered to tickets, and not tried again: it answered 404",
+    "Not delivered to tickets, and not tried again: it answered 410",
   ])
     await visitor.sees(text, "[aria-label='Open alerts']");
   scene.receivers.statuses.pager = 200;
@@ -193,7 +193,7 @@ test("alerts: a test message reaches its receiver, by pointer and by keyboard", 
   await press(visitor, "Send a test to ops");
   await visitor.sees(/The test message was delivered: ops answered 200 in \d+ ms/);
   await visitor.click("button", "Send a test to tickets");
-  await visitor.sees("The test message was not delivered: it answered 404.");
+  await visitor.sees("The test message was not delivered: it answered 410.");
   const tests = scene.receivers.got.filter((each) => each.includes("This is a test"));
   assert.deepEqual(
     tests.map((each) => each.split(" ")[0]),
