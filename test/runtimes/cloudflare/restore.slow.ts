@@ -30,7 +30,7 @@ async function assertRestored(worker: LocalWorker): Promise<void> {
 function largeCatalog(): Uint8Array {
   const log = new Log();
   const Output = "x".repeat(4000);
-  log.value(register("n", { checks: Array.from({ length: 16_000 }, (_, at) => check(`c${at}`, { Output })) }));
+  log.value(register("n", { checks: Array.from({ length: 21_000 }, (_, at) => check(`c${at}`, { Output })) }));
   return stateOf(log.store);
 }
 
