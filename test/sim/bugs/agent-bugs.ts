@@ -81,13 +81,7 @@ export const AGENT_BUGS: readonly Bug[] = [
   {
     name: "ttl-not-begun",
     what: "a check that must be renewed never runs out when it was not renewed once",
-    edits: [
-      edit(
-        "check/scheduler.ts",
-        "entry.dueAt = times.dueAt ?? now + spec.ttlMs;",
-        "entry.dueAt = times.dueAt ?? null;",
-      ),
-    ],
+    edits: [edit("check/scheduler.ts", "entry.dueAt = resumedExpiry(now, kept, spec.ttlMs);", "entry.dueAt = null;")],
   },
   {
     name: "critical-answered",

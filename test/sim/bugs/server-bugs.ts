@@ -318,10 +318,14 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "ttl-from-follower-clock",
     what: "followers let the time of sessions run, without the renewals that only the leader sees",
     edits: [
-      edit("server/leader/leader-duties.ts", "    if (!this.#leading) return;\n    let ended", "    let ended"),
       edit(
         "server/leader/leader-duties.ts",
-        "    this.sessions.clear();\n    const now = this.#host.platform.now();\n    for (const session of this.#host.server.state.sessions().value) this.sessions.resume(session, now);\n",
+        "    if (!this.#leading) return;\n    this.#reaper.changed();\n    let ended",
+        "    let ended",
+      ),
+      edit(
+        "server/leader/leader-duties.ts",
+        "    this.sessions.clear();\n    if (this.#deferred === null) this.#resumeSessions();\n    else this.#deferred.start();\n",
         "",
       ),
       edit(
