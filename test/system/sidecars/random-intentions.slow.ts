@@ -133,6 +133,12 @@ async function compare(site: Site, policy: string, seeds: readonly number[]): Pr
     const [probe, lastProbe] = [probes[round % 2]!, probes[1 - (round % 2)]!];
     const entry = intentions("api", { ...own, [probe]: "allow", [lastProbe]: "deny" });
     await site.write(intentions("*", { ...common, nobody: "deny" }), { ...entry, Sources: [ofPeer, ...entry.Sources] });
+    // Under a default of allow, a sidecar that has no intentions yet admits the probe too.
+    if (round === 0)
+      await eventually(
+        "both sidecars have intentions",
+        async () => (await statusOf(lastProbe, rawRequest("/"))) === 403 && !(await admits(lastProbe)),
+      );
     // The last write alone admits the probe.
     await eventually(
       "both sidecars have the set",
