@@ -50,6 +50,8 @@ function build(environment: Environment, datacenter: string, defaults: object): 
     ports: { dns: -1, http: -1, https: -1, grpc: -1, grpc_tls: -1, serf_wan: -1 },
     disable_coordinates: true,
     ui_config: { enabled: true },
+    // Routes need it. It stores nothing until somebody asks for a certificate or a virtual IP.
+    connect: { enabled: true },
     remote_datacenters: datacentersOf(environment)
       .filter((name) => name !== datacenter)
       .map((name) => ({ name, address: objectAddress(name) })),

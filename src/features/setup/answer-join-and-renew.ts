@@ -104,6 +104,7 @@ export class Reception {
       tokens,
       server: Server ? { authority: this.#signer.authority.pem, caSecrets: config.connect.caSecrets } : null,
       certificate,
+      hasMesh: config.connect.enabled,
       ...(rotation && { rotation: Datacenter === "" ? rotation : withRoster(rotation, []) }),
     };
   }

@@ -47,6 +47,8 @@ export interface Welcome {
   readonly certificate: SignedCertificate | null;
   /** Absent before the first lock-out. */
   readonly rotation?: Rotation;
+  /** The server's `connect.enabled`, on which all servers must agree. Earlier versions leave it out. */
+  readonly hasMesh?: boolean;
 }
 
 /** The encoded call, or null if the bytes are another feature's. */

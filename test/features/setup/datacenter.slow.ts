@@ -63,6 +63,11 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
       });
   });
 
+  await t.test("every agent compiles routes", async () => {
+    for (const machine of all)
+      assert.equal((await machine.api("GET", "discovery-chain/web", token)).status, 200, machine.name);
+  });
+
   await t.test("no agent has logged a warning or a secret", async () => {
     const { encrypt, acl } = JSON.parse(readFileSync(join(c2.dataDir, "init-settings.json"), "utf8"));
     for (const machine of all) {

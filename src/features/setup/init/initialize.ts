@@ -68,6 +68,7 @@ export async function initialize(
       tokens: {},
       server,
       certificate: null,
+      hasMesh: true,
     };
   } else {
     await host.write(first.caFile, pinned, PUBLIC);
@@ -82,6 +83,7 @@ export async function initialize(
     isServer: server !== null,
     // Only the answer tells what the invitation was for.
     isReadReplica: request.isReadReplica === true && server !== null && !isFounder,
+    hasMesh: welcome.hasMesh === true,
     datacenter: welcome.datacenter,
     primaryDatacenter,
     ...(isFounder ? { joinWan: members } : { join: members }),

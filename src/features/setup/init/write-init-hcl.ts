@@ -18,6 +18,8 @@ export interface Machine {
   /** Leaves the addresses to each start, because a container gets new ones. */
   readonly followsAddress?: boolean;
   readonly isReadReplica?: boolean;
+  /** Turns on `connect.enabled`, which routes need. */
+  readonly hasMesh?: boolean;
   readonly caFile: string;
   readonly isServer: boolean;
   readonly datacenter: string;
@@ -53,6 +55,7 @@ export function agentFile(machine: Machine): string {
       defaults: { ca_file: machine.caFile },
       internal_rpc: { verify_incoming: true, verify_outgoing: true, verify_server_hostname: true, verify_gossip: true },
     },
+    connect: machine.hasMesh === true ? { enabled: true } : undefined,
     journal: isServer ? { old_values: "write" } : undefined,
   };
   const head = '# Written by "proconsul init". It holds no secret: those are in the data directory.\n';

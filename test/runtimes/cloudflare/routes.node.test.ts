@@ -1,0 +1,16 @@
+// Routes on a Worker that has no settings, and what they cost.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bundle, HARNESS, LocalWorker } from "./local-worker.ts";
+
+test("a Worker without settings compiles routes, and writes no row for that", async (t) => {
+  const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
+  t.after(() => worker.stop());
+  await worker.put("/v1/config", { Kind: "service-resolver", Name: "api", Redirect: { Service: "api-2" } });
+  await worker.letSleep();
+  await worker.fetch("/v1/status/leader");
+  await worker.resetUsage();
+  const { Chain } = await worker.json<{ Chain: { StartNode: string } }>("/v1/discovery-chain/api");
+  assert.equal(Chain.StartNode, "resolver:api-2.default.default.dc1");
+  assert.equal((await worker.usage()).rowsWritten, 0);
+});
