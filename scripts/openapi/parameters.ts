@@ -62,6 +62,10 @@ const QUERY: Record<string, Parameter> = {
   recurse: [FLAG, "Treats the key as a prefix."],
   "relay-factor": [{ ...COUNT, maximum: 5 }, "How many other agents try to reach an agent that does not answer."],
   release: [STRING, "Unlocks the key, if this session holds it."],
+  "if-notes": [
+    STRING,
+    "Answers 409 if the check, or the service's check `service:ID`, has other notes. Not in Consul.",
+  ],
   "replace-existing-checks": [BOOLEAN, "Removes the service's checks that the body does not list."],
   rights: [FLAG, "Also tells whether the token may write anything."],
   role: [STRING, "Only tokens that have the role with this ID."],

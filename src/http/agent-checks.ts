@@ -9,7 +9,7 @@ import { raw, string } from "../util/decode-json.ts";
 import { record } from "./body-decoders.ts";
 import type { Context } from "./handler-context.ts";
 import { filteredMap } from "./agent-filter.ts";
-import type { Reply } from "./reply.ts";
+import { emptyReply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 /** Builds the pass, warn and fail routes, which differ only in the status they set. */
@@ -19,7 +19,7 @@ const push = (verb: string, status: CheckStatus): RouteRow => ({
   tail: "check",
   params: ["note"],
   summary: `Renews a TTL check as ${status}`,
-  handle: (c) => renew(c, status, c.query.get("note") ?? ""),
+  handle: (c) => c.replyOf(localCheckUpdate, { id: c.tail, status, output: c.query.get("note") ?? "" }),
 });
 
 export const agentCheckRoutes: readonly RouteRow[] = [
@@ -52,7 +52,7 @@ export const agentCheckRoutes: readonly RouteRow[] = [
     method: "PUT",
     path: "/v1/agent/check/update/*",
     tail: "check",
-    params: [],
+    params: ["if-notes"],
     summary: "Renews a TTL check with a status and an output",
     handle: update,
   },
@@ -64,10 +64,6 @@ async function register(c: Context): Promise<Reply> {
   return c.replyOf(localCheckRegister, definition);
 }
 
-function renew(c: Context, status: CheckStatus, output: string): Reply | Promise<Reply> {
-  return c.replyOf(localCheckUpdate, { id: c.tail, status, output });
-}
-
 const updateBody = record({ Status: string, Output: string });
 
 async function update(c: Context): Promise<Reply> {
@@ -77,5 +73,8 @@ async function update(c: Context): Promise<Reply> {
     c.agent.config.limits.httpRequestBytesMax,
   );
   if (!isCheckStatus(Status)) throw new OperationalError("invalid-request", `Invalid check status: '${Status}'`);
-  return renew(c, Status, Output);
+  const ifNotes = c.query.get("if-notes") ?? undefined;
+  await c.act(localCheckUpdate, { id: c.tail, status: Status, output: Output, ifNotes });
+  // Consul ignores the parameter, and the client must know the difference.
+  return emptyReply(ifNotes === undefined ? [] : ["X-Proconsul-If-Notes", "true"]);
 }

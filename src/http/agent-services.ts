@@ -23,6 +23,7 @@ import { requireEnable } from "./query-values.ts";
 import { localWaitOf } from "./blocking-and-consistency.ts";
 import { emptyReply, headerValue, jsonReply, reply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
+import { withSenderAddress } from "./sender-address.ts";
 
 export const agentServiceRoutes: readonly RouteRow[] = [
   {
@@ -43,7 +44,7 @@ export const agentServiceRoutes: readonly RouteRow[] = [
   {
     method: "PUT",
     path: "/v1/agent/service/register",
-    params: ["replace-existing-checks"],
+    params: ["replace-existing-checks", "if-notes"],
     summary: "Registers a service and its checks with the agent",
     handle: register,
   },
@@ -83,10 +84,14 @@ export const agentServiceRoutes: readonly RouteRow[] = [
 
 async function register(c: Context): Promise<Reply> {
   const body = await c.json(raw, "Request decode failed", c.agent.config.limits.httpRequestBytesMax);
-  const definition = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
+  const given = await c.converted(() => decodeServiceDefinition(body, { source: "http" }));
+  const isWorker = c.agent.platform.anchor !== undefined;
+  const [definition, warning] = isWorker ? withSenderAddress(given, c.request.remoteAddress) : [given, ""];
   // As in Consul, only these two values turn the option on.
   const replace = ["", "true"].includes(c.query.get("replace-existing-checks") ?? "false");
-  return c.replyOf(localServiceRegister, { definition, replaceChecks: replace });
+  const ifNotes = c.query.get("if-notes") ?? undefined;
+  await c.act(localServiceRegister, { definition, replaceChecks: replace, ifNotes });
+  return emptyReply(warning === "" ? [] : ["X-Proconsul-Warning", headerValue(warning)]);
 }
 
 /** Sets the maintenance mode of a service, or of the node if `id` is empty. `?node=` names another agent. */

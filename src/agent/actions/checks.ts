@@ -7,6 +7,7 @@ import type { CheckStatus } from "../../types/records.ts";
 import type { Agent } from "../agent.ts";
 import { agentChecks } from "../local/local-api-replies.ts";
 import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
+import { requireNotes } from "./check-notes.ts";
 import { checkIdNeeds, tokenToStore } from "./registration-permissions.ts";
 import { localServiceNeeds } from "./services.ts";
 import { loadIfItFits, removeUnloaded } from "./unloaded-removal.ts";
@@ -58,10 +59,16 @@ export const localCheckDeregister: AgentAction<string, void> = {
 };
 
 /** Renews a TTL check. */
-export const localCheckUpdate: AgentAction<{ id: string; status: CheckStatus; output: string }, void> = {
+export const localCheckUpdate: AgentAction<
+  { id: string; status: CheckStatus; output: string; ifNotes?: string },
+  void
+> = {
   ...LOCAL_WRITE,
   name: "agent.check-update",
   load: loadLocal,
   needs: ({ id }, agent) => writesCheck(id, agent),
-  run: ({ local }, { id, status, output }) => local.checks.updateTtl(id, status, output),
+  run(agent, { id, status, output, ifNotes }) {
+    requireNotes(agent, id, ifNotes);
+    agent.local.checks.updateTtl(id, status, output);
+  },
 };

@@ -12,6 +12,7 @@ import {
   serviceHealthByName,
 } from "../local/local-api-replies.ts";
 import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
+import { requireNotes } from "./check-notes.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-permissions.ts";
 import { readLocalService } from "./service-read.ts";
 import { loadIfItFits, removeUnloaded } from "./unloaded-removal.ts";
@@ -66,6 +67,8 @@ export const localHealthByName: AgentAction<string, InstancesHealth> = {
 interface Registering {
   readonly definition: ServiceDefinition;
   readonly replaceChecks: boolean;
+  /** The notes that the check `service:ID` must have, if it exists. */
+  readonly ifNotes?: string;
 }
 
 const sidecarToken = ({ connect }: ServiceDefinition): string => connect?.sidecarService?.token ?? "";
@@ -88,7 +91,8 @@ export const localServiceRegister: AgentAction<Registering, void> = {
     ...definitionNeeds(agent, definition),
     ...(sidecarToken(definition) === "" ? sidecarNeeds(agent, definition) : []),
   ],
-  run(agent, { definition: given, replaceChecks }, { asker }) {
+  run(agent, { definition: given, replaceChecks, ifNotes }, { asker }) {
+    requireNotes(agent, `service:${given.id || given.name}`, ifNotes);
     const definition = { ...given, token: tokenToStore(agent, asker) || given.token };
     if (sidecarToken(given) === "") return agent.local.registerService(definition, replaceChecks);
     return agent.route.act(
