@@ -1,7 +1,7 @@
 // The application client, small enough for edge runtimes. It needs only `fetch`, and works with both Consul and
 // Proconsul. Every uint64 (flags, indexes) is exact: a number up to 2^53, and a bigint above that.
 import type { Clock } from "./clock.ts";
-import { asyncDispose, systemClock } from "./clock.ts";
+import { asyncDispose, either, isEdgeRuntime, systemClock, within } from "./clock.ts";
 import type { TransportOptions } from "./transport.ts";
 import { Transport } from "./transport.ts";
 import type { AgentArea } from "./agent.ts";
@@ -20,6 +20,9 @@ import type { Txn } from "./txn.ts";
 import { txnCall } from "./txn.ts";
 import type { KvArea } from "./kv.ts";
 import { kvArea } from "./kv.ts";
+import { updater } from "./kv-update.ts";
+import type { Leadership, LeadOptions } from "./lead.ts";
+import { lead } from "./lead.ts";
 import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 import { acquireLock } from "./lock.ts";
 import type { RegisteredService, RegisterOptions, Registration } from "./registration.ts";
@@ -29,6 +32,7 @@ import { registerUrl } from "./url-service.ts";
 import { sharedFeeds } from "./replica-registry.ts";
 import type { Feed } from "./replica-feed.ts";
 import type { ClientStorage } from "./replica-storage.ts";
+import { CLOSE_MS } from "./retries-and-timeouts.ts";
 import { streamsOrPolls } from "./watch-stream.ts";
 import type { WatchSource } from "./blocking-watch.ts";
 import type { DiscoverOptions, Discovery } from "./discovery.ts";
@@ -53,13 +57,19 @@ export interface ClientOptions extends TransportOptions {
 export interface Client extends AsyncDisposable {
   /** Tracks a service's healthy instances in memory. The same arguments return the same object. */
   discover(service: string, options?: DiscoverOptions): Discovery;
-  /** Waits indefinitely for the lock at `key`. @throws LockConflict, ClientError */
+  /** Waits indefinitely for the lock at `key`, also through outages. @throws LockConflict, ClientError */
   lock(key: string, options?: PatientLockOptions): Promise<Lock>;
   /**
    * Waits for the lock at `key`. Returns null if `tryForMs` elapses or the signal aborts first.
    * @throws LockConflict, ClientError
    */
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
+  /**
+   * Runs `work` whenever this process holds the lock at `key`. If the lead is lost or `work` throws, it waits for the
+   * lock again. Resolves when `work` returns as the leader, the signal aborts or the client closes.
+   * @throws LockConflict, or ClientError for a refusal such as a missing right
+   */
+  lead(key: string, work: (leadership: Leadership) => unknown, options?: LeadOptions): Promise<void>;
   /**
    * Registers this program as an instance of a service, and keeps it passing with heartbeats.
    * @throws ClientError, or an Error in an edge runtime unless `background` or `node` is set
@@ -70,7 +80,7 @@ export interface Client extends AsyncDisposable {
    * `agent.deregisterService` removes it. Returns its id. @throws ClientError
    */
   registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
-  /** Stops background watches and registrations. Locks must be released separately. */
+  /** Stops background watches, registrations and `lead`. Locks must be released separately. */
   close(): Promise<void>;
   /** Keys and values. */
   readonly kv: KvArea;
@@ -113,22 +123,41 @@ export function clientWith<D extends Discovery>(
   const { storage, waitUntil, watchSource = streamsOrPolls } = options;
   const feeds = new Map<string, Feed<unknown>>();
   const feedOf = sharedFeeds(feeds, reader, clock, watchSource, storage);
-  const registrations = new Set<Registration>();
+  const registrations = new Map<Registration, string>();
+  const leads = new Set<Pick<Registration, "close">>();
+  const lock = (key: string, given?: LockOptions): Promise<Lock | null> => {
+    const sessionName = given?.sessionName ?? [...registrations.values()][0] ?? programName();
+    return acquireLock(client, key, { ...clock, ...given, sessionName });
+  };
   const close = async (): Promise<void> => {
     const open = [...feeds.values()];
     await Promise.all([
       ...open.map((feed) => closing?.(feed)),
-      ...[...open, ...registrations].map((each) => each.close()),
+      ...[...open, ...registrations.keys(), ...leads].map((each) => each.close()),
     ]);
   };
   const client: ReturnType<typeof clientWith<D>> = {
     discover: (name, given) => find(feedOf, clock, waitUntil, name, given),
-    lock: ((key, given) => acquireLock(client, key, { ...clock, ...given })) as Client["lock"],
+    lock: lock as Client["lock"],
+    lead(key, work, given = {}) {
+      const closed = new AbortController();
+      const signal = either(closed.signal, given.signal);
+      const done = lead(() => lock(key, { ...given, signal }), clock, key, work, signal, given.onError);
+      const running = {
+        close() {
+          closed.abort();
+          // The function itself may be the caller, and would wait for ever.
+          return within(clock.sleep, CLOSE_MS, null, () => done).catch(() => {});
+        },
+      };
+      leads.add(running);
+      return done.finally(() => leads.delete(running));
+    },
     register: (service, given) => register(client, clock, registrations, service, given),
     registerUrl: (name, url, given) => registerUrl(client.agent, name, url, given),
     close,
     [asyncDispose]: close,
-    kv: kvArea(transport, feedOf, watchSource, waitUntil),
+    kv: kvArea(transport, feedOf, watchSource, updater(clock), waitUntil),
     catalog: catalogArea(transport),
     health: healthArea(transport),
     agent: agentArea(transport),
@@ -139,4 +168,11 @@ export function clientWith<D extends Discovery>(
     transport,
   };
   return client;
+}
+
+/** Such as "main.ts, pid 4242", where the runtime has processes. Deno gives both without a permission. */
+function programName(): string | undefined {
+  const { argv, pid } =
+    (!isEdgeRuntime() && (globalThis as { process?: { argv?: string[]; pid?: number } }).process) || {};
+  return argv?.[1] && `${argv[1].replace(/.*[/\\]/, "")}, pid ${pid}`;
 }

@@ -1,7 +1,7 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
 import { within } from "./clock.ts";
-import { RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
+import { ANSWER_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { SessionArea } from "./session.ts";
 import type { ClientError } from "./transport.ts";
 import type { SessionRequest } from "./types.ts";
@@ -14,6 +14,8 @@ export interface HeldSession {
   readonly id: string;
   /** Aborted when the session is gone or ended, or was not renewed for a whole TTL. */
   readonly lost: AbortSignal;
+  /** Stops renewing, and leaves the session to its TTL. */
+  readonly abandon: () => void;
   /** Stops renewing and destroys the session. Errors are ignored, because the TTL ends the session anyway. */
   readonly end: () => Promise<void>;
 }
@@ -24,10 +26,13 @@ export async function holdSession(
   request: SessionRequest,
   ttlMs: number,
   { now, sleep }: Timing,
+  stop?: AbortSignal,
 ): Promise<HeldSession> {
   // Count from the send time. The agent cannot start the TTL any earlier.
   let endsAt = now() + ttlMs;
-  const id = await sessions.create({ ...request, TTL: `${ttlMs / 1000}s` });
+  const id = await within(sleep, 2 * ANSWER_MS, stop, (signal) =>
+    sessions.create({ ...request, TTL: `${ttlMs / 1000}s` }, { signal }),
+  );
   const over = new AbortController();
   /** Returns when the session is lost or ended. */
   const keep = async (): Promise<void> => {
@@ -37,8 +42,10 @@ export async function holdSession(
       const sentAt = now();
       if (over.signal.aborted || sentAt >= endsAt) return;
       try {
-        // Time out when the TTL expires. After that, another client may hold our locks.
-        if (!(await within(sleep, endsAt - sentAt, over.signal, (signal) => sessions.renew(id, { signal })))) return;
+        // Leave time for a second attempt, but stop when the TTL expires. Another client may then hold our locks.
+        const leftMs = endsAt - sentAt;
+        const limitMs = Math.min(leftMs, Math.max(ANSWER_MS, leftMs / 2));
+        if (!(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, { signal })))) return;
         endsAt = sentAt + ttlMs;
         waitMs = ttlMs / 2;
       } catch (error) {
@@ -52,9 +59,10 @@ export async function holdSession(
   return {
     id,
     lost: over.signal,
+    abandon: () => over.abort(),
     async end() {
       over.abort();
-      await within(sleep, ttlMs, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
+      await within(sleep, ANSWER_MS, null, (signal) => sessions.destroy(id, { signal })).catch(() => {});
     },
   };
 }

@@ -13,6 +13,7 @@ export type { HealthArea } from "./health.ts";
 export type { Instance } from "./instance.ts";
 export type { DeleteOptions, FollowOptions, KvArea, KvReplica, PutOptions } from "./kv.ts";
 export type { KvEntry, KvValue } from "./kv-entry.ts";
+export type { Leadership, LeadOptions } from "./lead.ts";
 export type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
 export { acquireLock, LockConflict, lockFlags } from "./lock.ts";
 export type { QueryArea } from "./prepared-query.ts";

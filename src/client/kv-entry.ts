@@ -3,7 +3,7 @@ import type { Indexed, Uint64 } from "../types/records.ts";
 import type { Codec } from "./kv-codec.ts";
 import { decodeBase64, serializable } from "./json.ts";
 import type { DeleteOptions, KvArea, PutOptions } from "./kv.ts";
-import { UPDATE_ATTEMPTS } from "./retries-and-timeouts.ts";
+import type { Updater } from "./kv-update.ts";
 import type { Read, ReadOptions, RequestOptions } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
 import type { WatchOptions } from "./blocking-watch.ts";
@@ -28,9 +28,9 @@ export interface KvEntry<T> {
   /** Returns false if the `cas` check fails. */
   delete(options?: DeleteOptions): Promise<boolean>;
   /**
-   * Reads the value, applies `change`, and writes the result with check-and-set. Makes up to 16 attempts. If `change`
-   * returns null, the key is deleted or stays absent. Returns the stored value.
-   * @throws Error if every attempt conflicts with another write
+   * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key take turns, and a
+   * conflict is retried. If `change` returns null, the key is deleted or stays absent. Returns the stored value.
+   * @throws Error after 100 conflicts; ClientError, after which the write may or may not have happened
    */
   update(change: (value: T | null) => T | null | Promise<T | null>, options?: RequestOptions): Promise<T | null>;
   /** Yields the current value and then each change. Retries failed reads, and throws if decoding fails. */
@@ -52,6 +52,7 @@ export function kvEntry<T>(
   kv: KvArea,
   key: string,
   codec: Codec<T>,
+  retry: Updater,
   watched: (options: WatchOptions) => AsyncIterable<Read<WireKeyValue[]>>,
 ): KvEntry<T> {
   const decode = (entry: KeyValue | null = null): KvValue<T> =>
@@ -67,18 +68,17 @@ export function kvEntry<T>(
     get,
     set: (value, options) => kv.put(key, codec.encode(value), options),
     delete: (options) => kv.delete(key, options),
-    async update(change, options) {
-      for (let attempt = 0; attempt < UPDATE_ATTEMPTS; attempt++) {
+    async update(change, options = {}) {
+      let next: T | null = null;
+      await retry(key, options, async () => {
         const { value, modifyIndex, flags } = await get(options);
-        const next = await change(value);
-        // Nothing to delete. A cas of 0 means "must not exist" only for puts.
-        if (next === null && modifyIndex === 0) return null;
+        next = await change(value);
         const cas = { ...options, cas: modifyIndex };
-        const isDone =
-          next === null ? await kv.delete(key, cas) : await kv.put(key, codec.encode(next), { flags, ...cas });
-        if (isDone) return next;
-      }
-      throw new Error(`${key}: update conflicted ${UPDATE_ATTEMPTS} times`);
+        if (next !== null) return kv.put(key, codec.encode(next), { flags, ...cas });
+        // A cas of 0 means "must not exist" only for puts.
+        return modifyIndex === 0 || kv.delete(key, cas);
+      });
+      return next;
     },
     async *watch(options = {}) {
       for await (const { value } of watched(options)) yield decode(value.map(decodeEntry)[0]);

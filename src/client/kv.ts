@@ -3,6 +3,7 @@ import type { Uint64 } from "../types/records.ts";
 import type { Codec } from "./kv-codec.ts";
 import type { KvEntry, WireKeyValue } from "./kv-entry.ts";
 import { decodeEntry, kvEntry } from "./kv-entry.ts";
+import type { Updater } from "./kv-update.ts";
 import type { Decode } from "./replica-feed.ts";
 import type { Replica, ReplicaOptions } from "./replica.ts";
 import type { FeedOf } from "./replica-registry.ts";
@@ -61,6 +62,7 @@ export function kvArea(
   transport: Transport,
   feedOf: FeedOf,
   source: WatchSource,
+  updater: Updater,
   clientWaitUntil: FollowOptions["waitUntil"],
 ): KvArea {
   const path = (key: string): string => `kv/${segments(key)}`;
@@ -92,7 +94,7 @@ export function kvArea(
     delete: (key, { cas, ...options } = {}) => transport.write("DELETE", path(key), options, { cas }),
     deleteTree: (prefix, options) => transport.write("DELETE", path(prefix), options, { recurse: true }),
     entry: (key, codec) =>
-      kvEntry(area, key, codec, (options) => source(watchTarget(transport, path(key), {}, {}, []), options)),
+      kvEntry(area, key, codec, updater, (options) => source(watchTarget(transport, path(key), {}, {}, []), options)),
     follow: (key, codec, options) =>
       follow(key, false, codec, ([entry]) => (entry ? codec.decode(decodeEntry(entry).Value) : null), null, options),
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {

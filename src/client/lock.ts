@@ -4,11 +4,22 @@ import type { KvArea } from "./kv.ts";
 import type { SessionArea } from "./session.ts";
 import type { Uint64 } from "../types/records.ts";
 import { asyncDispose, either, systemClock, within } from "./clock.ts";
-import type { Timing } from "./held-session.ts";
+import type { HeldSession, Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
-import { LOCK_DELAY_RETRY_MS, LOCK_WAIT_MS } from "./retries-and-timeouts.ts";
+import { isOutage, report } from "./outage.ts";
+import {
+  ANSWER_MS,
+  LET_GO_MS,
+  LOCK_DELAY_MAX_MS,
+  LOCK_DELAY_MS,
+  LOCK_DELAY_RETRY_MS,
+  LOCK_WAIT_MS,
+  MONITOR_WAIT_MS,
+  RELEASE_MS,
+  RENEW_RETRY_MS,
+  WAIT_GRACE_MS,
+} from "./retries-and-timeouts.ts";
 import type { Read } from "./transport.ts";
-import type { ClientError } from "./transport.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";
 
 interface LockClient {
@@ -21,17 +32,22 @@ export const lockFlags = 0x2ddccbc058a50c18n;
 
 /** Options for acquiring and holding a lock. */
 export interface LockOptions extends Partial<Timing> {
+  /** Tells people who holds the lock. A client's `lock` and `lead` default to the program's name. */
   sessionName?: string;
+  /** The lock outlasts an outage until this long after its last renewal. Default: 15 s. */
   sessionTtlMs?: number;
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
-  /** How long to try before giving up. Default: forever. */
+  /** How long to try before giving up. Default: forever. If the last attempt failed, its error is thrown. */
   tryForMs?: number;
-  /** How many consecutive read failures to tolerate while the lock is held, and the delay between retries. */
+  /** How many consecutive read failures to tolerate while the lock is held. Default: any number within the TTL. */
   monitorRetries?: number;
+  /** The pause after such a failure. Default: 2 s. */
   monitorRetryMs?: number;
-  /** Cancels the attempt. Once the lock is held, aborting stops the monitoring of the lock. */
+  /** Cancels the attempt. Once the lock is held, aborting fires `lost`, but the lock is kept until `release`. */
   signal?: AbortSignal;
+  /** Called for each error that acquiring or releasing waits through. Throw to stop. Default: a console warning. */
+  onError?(error: unknown): void;
 }
 
 /** Options with no timeout or signal, so the result is never null. */
@@ -47,9 +63,9 @@ export interface Lock extends AsyncDisposable {
   readonly fence: Uint64;
   /** Put this first in a `txn`. The whole transaction then fails unless the session still holds the key. */
   readonly guard: TxnOperation;
-  /** Aborted when the lock is no longer ours. */
+  /** Aborted when the lock is no longer ours. Its session is then ended, so that others can have the lock. */
   readonly lost: AbortSignal;
-  /** Releases the lock and destroys the session. */
+  /** Releases the lock and destroys the session. @throws ClientError after 3 s of outage. You may call it again. */
   release(): Promise<void>;
   /** Deletes the key after release, unless another client holds or changes it. Returns true if the key is gone. */
   cleanUp(): Promise<boolean>;
@@ -62,14 +78,14 @@ export class LockConflict extends Error {
 
 /** The steps that differ between a lock and a semaphore. `E` is what a read returns. */
 export interface Recipe<E> {
-  /** Runs before the first attempt. Returns the key that the session will hold. */
-  key(session: string): string | Promise<string>;
+  /** Runs before a session's first attempt. Returns the key that the session will hold. */
+  key(session: string, signal: AbortSignal): string | Promise<string>;
   read(wait: ReadWait): Promise<Read<E>>;
   /** "ours": acquired. "taken": wait for a change. "refused": free, but not granted. "again": retry now. */
-  attempt(entries: E, session: string): Promise<"ours" | "taken" | "refused" | "again">;
+  attempt(entries: E, session: string, signal: AbortSignal): Promise<"ours" | "taken" | "refused" | "again">;
   /** Returns the fencing token if the session is a holder, and otherwise false. */
   fence(entries: E, session: string): Uint64 | false;
-  release(session: string): Promise<void>;
+  release(session: string, signal: AbortSignal): Promise<void>;
   readonly cleanUp: () => Promise<boolean>;
 }
 interface ReadWait {
@@ -100,15 +116,15 @@ export function acquireLock(client: LockClient, key: string, options: LockOption
   return acquire<KeyValue | null>(client, options, "Consul API Lock", {
     key: () => key,
     read: (wait) => kv.get(key, wait),
-    async attempt(entry, session) {
+    async attempt(entry, session, signal) {
       if (holder(entry)) return entry?.Session === session ? "ours" : "taken";
-      if (await kv.put(key, value, { acquire: session, flags: lockFlags })) return "ours";
+      if (await kv.put(key, value, { acquire: session, flags: lockFlags, signal })) return "ours";
       // Either another client won the race, or a lock delay is in effect.
-      return (await kv.get(key, { consistency: "consistent" })).value?.Session ? "again" : "refused";
+      return (await kv.get(key, { consistency: "consistent", signal })).value?.Session ? "again" : "refused";
     },
     fence: (entry, session) => entry?.Session === session && entry.ModifyIndex,
-    async release(session) {
-      await kv.put(key, value, { release: session, flags: lockFlags });
+    async release(session, signal) {
+      await kv.put(key, value, { release: session, flags: lockFlags, signal });
     },
     async cleanUp() {
       const entry = (await kv.get(key)).value;
@@ -117,7 +133,7 @@ export function acquireLock(client: LockClient, key: string, options: LockOption
   });
 }
 
-/** Acquires and holds a lock using `recipe`. @throws the recipe's errors */
+/** Acquires and holds a lock using `recipe`. It waits through outages. @throws the recipe's other errors */
 export async function acquire<E>(
   client: LockClient,
   given: LockOptions,
@@ -125,91 +141,146 @@ export async function acquire<E>(
   recipe: Recipe<E>,
 ): Promise<Lock | null> {
   const options = { ...systemClock, ...given };
-  const {
-    sessionName = name,
-    sessionTtlMs = 15_000,
-    monitorRetries = 0,
-    monitorRetryMs = 2_000,
-    tryForMs = Infinity,
-    now,
-    sleep,
-  } = options;
-  const session = await holdSession(client.session, { Name: sessionName }, sessionTtlMs, options);
-  const { id, end } = session;
-  const over = new AbortController();
-  const lost = either(session.lost, over.signal);
-  const signal = either(lost, options.signal);
+  const { sessionName = name, sessionTtlMs = 15_000, tryForMs = Infinity, signal: stop, now, sleep } = options;
+  // A server also ends a session whose node fails. A holder that is cut off must have given up before the next begins.
+  const LockDelay = sessionTtlMs > LOCK_DELAY_MS ? `${Math.min(sessionTtlMs, LOCK_DELAY_MAX_MS)}ms` : undefined;
+  const endsAt = now() + tryForMs;
+  const left = (mostMs: number): number => Math.min(mostMs, Math.max(1, Math.ceil(endsAt - now())));
+  let session: HeldSession | undefined;
+  let key: string | undefined;
+  let index: Uint64 | undefined;
+  /** Whether the session may hold the key, for example after a reply was lost. */
+  let mayHold = false;
+  let failures = 0;
 
-  /** Runs a blocking read after `index`, tolerating `monitorRetries` transient failures. @throws ClientError */
+  /** Returns the lock, or nothing if another round is needed. */
+  const contend = async ({ id, lost }: HeldSession): Promise<Lock | undefined> => {
+    const signal = either(lost, stop);
+    const waitMs = left(LOCK_WAIT_MS);
+    const result = await within(sleep, longest(index ? waitMs : 0), signal, async (inner) => {
+      key ??= await recipe.key(id, inner);
+      const read = await recipe.read({ index, wait: `${waitMs}ms`, signal: inner });
+      mayHold = true;
+      const outcome = await recipe.attempt(read.value, id, inner);
+      mayHold = outcome === "ours";
+      index = outcome === "taken" ? read.index : undefined;
+      return outcome;
+    });
+    if (result === "refused") await sleep(left(LOCK_DELAY_RETRY_MS), signal);
+    signal.throwIfAborted();
+    if (mayHold) return hold(recipe, session as HeldSession, key as string, { ...options, sessionTtlMs });
+  };
+
+  try {
+    for (;;) {
+      try {
+        stop?.throwIfAborted();
+        if (!session || session.lost.aborted) {
+          key = undefined;
+          session = await holdSession(client.session, { Name: sessionName, LockDelay }, sessionTtlMs, options, stop);
+        }
+        const lock = await contend(session);
+        if (lock) session = undefined;
+        if (lock || now() >= endsAt) return lock ?? null;
+        failures = 0;
+      } catch (error) {
+        if (stop?.aborted) return null;
+        if (!isOutage(error) || now() >= endsAt) throw error;
+        report(options.onError, "a request for a lock", error, !failures++);
+        index = undefined;
+        await sleep(left(RENEW_RETRY_MS), stop);
+      }
+    }
+  } finally {
+    if (session) {
+      const { id, end } = session;
+      // If the session ended with the key, the lock delay would keep the others waiting.
+      if (mayHold) await within(sleep, RELEASE_MS, null, (signal) => recipe.release(id, signal)).catch(() => {});
+      await end();
+    }
+  }
+}
+
+/** The longest that a read can take which blocks for `waitMs`. Servers add up to a sixteenth. */
+const longest = (waitMs: number): number => waitMs * 1.0625 + WAIT_GRACE_MS;
+
+/** Watches a key that the session has acquired. Returns nothing if it is lost already. */
+async function hold<E>(
+  recipe: Recipe<E>,
+  { id, abandon, end, lost: ended }: HeldSession,
+  Key: string,
+  options: LockOptions & Timing & { sessionTtlMs: number },
+): Promise<Lock | undefined> {
+  const { monitorRetries = Infinity, monitorRetryMs = 2_000, sessionTtlMs, now, sleep } = options;
+  const over = new AbortController();
+  const lost = either(either(ended, over.signal), options.signal);
+
+  /** Runs a blocking read after `index`. An outage ends the lock only through its session's TTL. @throws ClientError */
   const patientRead = async (index?: Uint64): Promise<Read<E>> => {
+    let givesUpAt = Infinity;
     for (let failures = 0; ; failures++) {
       try {
-        // The wait is shorter than the timeouts of common `fetch` implementations.
-        return await recipe.read({ index, wait: "2m", consistency: "consistent", signal });
+        return await within(sleep, longest(index ? MONITOR_WAIT_MS : 0), lost, (signal) =>
+          recipe.read({ index, wait: `${MONITOR_WAIT_MS / 60_000}m`, consistency: "consistent", signal }),
+        );
       } catch (error) {
-        // Network errors and server errors may be transient.
-        const { status } = error as ClientError;
-        if (!(status === 0 || status >= 500) || failures >= monitorRetries) throw error;
-        await sleep(monitorRetryMs, signal);
+        // No lock delay covers a longer TTL.
+        if (!failures && sessionTtlMs > LOCK_DELAY_MAX_MS) givesUpAt = now() + LOCK_DELAY_MAX_MS / 2;
+        if (lost.aborted || !isOutage(error) || failures >= monitorRetries || now() > givesUpAt) throw error;
+        await sleep(monitorRetryMs, lost);
         index = undefined;
       }
     }
   };
 
-  /** Returns true once the lock is held, or false on timeout. Throws if the signal aborts or the session is lost. */
-  const contend = async (): Promise<boolean> => {
-    const endsAt = now() + tryForMs;
-    let index: Uint64 | undefined;
-    for (;;) {
-      signal.throwIfAborted();
-      const leftMs = Math.max(1, Math.ceil(endsAt - now()));
-      const read = await recipe.read({ index, wait: `${Math.min(LOCK_WAIT_MS, leftMs)}ms`, signal });
-      const result = await recipe.attempt(read.value, id);
-      if (result === "ours") return true;
-      index = result === "taken" ? read.index : undefined;
-      if (result === "refused") await sleep(Math.min(LOCK_DELAY_RETRY_MS, leftMs), signal);
-      if (now() >= endsAt) return false;
-    }
-  };
-
-  /** Returns when the lock is no longer ours. */
-  const monitor = async (read: Read<E>): Promise<void> => {
-    while (recipe.fence(read.value, id)) read = await patientRead(read.index);
-  };
-
   let releasing: Promise<void> | undefined;
+  const giveBack = async (): Promise<void> => {
+    const givesUpAt = now() + RELEASE_MS;
+    for (;;)
+      try {
+        return await within(sleep, ANSWER_MS, null, (signal) => recipe.release(id, signal));
+      } catch (error) {
+        if (!isOutage(error) || now() >= givesUpAt) throw error;
+        options.onError?.(error);
+        await sleep(RENEW_RETRY_MS / 2);
+      }
+  };
+  const released = new AbortController();
   const release = (): Promise<void> => {
     over.abort();
-    // Wait no longer than the session's TTL.
-    return (releasing ??= within(sleep, sessionTtlMs, null, () => recipe.release(id)).finally(end));
+    released.abort();
+    return (releasing ??= giveBack().then(end, async (error: unknown) => {
+      releasing = undefined;
+      // If the key went with the session, the lock delay would apply, and another `release` could not help.
+      if (isOutage(error)) abandon();
+      else await end();
+      throw error;
+    }));
   };
 
-  try {
-    const Key = await recipe.key(id);
-    while (await contend()) {
-      const read = await patientRead();
-      const fence = recipe.fence(read.value, id);
-      // If the lock has already been lost, contend again.
-      if (!fence) continue;
-      void monitor(read)
-        .catch(() => {})
-        .then(() => over.abort());
-      return {
-        session: id,
-        fence,
-        guard: { KV: { Verb: "check-session", Key, Session: id } },
-        lost,
-        release,
-        cleanUp: recipe.cleanUp,
-        // Ignore errors on disposal. If the release fails, the session's TTL frees the lock.
-        [asyncDispose]: () => release().catch(() => {}),
-      };
-    }
-  } catch (error) {
-    await end();
-    if (options.signal?.aborted) return null;
-    throw error;
-  }
-  await end();
-  return null;
+  let read = await patientRead();
+  const fence = recipe.fence(read.value, id);
+  if (!fence) return;
+  const monitor = async (): Promise<void> => {
+    while (recipe.fence(read.value, id)) read = await patientRead(read.index);
+  };
+  void monitor()
+    .catch(() => {})
+    .then(async () => {
+      over.abort();
+      // The caller has only stopped the monitoring, and may still be at work.
+      if (options.signal?.aborted) return;
+      await sleep(LET_GO_MS, released.signal);
+      if (!released.signal.aborted) await end();
+    });
+  return {
+    session: id,
+    fence,
+    guard: { KV: { Verb: "check-session", Key, Session: id } },
+    lost,
+    release,
+    cleanUp: recipe.cleanUp,
+    // Ignore errors on disposal. If the release fails, the session's TTL frees the lock.
+    [asyncDispose]: () => release().catch(() => {}),
+  };
 }

@@ -1,29 +1,22 @@
 // Self-registration, for programs that have no local agent to check them. The service reports its health in heartbeats,
 // either to a TTL check on the client's agent or directly to the catalog under its own node.
-import type { AgentArea } from "./agent.ts";
 import type { CatalogArea } from "./catalog.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, isEdgeRuntime, onAbort, within } from "./clock.ts";
-import { RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
-import type { ClientError } from "./transport.ts";
-import type { CheckStatus, ServiceRegistration } from "./types.ts";
+import { isOutage, report } from "./outage.ts";
+import { atAgent } from "./register-at-agent.ts";
+import { inCatalog } from "./register-in-catalog.ts";
+import type { RegisteredService } from "./registration-place.ts";
+import { addressOf } from "./registration-place.ts";
+import { ANSWER_MS, RENEW_RETRY_MS, START_MS } from "./retries-and-timeouts.ts";
+import type { Transport } from "./transport.ts";
+import type { CheckStatus } from "./types.ts";
+
+export type { RegisteredService };
 
 interface RegisteringClient {
-  readonly agent: AgentArea;
+  readonly transport: Transport;
   readonly catalog: CatalogArea;
-}
-
-/** The service to register, with Consul's field names. */
-export interface RegisteredService extends Pick<
-  ServiceRegistration,
-  "Tags" | "Meta" | "TaggedAddresses" | "Weights" | "EnableTagOverride"
-> {
-  Name: string;
-  /** Defaults to `Name`. Instances on the same agent need distinct ids. */
-  ID?: string;
-  /** The address at which callers reach the service. Defaults to the agent's or node's address. */
-  Address?: string;
-  Port?: number;
 }
 
 /** Options for keeping the service registered. */
@@ -45,14 +38,20 @@ export interface RegisterOptions {
    * runtime requires this option. Set it to true there only in a Durable Object that stays awake.
    */
   background?: boolean;
+  /**
+   * Resolves even if the datacenter is down, after at most 2 s, and registers as soon as it can. `error` is set until
+   * then. A refusal, such as a missing right, is still thrown.
+   */
+  startAnyway?: boolean;
   /** Ends the registration, as `close` does. */
   signal?: AbortSignal;
-  /** Called for each failed heartbeat. */
+  /** Called for each failed heartbeat. Default: one warning on the console for each outage. */
   onError?(error: unknown): void;
 }
 
 /** An active service registration. */
 export interface Registration extends AsyncDisposable {
+  /** The instance's ID. Unless you gave it, it changes if another copy has taken it. */
   readonly id: string;
   /** The last heartbeat's error, or null if it succeeded. */
   readonly error: unknown;
@@ -62,122 +61,83 @@ export interface Registration extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-/** Registers the service, which is in `open` until it is closed. @throws ClientError when the first heartbeat fails. */
+/**
+ * Registers the service. Until it is closed, it is in `open` with a name for people.
+ * @throws ClientError when the first heartbeat fails, unless that is an outage and `startAnyway` is set
+ */
 export async function register(
-  client: RegisteringClient,
-  { sleep }: Clock,
-  open: Set<Pick<Registration, "close">>,
+  { transport, catalog }: RegisteringClient,
+  { sleep, random }: Clock,
+  open: Map<Registration, string>,
   service: RegisteredService,
   options: RegisterOptions = {},
 ): Promise<Registration> {
-  const { ttlMs = 15_000, background, node, signal } = options;
+  const { ttlMs = 15_000, forgetMs = Math.max(60_000, ttlMs * 10), background, node, signal, startAnyway } = options;
   if (isEdgeRuntime() && !node && background === undefined)
     throw new Error("register() needs background work: use registerUrl(), or set background");
-  const id = service.ID ?? service.Name;
-  const [report, leave] = node ? inCatalog(client, id, service, node) : atAgent(client, id, service, ttlMs, options);
+  // Without background work, each isolate or event registers again, and they all share one instance.
+  const mark = background === false ? "" : Math.floor(random() * 2 ** 32).toString(36);
+  const place = node
+    ? inCatalog(catalog, service, node)
+    : atAgent(transport, service, mark, { TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` });
   const over = new AbortController();
   let error: unknown = null;
-  const beat = async (): Promise<void> => {
+  const beat = async (limitMs = ttlMs): Promise<void> => {
     let status: CheckStatus = "critical";
     let output = "";
     try {
-      status = (await options.check?.()) ?? "passing";
+      status = (await within(sleep, Infinity, over.signal, async () => options.check?.())) ?? "passing";
     } catch (failure) {
       output = String(failure);
     }
-    if (!over.signal.aborted) await within(sleep, ttlMs, over.signal, (inner) => report(status, output, inner));
+    if (over.signal.aborted) return;
+    await within(sleep, limitMs, over.signal, (inner) => place.report(status, output, inner));
+    error = null;
   };
-  await beat();
+  const failed = (failure: unknown): void => {
+    if (over.signal.aborted) return;
+    const isFirst = !error;
+    error = failure;
+    report(options.onError, `a heartbeat of ${service.Name}`, failure, isFirst);
+  };
+  // A request that hangs must not use up the TTL.
+  const limitMs = Math.max(ttlMs / 3, Math.min(ttlMs, ANSWER_MS));
+  const first = beat(startAnyway ? limitMs : ttlMs);
+  await within(sleep, startAnyway ? START_MS : Infinity, null, () => first).catch((failure: unknown) => {
+    if (!startAnyway || !isOutage(failure)) throw failure;
+    failed(failure);
+  });
   const beats = async (): Promise<void> => {
-    for (;;) {
+    await first.catch(nothing);
+    if (background === false) return;
+    while (!over.signal.aborted) {
       await sleep(Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3), over.signal);
-      if (over.signal.aborted) return;
-      try {
-        await beat();
-        error = null;
-      } catch (failure) {
-        if (over.signal.aborted) return;
-        error = failure;
-        options.onError?.(failure);
-      }
+      await beat(limitMs).catch(failed);
     }
   };
-  const running = background !== false && beats();
+  const running = beats();
   let closing: Promise<void> | undefined;
   const close = (): Promise<void> => {
     over.abort();
     open.delete(registration);
-    return (closing ??= Promise.resolve(running)
-      .then(() => within(sleep, ttlMs, null, leave))
-      .catch(() => {}));
+    return (closing ??= running.then(() => within(sleep, ttlMs, null, place.leave)).then(nothing, nothing));
   };
   const registration: Registration = {
-    id,
+    get id() {
+      return place.id;
+    },
     get error() {
       return error;
     },
-    beat,
+    beat: () => beat(),
     close,
     [asyncDispose]: close,
   };
-  open.add(registration);
+  const address = addressOf(service);
+  open.set(registration, address ? `${service.Name} at ${address}` : service.Name);
   onAbort(signal, close, over.signal);
   await closing;
   return registration;
 }
 
-/** How to report a status, and how to deregister. */
-type Place = [
-  report: (status: CheckStatus, output: string, signal: AbortSignal) => Promise<unknown>,
-  leave: (signal: AbortSignal) => Promise<void>,
-];
-
-function atAgent(
-  { agent }: RegisteringClient,
-  ID: string,
-  service: RegisteredService,
-  ttlMs: number,
-  { forgetMs = Math.max(60_000, ttlMs * 10) }: RegisterOptions,
-): Place {
-  const CheckID = `service:${ID}`;
-  const Check = { CheckID, TTL: `${ttlMs}ms`, DeregisterCriticalServiceAfter: `${forgetMs}ms` };
-  let isRegistered = false;
-  return [
-    async (status, output, signal) => {
-      const update = (): Promise<void> => agent.updateCheck(CheckID, status, output, { signal });
-      try {
-        if (isRegistered) return await update();
-      } catch (error) {
-        // "Unknown check ID": the agent was replaced, or has forgotten the service.
-        if (![404, 500].includes((error as ClientError).status)) throw error;
-      }
-      await agent.registerService({ ...service, ID, Check }, { signal });
-      isRegistered = true;
-      return update();
-    },
-    (signal) => agent.deregisterService(ID, { signal }),
-  ];
-}
-
-function inCatalog(
-  { catalog }: RegisteringClient,
-  ID: string,
-  { Name, ...service }: RegisteredService,
-  { Node, Address, Meta }: NonNullable<RegisterOptions["node"]>,
-): Place {
-  return [
-    // Registering is idempotent, and restores the entry if it was lost.
-    (Status, Output, signal) =>
-      catalog.register(
-        {
-          Node,
-          Address,
-          NodeMeta: { "external-node": "true", ...Meta },
-          Service: { ...service, ID, Service: Name },
-          Check: { Node, CheckID: `service:${ID}`, Name: `Service '${Name}' check`, ServiceID: ID, Status, Output },
-        },
-        { signal },
-      ),
-    async (signal) => void (await catalog.deregister({ Node, ServiceID: ID }, { signal })),
-  ];
-}
+const nothing = (): void => {};

@@ -55,13 +55,33 @@ export const BUDGET_MAX = 10;
 /** The pause before an instance is tried again. It doubles with each attempt. */
 export const PAUSE_MS = 50;
 
-/** The pause after a failed heartbeat or renewal of a session. */
+/** The pause after a failed heartbeat, or a failed request for a lock. */
 export const RENEW_RETRY_MS = 1_000;
+/** A heartbeat, renewal or release without an answer for this long is sent again, since its connection may be dead. */
+export const ANSWER_MS = 5_000;
+/** How long `register` waits for a silent agent before it starts anyway. */
+export const START_MS = 2_000;
+/** How long `release` keeps trying during an outage. */
+export const RELEASE_MS = 3_000;
+/** The holder of a lost lock has this long to release it. Then its session is ended, and the lock delay applies. */
+export const LET_GO_MS = 1_000;
+/** How long `close` waits for a leader's function to end. */
+export const CLOSE_MS = 10_000;
+/** A session's lock delay, unless it asks for a longer one. */
+export const LOCK_DELAY_MS = 15_000;
+/** The longest lock delay that servers grant. */
+export const LOCK_DELAY_MAX_MS = 60_000;
+/** How long a blocking read watches a lock that is held. It is shorter than the timeouts of common `fetch`es. */
+export const MONITOR_WAIT_MS = 120_000;
 /** How long a blocking read waits for a lock. */
 export const LOCK_WAIT_MS = 15_000;
 /** The pause when a lock delay keeps us from taking a free key. */
 export const LOCK_DELAY_RETRY_MS = 5_000;
 /** How often `update` tries its check-and-set. */
-export const UPDATE_ATTEMPTS = 16;
+export const UPDATE_ATTEMPTS = 100;
+/** The longest pause between those attempts. */
+export const UPDATE_PAUSE_MAX_MS = 2_000;
+/** An `update` holds up the next one of its key for at most this long. */
+export const UPDATE_TURN_MS = 3_000;
 /** A gateway could not reach the service. In a Worker, the last four stand for a connection that failed. */
 export const GATEWAY_STATUSES: readonly number[] = [502, 503, 504, 521, 523, 525, 526];

@@ -50,36 +50,39 @@ export function acquireSemaphore(
     const holders = new Set(Object.keys(stored.Holders ?? {}).filter((session) => alive.has(session)));
     return { index: entry.ModifyIndex, limit: stored.Limit, holders };
   };
-  const store = (index: number, holders: Set<string>): Promise<boolean> => {
+  const store = (index: number, holders: Set<string>, signal: AbortSignal): Promise<boolean> => {
     const Holders = Object.fromEntries([...holders].map((session) => [session, true]));
-    return kv.put(lockKey, stringifyJson({ Limit: limit, Holders }), { cas: index, flags: semaphoreFlags });
+    return kv.put(lockKey, stringifyJson({ Limit: limit, Holders }), { cas: index, flags: semaphoreFlags, signal });
   };
   return acquire(client, options, "Consul API Semaphore", {
-    async key(session) {
+    async key(session, signal) {
       const entered = await kv.put(contender(session), options.value ?? "", {
         acquire: session,
         flags: semaphoreFlags,
+        signal,
       });
       if (!entered) throw new LockConflict("Failed to make contender entry");
       return contender(session);
     },
     read: (wait) => kv.list(`${base}/`, wait),
-    async attempt(entries, session) {
+    async attempt(entries, session, signal) {
       const found = slots(entries);
       if (found.limit !== limit)
         throw new LockConflict(`Semaphore limit conflict: the key says ${found.limit}, ${limit} was asked for`);
+      // The reply to an earlier attempt was lost.
+      if (found.holders.has(session)) return "ours";
       if (found.holders.size >= limit) return "taken";
-      return (await store(found.index, found.holders.add(session))) ? "ours" : "again";
+      return (await store(found.index, found.holders.add(session), signal)) ? "ours" : "again";
     },
     // The key that lists the holders is the one written last.
     fence: (entries, session) =>
       slots(entries).holders.has(session) && entries.reduce((most, { ModifyIndex }) => Math.max(most, ModifyIndex), 0),
-    async release(session) {
+    async release(session, signal) {
       for (;;) {
-        const found = slots((await kv.list(`${base}/`)).value);
-        if (!found.holders.delete(session) || (await store(found.index, found.holders))) break;
+        const found = slots((await kv.list(`${base}/`, { signal })).value);
+        if (!found.holders.delete(session) || (await store(found.index, found.holders, signal))) break;
       }
-      await kv.delete(contender(session));
+      await kv.delete(contender(session), { signal });
     },
     async cleanUp() {
       const found = slots((await kv.list(`${base}/`)).value);

@@ -48,7 +48,9 @@ test("a KV set with cas writes only if the key is unchanged since the read", asy
 
 test("a KV update retries after a conflict, and keeps the flags", async () => {
   const store = new FakeStore();
-  const entry = createClient({ fetch: store.agent.fetch }).kv.entry("n", json<number>());
+  // The pauses between attempts end at once, and an update's turn never runs out.
+  const sleep = (ms: number, signal?: AbortSignal) => (signal ? new FakeClock().sleep(ms, signal) : Promise.resolve());
+  const entry = createClient({ fetch: store.agent.fetch, clock: { sleep } }).kv.entry("n", json<number>());
   assert.equal(await entry.update((value) => (value ?? 0) + 1), 1);
   let rivals = 3;
   const result = await entry.update(async (value) => {
@@ -66,7 +68,7 @@ test("a KV update retries after a conflict, and keeps the flags", async () => {
       store.put("n", "1");
       return 2;
     }),
-    /update conflicted 16 times/,
+    /update conflicted 100 times/,
   );
 });
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Client } from "../../src/client/index.ts";
 import { acquireLock, ClientError, createClient, LockConflict, TimeoutError } from "../../src/client/index.ts";
 import { acquireSemaphore } from "../../src/client/semaphore.ts";
-import { FakeClock, settle, until } from "./fake-clock.ts";
+import { FakeClock, settle, until, whilst } from "./fake-clock.ts";
 import { FakeStore } from "./fake-store.ts";
 
 interface World {
@@ -90,14 +90,19 @@ test("a contender for a lock waits for the lock delay to pass", async () => {
   await lock.release();
 });
 
-test("losing the session during a lock delay is an error, not a timeout", async () => {
+test("a contender that loses its session during a lock delay reports that, and goes on with a new one", async () => {
   const { store, client, clock, options } = world();
   store.delayed.add("k");
-  const trying = assert.rejects(acquireLock(client, "k", options), /^AbortError/);
+  const errors: unknown[] = [];
+  const trying = acquireLock(client, "k", { ...options, onError: (error) => errors.push(error) });
   await until(() => [...clock.sleeps].some(({ until }) => until === 5_000));
   store.sessions.clear();
   await clock.advance(7_500);
-  await trying;
+  await until(() => errors.length === 1);
+  store.delayed.clear();
+  const lock = await whilst(clock, 1_000, trying);
+  assert.deepEqual([errors.length, [...store.sessions.keys()]], [1, [lock.session]]);
+  await lock.release();
 });
 
 test("the client refuses to lock a key that is not a lock", async () => {
@@ -156,7 +161,7 @@ test("a session is renewed at half its TTL, and is lost once the agent has forgo
     await until(() => renewals() === count);
   }
   assert.equal(lock.lost.aborted, false);
-  await until(() => clock.sleeps.size === 1);
+  await until(() => [...clock.sleeps].some(({ until }) => until === clock.now() + 7_500));
   store.sessions.delete(lock.session);
   await clock.advance(7_500);
   await aborted(lock.lost);
@@ -286,9 +291,11 @@ test("a lock is lost after its TTL if the agent does not respond", async () => {
   store.isSilent = true;
   await until(() => [...clock.sleeps].some(({ until }) => until === 7_500));
   await clock.advance(7_500);
-  await until(() => [...clock.sleeps].some(({ until }) => until === 15_000));
+  // The first renewal gets 5 s, and the second the rest of the TTL.
+  await until(() => [...clock.sleeps].some(({ until }) => until === 12_500));
+  await clock.advance(7_499);
   assert.equal(lock.lost.aborted, false);
-  await clock.advance(7_500);
+  await clock.advance(1);
   await until(() => {
     void clock.advance(0);
     return lock.lost.aborted;

@@ -21,8 +21,8 @@ function world(): World {
   const agent = new FakeAgent((asked) => {
     const given = override.answer?.(asked);
     if (given !== undefined) return given;
-    if (asked.line === "PUT /v1/agent/service/register") known.add((JSON.parse(asked.body) as { ID: string }).ID);
-    const update = /^PUT \/v1\/agent\/check\/update\/service%3A(.*)/.exec(asked.line)?.[1];
+    if (asked.url.pathname === "/v1/agent/service/register") known.add((JSON.parse(asked.body) as { ID: string }).ID);
+    const update = /^PUT \/v1\/agent\/check\/update\/service%3A([^?]*)/.exec(asked.line)?.[1];
     if (update !== undefined && !known.has(update))
       return { status: 404, body: `Unknown check ID "service:${update}"` };
     return asked.line.startsWith("PUT /v1/catalog/") ? { body: "true" } : {};
@@ -74,10 +74,10 @@ test("a service registers again if the agent has forgotten it", async () => {
   };
   await it.clock.advance(1_000);
   await settle();
-  assert.deepEqual(it.agent.lines.slice(-2), [
-    "PUT /v1/agent/service/register",
-    "PUT /v1/agent/check/update/service%3Aweb",
-  ]);
+  assert.deepEqual(
+    it.agent.asked.slice(-2).map(({ url }) => url.pathname),
+    ["/v1/agent/service/register", "/v1/agent/check/update/service%3Aweb"],
+  );
   assert.equal(registration.error, null);
   await registration.close();
 });
@@ -105,7 +105,7 @@ test("failed heartbeats are reported and retried every second, and a success cle
 
 test("an unanswered heartbeat times out after the TTL", async () => {
   const it = world();
-  const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000 });
+  const registration = await it.client.register({ Name: "web" }, { background: true, ttlMs: 3_000, onError() {} });
   it.override.answer = never;
   await it.clock.advance(1_000);
   await settle();
@@ -136,7 +136,7 @@ test("a heartbeat sends the check function's status, or critical if the function
 test("a service with its own node is written to the catalog on each heartbeat, and removed on close", async () => {
   const it = world();
   const node = { Node: "edge-1", Address: "edge.example" };
-  const service = { Name: "web", Address: "edge.example", Port: 443 };
+  const service = { Name: "web", ID: "web", Address: "edge.example", Port: 443 };
   const registration = await it.client.register(service, { node, ttlMs: 3_000 });
   const expected = {
     Node: "edge-1",
@@ -185,7 +185,7 @@ test("a registration ends when the client closes, its signal aborts or its `usin
   assert.equal(gone(byScope), 1);
   // An unavailable agent must not block shutdown.
   const dead = world();
-  const registration = await dead.client.register({ Name: "web" }, { background: true });
+  const registration = await dead.client.register({ Name: "web", ID: "web" }, { background: true });
   dead.override.answer = () => ({ status: 500 });
   await registration.close();
   assert.equal(gone(dead), 1);

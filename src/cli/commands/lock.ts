@@ -70,6 +70,10 @@ the same number.`,
         ...(tryNs > 0 ? { tryForMs: tryNs / nsPerMs } : {}),
         monitorRetries: retries,
         monitorRetryMs: 1_000,
+        // As in Consul, the command does not wait for an agent that fails.
+        onError(error) {
+          throw error;
+        },
         signal,
         sleep: (ms, aborted) => io.sleep(ms, aborted),
         now: () => io.now(),

@@ -1,0 +1,24 @@
+// Tells an outage, which background work waits out, from a refusal, which it must not hide.
+import type { ClientError } from "./transport.ts";
+
+/** True if the same request may succeed later. */
+export function isOutage(error: unknown): boolean {
+  const { name, status, cause, body } = Object(error) as Partial<ClientError>;
+  // A reply that breaks off gives the runtime's own error, so only the known lasting ones are ruled out.
+  if (status === undefined) return name !== "LockConflict" && name !== "SyntaxError";
+  // Without a cause, the request was never sent.
+  if (!status) return !!cause;
+  // Consul reports this bad input with a 500.
+  return status === 408 || status === 429 || (status >= 500 && !body?.includes("Invalid Session TTL"));
+}
+
+/** Passes a failure to the caller's `onError`. Without one, it logs the first of a row. */
+export function report(
+  onError: ((error: unknown) => void) | undefined,
+  what: string,
+  error: unknown,
+  isFirst: boolean,
+): void {
+  if (onError) onError(error);
+  else if (isFirst) console.warn(`proconsul: ${what} failed, and will be tried again:`, error);
+}
