@@ -51,6 +51,9 @@ async function builds(): Promise<Options[]> {
   const define = { PROCONSUL_COMMIT: JSON.stringify(buildCommit()) };
   const library: Options = {
     entry: sharingEntries,
+    // Hono is a peer of any version, because Bun would give a dependency its own copy, whose types clash with the
+    // app's. So the agent brings the router that it was tested with, and `proconsul/hono` imports only types.
+    noExternal: [/^hono\/(?:router\/|utils\/mime)/],
     esbuildOptions: (options) => void Object.assign(options, { lineLimit }),
     // The API uses `await using`. The banner supplies its types to programs whose tsconfig lacks them.
     dts: { entry: await writeDeclarations(libraryEntries), banner: '/// <reference lib="esnext.disposable" />' },

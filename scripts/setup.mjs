@@ -50,7 +50,8 @@ function isReady() {
     const installed = readJson(join(modules, RECEIPT));
     return Object.entries(wanted()).every(([name, version]) => installed[name] === version);
   }
-  const names = Object.keys(readJson(join(root, "package.json")).dependencies);
+  // Hono is a peer, so that an app shares its own. The sources need it too.
+  const names = [...Object.keys(readJson(join(root, "package.json")).dependencies), "hono"];
   return [...names, ...(isOldNode() ? ["node"] : [])].every((name) => isInstalled(name, root));
 }
 
@@ -102,7 +103,8 @@ function runInstaller(options) {
     return { status: code, stderr: new TextDecoder().decode(stderr) };
   }
   const flags = "--prefix=. --global=false --ignore-scripts --prefer-offline --no-audit --no-fund --loglevel=error";
-  return spawnSync(`npm install ${flags}`, { ...options, shell: true });
+  // An old Node only installs these packages. A newer one runs them.
+  return spawnSync(`npm install ${flags} --engine-strict=false`, { ...options, shell: true });
 }
 
 function replaceModules(folder) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { build, type Plugin } from "esbuild";
@@ -12,6 +12,7 @@ import { type Gateway, proxySuite } from "../../runtimes/hono/suite.ts";
 import type { Result } from "../client-runtimes/tests.ts";
 import { RUNTIMES, runtimeCommand, type RuntimeName } from "../conformance/agent-process.ts";
 import { type BuiltPackage, succeed } from "./built-package.ts";
+import { HONO } from "./hono-versions.ts";
 
 const tests = fileURLToPath(new URL("../../", import.meta.url));
 const ENTRIES: Record<string, string> = {
@@ -90,7 +91,9 @@ function checkResults(results: Result[]): void {
 
 /** The hosts' own tooling. It is installed for these tests only. */
 const TOOLING = [
-  "@hono/node-server@2.1.13",
+  // So the proxy's tests run with Hono 4 on Node, and with the project's Hono 5 elsewhere.
+  `hono@${HONO[4]}`,
+  "@hono/node-server@2.2.0",
   "next@16.5.3",
   "react@19.3.1",
   "react-dom@19.3.1",
@@ -100,9 +103,7 @@ const TOOLING = [
 ];
 
 /** Makes a project beside the installed package, with its archive and the tooling. Returns its folder. */
-async function installTooling({ dir }: BuiltPackage): Promise<string> {
-  const { dependencies } = JSON.parse(readFileSync(join(dir, "package.json"), "utf8"));
-  const archive = resolve(dir, dependencies.proconsul.replace("file:", ""));
+async function installTooling({ dir, archive }: BuiltPackage): Promise<string> {
   const project = join(dir, "../hosts");
   mkdirSync(project);
   writeFileSync(join(project, "package.json"), JSON.stringify({ private: true, type: "module" }));

@@ -15,6 +15,8 @@ const STEP_MS = 300_000;
 export interface BuiltPackage {
   /** The folder that it is installed in. */
   readonly dir: string;
+  /** The path of the packed package. */
+  readonly archive: string;
   /** Paths of the files in the package. */
   readonly files: readonly string[];
   /** What `npm install` wrote to standard error. */
@@ -121,6 +123,7 @@ export async function installBuiltPackage(): Promise<BuiltPackage> {
     if (code !== 0) throw new Error(`npm install ended with ${code}\n${err}`);
     return {
       dir,
+      archive: own.archive,
       warnings: err,
       files: own.files.map(({ path }) => path),
       remove: () => rmSync(temporary, { recursive: true, force: true }),

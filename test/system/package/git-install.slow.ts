@@ -13,7 +13,9 @@ import { makeRepository, succeed } from "./built-package.ts";
 async function toolsIn(cache: string): Promise<string[]> {
   const keys = await succeed(["npm", "cache", "ls", "--cache", cache], cache);
   assert.match(keys, /\/tsup\/-\//);
-  return Object.keys(tools.devDependencies).filter((name) => new RegExp(`(?<!@[\\w-]+)/${name}/-/`).test(keys));
+  // The package needs Hono itself. tools/ only says which version the project uses.
+  const names = Object.keys(tools.devDependencies).filter((name) => name !== "hono");
+  return names.filter((name) => new RegExp(`(?<!@[\\w-]+)/${name}/-/`).test(keys));
 }
 
 async function checkPage(command: readonly string[]): Promise<void> {

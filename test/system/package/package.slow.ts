@@ -9,6 +9,7 @@ import { RUNTIMES, runtimeCommand, startAgentProcess } from "../conformance/agen
 import { AGENT_FROM_PARTS } from "./agent-from-parts.ts";
 import { appEntryTests } from "./app-entries.ts";
 import { type BuiltPackage, installBuiltPackage, runProgram } from "./built-package.ts";
+import { honoVersionTests } from "./hono-versions.ts";
 import { oldestRuntimeTests } from "./promised-runtimes.ts";
 import { routingTests } from "./routing-entry.ts";
 import { releasedTypesTest } from "./released-types.ts";
@@ -31,6 +32,7 @@ describe("package", () => {
   });
   after(() => built?.remove());
   appEntryTests(() => built);
+  honoVersionTests(() => built);
   releasedTypesTest(() => built);
   oldestRuntimeTests(() => built);
   routingTests(() => built);
