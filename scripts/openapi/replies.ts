@@ -24,6 +24,7 @@ import type { Restored } from "../../src/types/restore-access.ts";
 import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
+import type { RouteHealth } from "../../src/types/route-health.ts";
 import type { XdsClient, XdsClientDetail, XdsServiceStatus, XdsUnobeyedLists } from "../../src/types/xds.ts";
 import type * as shown from "./reply-types.ts";
 
@@ -230,6 +231,7 @@ export interface Replies {
   "GET /v1/agent/xds/client/{client}": XdsClientDetail;
   "GET /v1/xds/service/{service}": XdsServiceStatus;
   "GET /v1/xds/unobeyed": XdsUnobeyedLists;
+  "GET /v1/routes/health": RouteHealth;
   "POST /v3/discovery:endpoints":
     | { version_info: string; type_url: string; resources: UserMap<unknown>[] }
     | Status<304, void>;
@@ -250,6 +252,7 @@ export interface Replies {
   "GET /v1/watch/internal/ui/services": Events;
   "GET /v1/watch/internal/ui/nodes": Events;
   "GET /v1/watch/internal/ui/locks": Events;
+  "GET /v1/watch/routes/health": Events;
   "GET /v1/history": History;
   "GET /v1/history/kv/{key}": History;
   "GET /v1/history/health/service/{service}": History;

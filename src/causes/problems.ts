@@ -1,4 +1,5 @@
 // Reduces failing checks to their causes, so that each problem appears once.
+import type { RouteProblem } from "../types/route-health.ts";
 import {
   type Catalog,
   type CatalogNode,
@@ -30,12 +31,14 @@ export interface Problem {
   readonly instances: readonly Instance[];
   /** When it began. Undefined if that was before the journal begins. */
   readonly sinceMs: number | undefined;
-  /** The services that it leaves without an instance that gets traffic. No service is named by two problems. */
+  /** The services that it leaves without an instance that gets traffic, or whose routes then all fail. */
   readonly outages: readonly string[];
   /** Whether `outages` names any. */
   readonly isOutage: boolean;
   /** The largest share of a service's instances that it affects. */
   readonly share: number;
+  /** The routes that lead nowhere because of it. See routes.ts. */
+  readonly routes?: readonly RouteProblem[];
 }
 
 /** Why some instances of a service get no traffic. */
@@ -59,15 +62,16 @@ export function problemsOf(catalog: Catalog, since: Since): Problem[] {
     if (node.status !== "passing") problems.push(problemOfNode(node, catalog, since));
   for (const service of catalog.services.values())
     for (const problem of problemsOfService(service, catalog, since)) problems.push(problem);
-  return problems.sort(
-    (a, b) =>
-      +b.isOutage - +a.isOutage ||
-      STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) ||
-      b.share - a.share ||
-      (b.sinceMs ?? 0) - (a.sinceMs ?? 0) ||
-      byName(a.key, b.key),
-  );
+  return problems.sort(byUrgency);
 }
+
+/** Sorts the most urgent problem first. */
+export const byUrgency = (a: Problem, b: Problem): number =>
+  +b.isOutage - +a.isOutage ||
+  STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) ||
+  b.share - a.share ||
+  (b.sinceMs ?? 0) - (a.sinceMs ?? 0) ||
+  byName(a.key, b.key);
 
 /** The problems that belong to one service, worst first. */
 export function problemsOfService(service: Group, catalog: Catalog, since: Since): Problem[] {
@@ -76,13 +80,19 @@ export function problemsOfService(service: Group, catalog: Catalog, since: Since
 }
 
 /** The whole problem as plain text. It never contains a check's output. */
-export function sentencesOf({ name, summary, effect, reasons }: Problem): string {
+export function sentencesOf(problem: Problem): string {
+  const { name, summary, effect, reasons, routes = [] } = problem;
   const named = reasons.slice(0, REASONS_MAX).map(({ text }) => ` ${text}.`);
   const rest = reasons.slice(REASONS_MAX).reduce((sum, { instances }) => sum + instances.length, 0);
   if (rest > 0) named.push(` ${count(rest, "more instance gets", "more instances get")} no traffic for other reasons.`);
+  for (const route of routes.slice(0, REASONS_MAX)) named.push(` ${routeText(problem, route)} ${route.Remedy}`);
   return `${name} ${summary}.${effect && ` ${effect}`}${named.join("")}`;
 }
 const REASONS_MAX = 3;
+
+/** Which requests fail, and why, unless the problem's summary has said that. */
+export const routeText = ({ name, summary }: Problem, { Service, Cause, Effect }: RouteProblem): string =>
+  Service === name && Cause === summary ? Effect : `${Service} ${Cause}. ${Effect}`;
 
 /** No instance gets traffic. A service that is wholly in maintenance was taken out on purpose, and does not count. */
 const isDown = (service: Group): boolean =>

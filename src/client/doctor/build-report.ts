@@ -18,6 +18,7 @@ import type { Finding, Verdict } from "./finding.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
+import { routes } from "./route-checks.ts";
 
 /** The output of `doctor -format=json`. */
 export interface Report {
@@ -51,6 +52,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "agent-token": ofAgent(agentToken),
   "dns-token": ofAgent(dnsToken),
   registrations: ofAgent(registrations),
+  routes,
   backup: backups,
   clocks,
   "open-files": ofAgent(openFiles),

@@ -1,6 +1,7 @@
 // What `doctor` knows before it judges.
 import type { Exposure } from "../../util/describe-exposure.ts";
 import type { BackupStatus } from "../../types/backup.ts";
+import type { RouteHealth } from "../../types/route-health.ts";
 import type { QuotaReport } from "../../types/usage.ts";
 import type { XdsUnobeyedLists } from "../../types/xds.ts";
 import type { HeldMemory } from "../../types/held-memory.ts";
@@ -114,4 +115,5 @@ export interface Facts {
   /** Only from a datacenter on Cloudflare. */
   readonly usage?: QuotaReport | Unknown;
   readonly mesh?: XdsUnobeyedLists | Unknown;
+  readonly routes?: RouteHealth | Unknown;
 }

@@ -1,5 +1,6 @@
 // Asks an agent for the facts. A route that fails leaves its facts unknown, and the others still count.
 import type { BackupStatus } from "../../types/backup.ts";
+import type { RouteHealth } from "../../types/route-health.ts";
 import type { QuotaReport } from "../../types/usage.ts";
 import type { XdsUnobeyedLists } from "../../types/xds.ts";
 import { parseJson } from "../json.ts";
@@ -48,7 +49,8 @@ export async function gather(
       const isLate = signal.aborted;
       if (!isLate && !(error instanceof ClientError)) return strange;
       const { status = 0, body } = error as ClientError;
-      if (status === 404) return new Unknown(`The agent has no /v1/${route}: it is Consul, or an older version`);
+      if (status === 404 && !body.startsWith("A server is too old"))
+        return new Unknown(`The agent has no /v1/${route}: it is Consul, or an older version`);
       if (status > 0) return new Unknown(body.slice(0, REASON_CHARS_MAX) || `Status ${status}`);
       const why = isLate ? `No answer in ${GATHER_MS / 1000} s` : describe(error);
       silences.push(why);
@@ -81,14 +83,19 @@ export async function gather(
       async () => (await transport.read<XdsUnobeyedLists>("xds/unobeyed", options)).value,
       ({ Entries, Proxies }) => [...Entries, ...Proxies].every(({ Problems }) => Array.isArray(Problems)),
     ),
+    ask(
+      "routes/health",
+      async () => (await transport.read<RouteHealth>("routes/health", options)).value,
+      ({ Problems }) => Problems.every(({ Cause }) => typeof Cause === "string"),
+    ),
   ]);
   if (silences.length === answers.length) return new Unknown(silences[0]!);
-  const [agent, group, members, backup, mesh] = answers;
-  if (agent instanceof Unknown || !agent.OnWorkers) return { agent, group, members, backup, mesh };
+  const [agent, group, members, backup, mesh, routes] = answers;
+  if (agent instanceof Unknown || !agent.OnWorkers) return { agent, group, members, backup, mesh, routes };
   const readUsage = async (): Promise<QuotaReport> =>
     (await transport.read<QuotaReport>("operator/quotas", options)).value;
   const usage = await ask("operator/quotas", readUsage, ({ Days }) => Array.isArray(Days));
-  return { agent, group, members, backup, mesh, usage };
+  return { agent, group, members, backup, mesh, routes, usage };
 }
 
 /** Some builds after 0.2.0 still had its number. Only their levels tell them apart. */

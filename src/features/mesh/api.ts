@@ -11,6 +11,7 @@ import * as gateways from "./endpoints/gateways.ts";
 import * as intentionWrite from "./endpoints/intention-write.ts";
 import * as intention from "./endpoints/intention.ts";
 import * as peering from "./endpoints/peering.ts";
+import { routeHealth } from "./endpoints/route-health.ts";
 import * as virtualIp from "./endpoints/virtual-ip.ts";
 import { meshDataRoutes } from "./routes/chains-and-exports.ts";
 import { configRoutes } from "./routes/config-entries.ts";
@@ -18,6 +19,7 @@ import { federationStateRoutes } from "./routes/federation-states.ts";
 import { gatewayServiceRoutes } from "./routes/gateways.ts";
 import { intentionRoutes } from "./routes/intentions.ts";
 import { peeringRoutes } from "./routes/peering.ts";
+import { routeHealthRoute, routeHealthWatch } from "./routes/route-health.ts";
 import { xdsRoutes } from "./routes/xds.ts";
 
 /** Listed in features/on-demand-api.ts. */
@@ -30,10 +32,13 @@ export const meshApi: Api = {
     ...peeringRoutes,
     ...federationStateRoutes,
     ...xdsRoutes,
+    routeHealthRoute,
   ],
+  watches: [routeHealthWatch],
   endpoints: [
     ...endpointsIn(chainsAndExports, configEntry, gateways, intentionWrite, intention, peering, virtualIp),
     meshSettings,
+    routeHealth,
     unobeyedEntries,
     virtualIpEnsure,
     xdsReport,

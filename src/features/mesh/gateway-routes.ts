@@ -13,6 +13,7 @@ export const gatewayRoutes: readonly GatewayRoute[] = [
   [/^intention\..*/, "connect/intentions/exact"],
   [/^mesh\.discovery-chain$/, "discovery-chain/*", ({ service }) => service],
   [/^mesh\.(exported-services|imported-services|peerings)$/, "$1"],
+  [/^mesh\.route-health$/, "routes/health"],
   [/^virtual-ip\.set$/, "internal/service-virtual-ip"],
   [/^xds\.service$/, "xds/service/*", ({ service }) => service],
 ];

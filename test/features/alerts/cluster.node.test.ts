@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Api } from "../../agent/acl/fixture.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
+import { testConfig } from "../../support/agent.ts";
+import { canary, forget, split } from "../mesh/routed.ts";
 import { alertsBlock, HOOK, Receivers, setInstance, statusAt } from "./support.ts";
 
 const api = (node: Node): Api => ({ fetch: (...request) => node.cluster.run(node.fetch(...request)) });
@@ -40,6 +42,26 @@ test("a new leader repeats a message whose delivery was not recorded, and closes
   ]);
   assert.deepEqual((await statusAt(api(followers[1]!))).Alerts, []);
   await cluster.untilEqual();
+  await cluster.stop();
+});
+
+test("the alert of a dead route stays open through a new leader and a restart of all servers", async () => {
+  const connect = testConfig({}).connect;
+  const { cluster, leader, about, followers } = await started(3, { config: { alerts, connect } });
+  await canary(api(leader));
+  await forget(api(leader), "api-2");
+  await cluster.until(() => about("api").length === 1, "the alert");
+  await cluster.advance(1000);
+  await leader.crash();
+  await cluster.advance(20_000);
+  for (const node of followers) await node.crash();
+  for (const node of cluster.nodes) await node.restart();
+  const next = await cluster.untilLeader();
+  await cluster.advance(20_000);
+  assert.deepEqual(about("api"), ["opened api critical"]);
+  await split(api(next), 0);
+  await cluster.until(() => about("api").length === 2, "the end");
+  assert.equal(about("api")[1], "closed api recovered");
   await cluster.stop();
 });
 

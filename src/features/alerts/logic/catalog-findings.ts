@@ -3,13 +3,16 @@
 import { type Catalog, CatalogBuilder, type CatalogRow, type CheckRow, entry } from "../../../causes/catalog.ts";
 import { type Group, outOf, sizeOf } from "../../../causes/catalog.ts";
 import { type Problem, problemOfNode, problemsOfService, sentencesOf } from "../../../causes/problems.ts";
+import { joined, withRoutes } from "../../../causes/routes.ts";
 import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { Change } from "../../../state/change.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { HealthCheck, NodeService } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
+import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
 import { type Finding, type Found, plain, wantedBy } from "./finding.ts";
+import { findRoutes } from "./route-findings.ts";
 
 /** The rows that the model takes in one step. */
 const ROWS_AT_ONCE = 250;
@@ -53,8 +56,15 @@ export class CatalogFindings {
     return matters;
   }
 
-  /** Catches up with the store, and calls `take` for each node and service that is not wholly healthy. */
-  *find(receivers: readonly ReceiverConfig[], take: (found: Found) => void): Work<void> {
+  /**
+   * Catches up with the store, and calls `take` for each node and service that is not wholly healthy.
+   * @param routing null leaves the routes out.
+   */
+  *find(
+    receivers: readonly ReceiverConfig[],
+    take: (found: Found) => void,
+    routing: RouteQuestion | null = null,
+  ): Work<void> {
     const { nodes, services: listed } = yield* this.#update();
     const services = new Map<string, Group>();
     for (const [folded, name] of this.#spellings) {
@@ -68,19 +78,31 @@ export class CatalogFindings {
     }
     const catalog = { nodes, services };
     const patterns = new Map(receivers.map((receiver) => [receiver, patternOf(receiver)]));
+    const problems: Problem[] = [];
+    /** The subjects without a problem of their own. */
+    const quiet = new Map<string, Found[1]>();
     for (const service of services.values()) {
-      const problem = problemsOfService(service, catalog, since).find(({ status }) => status !== "maintenance");
-      take([
-        `service/${fold(service.name)}`,
-        problem ? findingOf(problem, patterns) : isHidden(service) ? "held" : null,
-      ]);
+      problems.push(...problemsOfService(service, catalog, since).filter(({ status }) => status !== "maintenance"));
+      quiet.set(`service/${fold(service.name)}`, isHidden(service) ? "held" : null);
       yield 8 + service.instances.length;
     }
     for (const node of nodes.values()) {
-      if (node.status === "critical" || node.status === "warning")
-        take([`node/${fold(node.name)}`, findingOf(problemOfNode(node, catalog, since), patterns)]);
+      if (node.status === "critical" || node.status === "warning") problems.push(problemOfNode(node, catalog, since));
       yield 8 + node.instances.length;
     }
+    // The routes come second. An instance that is removed in between is then seen by both, and not by neither.
+    const routes = routing === null ? null : yield* findRoutes(this.#state, routing);
+    for (const [key, found] of routes?.unknown ?? []) quiet.set(key, found);
+    for (const { Service, Node } of routes?.problems ?? []) if (Node !== "") quiet.set(`service/${fold(Service)}`, "held");
+    const subjects = new Map<string, Problem[]>();
+    for (const problem of withRoutes(problems, routes?.problems ?? []))
+      entry(subjects, `${problem.view === "nodes" ? "node" : "service"}/${fold(problem.name)}`, () => []).push(problem);
+    for (const [key, own] of subjects) {
+      const problem = mainOf(own);
+      take([key, findingOf(problem, patterns)]);
+      yield 8 + problem.instances.length;
+    }
+    for (const [key, found] of quiet) if (!subjects.has(key)) take([key, found]);
   }
 
   *#update(): Work<Catalog> {
@@ -131,6 +153,13 @@ export class CatalogFindings {
   }
 }
 
+/** A service has one alert. It is about its worst problem, and about all of its routes. */
+function mainOf(problems: readonly Problem[]): Problem {
+  const main = problems.find(({ status }) => status === "critical") ?? problems[0]!;
+  const routes = problems.flatMap((problem) => problem.routes ?? []);
+  return routes.length === 0 ? main : joined(main, routes);
+}
+
 /** A node's failure has taken over the service's problem. That is no recovery. */
 const isHidden = (service: Group): boolean =>
   service.instances.some(({ status, checks }) => status === "hit" && checks.length > 0) ||
@@ -143,14 +172,17 @@ function patternOf({ services }: ReceiverConfig): RegExp | null {
 }
 
 function findingOf(problem: Problem, patterns: ReadonlyMap<ReceiverConfig, RegExp | null>): Finding {
-  const { name, view, summary, status, instances, outages } = problem;
+  const { name, view, summary, status, instances, outages, routes = [] } = problem;
   const isNode = view === "nodes";
   const services = isNode ? instances.map(({ service }) => service) : [name];
   const wanted = wantedBy([...patterns.keys()], (receiver) => {
     const pattern = patterns.get(receiver);
     const isOwn = (service: string): boolean => pattern?.test(service) ?? true;
-    if (pattern !== null && !services.some(isOwn)) return "";
-    return outages.some(isOwn) ? "outage" : status === "warning" ? "warning" : "critical";
+    if (outages.some(isOwn)) return "outage";
+    if (pattern === null || services.some(isOwn)) return status === "warning" ? "warning" : "critical";
+    // It hears of another service only for what that does to the requests to its own.
+    const own = routes.filter(({ Routed }) => Routed.some(isOwn));
+    return own.length === 0 ? "" : own.some(({ State }) => State === "failing") ? "critical" : "warning";
   });
   const failing = isNode ? [] : instances.filter((instance) => instance.status !== "maintenance");
   return {

@@ -10,6 +10,7 @@ import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 import { type Finding, plain, rankOf } from "./finding.ts";
 import type { Decision } from "./machine.ts";
+import { isAboutRoutes } from "./route-findings.ts";
 
 /** Why an alert closed, and a sentence that says so. */
 export type Ending = readonly [AlertMessage["Ending"], string];
@@ -108,8 +109,16 @@ const isMaintenance = (check: HealthCheck): boolean => statusOfCheck(check) === 
 
 function outputOf(state: StateStore, { Kind, Name, Instances, problem }: Finding): string {
   const [node = Name, id = ""] = Instances[0] ?? [];
-  const checks = Kind === "datacenter" ? [] : checksOf(state, node, id);
+  const checks = Kind === "datacenter" || isAboutRoutes({ Kind, Instances }) ? [] : checksOf(state, node, id);
   return plain(checks.find((check) => statusOfCheck(check) === problem?.status)?.Output ?? "", 400);
+}
+
+function endingOfRoutes(state: StateStore, name: string, after: string): Ending {
+  const instances = state.healthService(name).value;
+  if (instances.length === 0) return ["gone", `${name} still has no instance ${after}, but no route that is in use here leads to it.`];
+  if (instances.every(({ Checks }) => Checks.some(isMaintenance)))
+    return ["maintenance", `${name} was put into maintenance ${after}, so this alert is closed.`];
+  return ["recovered", `The routes to ${name} have recovered ${after}.`];
 }
 
 /** A problem also ends when what failed is removed, or goes into maintenance. Neither may look like a recovery. */
@@ -124,6 +133,7 @@ function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, { state
     return ["recovered", `${Name} is healthy again ${after}.`];
   }
   const size = state.countInstances(Name, false);
+  if (isAboutRoutes({ Kind, Instances })) return endingOfRoutes(state, Name, after);
   if (size === 0) return gone;
   const left = Instances.filter(([node, id]) => fold(state.instance(node!, id!)?.Service ?? "") === fold(Name));
   const what = `The failing ${Instances.length === 1 ? `instance of ${Name} was` : `instances of ${Name} were`}`;

@@ -5,9 +5,12 @@ import type { Timer } from "../../../host/timers.ts";
 import type { Change } from "../../../state/change.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { continuousBackups } from "../../backup/status.ts";
+import { federationOf } from "../../mesh/actions/settings.ts";
+import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
 import { CatalogFindings } from "../logic/catalog-findings.ts";
 import { type Found, ownTrouble } from "../logic/finding.ts";
 import { SUBJECTS_MAX } from "../logic/machine.ts";
+import { loadRoutePatterns, steersRoutes } from "../logic/route-findings.ts";
 import { Dispatcher } from "./dispatcher.ts";
 import type { AlertHost } from "./host.ts";
 import { ServerWatch } from "./own-trouble.ts";
@@ -33,6 +36,7 @@ export class Leading {
   #isLooking = false;
   #isStopped = false;
   #isFull = false;
+  #wasFederated: boolean | undefined;
   #lookAtMs = -Infinity;
 
   /** @param hadThree says if this server has seen the group with three voters. */
@@ -58,7 +62,17 @@ export class Leading {
     const isOwn = changes[0]?.table.startsWith("alert") === true;
     if (isOwn) this.dispatcher.changed(changes);
     // An alert that closes makes room for another.
-    if (isOwn ? this.#isFull : this.#findings.note(changes)) this.look();
+    if (isOwn ? this.#isFull : this.#findings.note(changes) || this.#steers(changes)) this.look();
+  }
+
+  #steers(changes: readonly Change[]): boolean {
+    const { config, server, datacenter } = this.#host.agent;
+    return !this.#isStale && config.connect.enabled && steersRoutes(server.state, datacenter, changes);
+  }
+
+  get #routing(): RouteQuestion {
+    const { agent } = this.#host;
+    return { ...federationOf(agent), isEnabled: agent.config.connect.enabled };
   }
 
   /** A restore has replaced the catalog. The alerts have stayed. */
@@ -89,9 +103,9 @@ export class Leading {
 
   /** What decides which alerts exist. It has no secrets. */
   get #wishes(): string {
-    return JSON.stringify(
-      this.#host.settings.receivers.map(({ name, severity, services }) => [name, severity, services]),
-    );
+    const { isEnabled, isFederated } = this.#routing;
+    const receivers = this.#host.settings.receivers.map(({ name, severity, services }) => [name, severity, services]);
+    return JSON.stringify([receivers, isEnabled, isFederated]);
   }
 
   #plan(): void {
@@ -107,6 +121,8 @@ export class Leading {
     // This wakes a server that is evicted in the meantime.
     const guard = (this.#timers.look = timers.after(10 * LOOK_MS, () => {}, true));
     try {
+      const loading = agent.config.connect.enabled ? loadRoutePatterns(agent.server.state) : null;
+      if (loading !== null) await loading;
       await turnsOf(timers).run(this.#whileCurrent(this.#compare()), { asker: "\0alerts", name: "alerts" });
       if (!this.#isStale && !this.#isStopped) this.#looked?.set(this.#wishes, timers.now);
     } catch (error) {
@@ -134,7 +150,8 @@ export class Leading {
     const found = new Map<string, Found[1]>();
     // The catalog of a frozen store is only an old copy.
     const { isFrozen } = agent.server.state;
-    if (!isFrozen) yield* this.#findings.find(settings.receivers, ([key, finding]) => found.set(key, finding));
+    const take = ([key, finding]: Found): void => void found.set(key, finding);
+    if (!isFrozen) yield* this.#findings.find(settings.receivers, take, this.#routing);
     const ended = [...subjects.keys()].filter((key) => !found.has(key) && !key.startsWith("datacenter/"));
     const all = ended.map((key): Found => [key, isFrozen ? "held" : null]).concat([...found]);
     for (let at = 0; at < all.length; at += FOUND_AT_ONCE) {
@@ -149,6 +166,9 @@ export class Leading {
   /** These timers do not wake a sleeping server, which polls whenever it wakes. */
   #poll(): void {
     const { agent } = this.#host;
+    const { isFederated } = this.#routing;
+    if (isFederated !== (this.#wasFederated ?? isFederated)) this.look();
+    this.#wasFederated = isFederated;
     const isBehind = continuousBackups.get(agent)?.isBehind;
     this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
     if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");

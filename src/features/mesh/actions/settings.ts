@@ -1,6 +1,7 @@
 // The part of a server's configuration that intentions depend on. It is public, like the default ACL policy, which
 // every HTTP reply names in a header.
 import type { AgentAction } from "../../../agent/actions/action.ts";
+import type { Agent } from "../../../agent/agent.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 
@@ -12,6 +13,23 @@ export interface MeshSettings {
   readonly defaultAllow: boolean;
   /** True if `default_intention_policy` says so. Earlier versions leave it out. */
   readonly isExplicit?: boolean;
+  /** Earlier versions leave it out. */
+  readonly federation?: Federation;
+}
+
+/** A datacenter among the others. */
+export interface Federation {
+  readonly datacenter: string;
+  readonly primaryDatacenter: string;
+  readonly isFederated: boolean;
+}
+
+/** A server's datacenter. */
+export function federationOf(agent: Agent): Federation {
+  const { datacenter } = agent;
+  const primaryDatacenter = agent.server.federation.primary.Datacenter || datacenter;
+  const isFederated = primaryDatacenter !== datacenter || agent.datacenters().length > 1;
+  return { datacenter, primaryDatacenter, isFederated };
 }
 
 /** Reads a server's mesh settings. */
@@ -21,11 +39,15 @@ export const meshSettings: AgentAction<null, MeshSettings> = {
   isWrite: false,
   name: "mesh.settings",
   needs: noToken,
-  run: ({ config: { connect, acl, defaultIntentionPolicy } }) => ({
-    isEnabled: connect.enabled,
-    defaultAllow: (defaultIntentionPolicy || (acl.enabled ? acl.defaultPolicy : "allow")) === "allow",
-    isExplicit: defaultIntentionPolicy !== "",
-  }),
+  run(agent) {
+    const { connect, acl, defaultIntentionPolicy } = agent.config;
+    return {
+      isEnabled: connect.enabled,
+      defaultAllow: (defaultIntentionPolicy || (acl.enabled ? acl.defaultPolicy : "allow")) === "allow",
+      isExplicit: defaultIntentionPolicy !== "",
+      federation: federationOf(agent),
+    };
+  },
 };
 
 /**

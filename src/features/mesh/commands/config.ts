@@ -8,6 +8,7 @@ import { parseHcl } from "../../../config/syntax/hcl.ts";
 import { plainObject, type RawObject } from "../../../config/syntax/raw-value.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import { stringifyJson } from "../../../util/json.ts";
+import { warnOfRoutes } from "./route-warnings.ts";
 
 const casFlags: readonly FlagSpec[] = [
   { name: "cas", type: "bool", usage: "Only if the entry's index is -modify-index." },
@@ -21,7 +22,8 @@ const write: Command = {
   synopsis: "Writes a configuration entry",
   operands: "[options] FILE",
   help: `Writes the entry that FILE holds, in HCL or JSON; "-" reads standard input.
-It warns of the fields that sidecars do not obey.
+It warns of the fields that sidecars do not obey, and of routes that lead to no
+healthy instance.
 
     $ proconsul config write web.hcl`,
   flags: casFlags,
@@ -29,13 +31,14 @@ It warns of the fields that sidecars do not obey.
   async run(call) {
     const entry = await readEntry(call, call.operand("FILE"));
     const { kind, name } = entryName(entry);
-    const { config } = await call.client();
+    const { config, transport } = await call.client();
     const done = await attempt(`Error writing config entry ${kind}/${name}`, () =>
       config.set(entry as RawObject & { Kind: string }, casOptions(call)),
     );
     if (!done) throw new CliError(`Error writing config entry ${kind}/${name}: CAS failed`);
     call.printRow(`Config entry written: ${kind}/${name}`);
     await warnOfUnobeyed(call, entry);
+    await warnOfRoutes(call, transport, { kind, name, isDeleted: false });
     return 0;
   },
 };
@@ -98,7 +101,8 @@ const list: Command = {
 const remove: Command = {
   name: "config delete",
   synopsis: "Deletes a configuration entry",
-  help: `Deletes the entry with the given kind and name, or the one that a file describes.`,
+  help: `Deletes the entry with the given kind and name, or the one that a file describes.
+It warns if requests then lead to no healthy instance.`,
   flags: [
     kindFlag,
     nameFlag,
@@ -118,12 +122,13 @@ const remove: Command = {
     if (call.flags.bool("cas") && !call.flags.has("modify-index"))
       throw new UsageError("Must specify a -modify-index greater than 0 with -cas");
     const { kind, name } = file === "" ? named(call) : entryName(await readEntry(call, file));
-    const { config } = await call.client();
+    const { config, transport } = await call.client();
     const done = await attempt(`Error deleting config entry ${kind}/${name}`, () =>
       config.delete(kind, name, casOptions(call)),
     );
     if (!done) throw new CliError(`Config entry not deleted: ${kind}/${name}`);
     call.printRow(`Config entry deleted: ${kind}/${name}`);
+    await warnOfRoutes(call, transport, { kind, name, isDeleted: true });
     return 0;
   },
 };

@@ -38,14 +38,15 @@ export interface ChainRequest {
 }
 
 /** A set of instances. It has either a datacenter or a peer. */
-interface Place {
+export interface Place {
   service: string;
   subset: string;
   datacenter: string;
   peer: string;
 }
 
-interface ResolverEntry {
+/** The fields of a `service-resolver` entry that a chain uses. */
+export interface ResolverEntry {
   DefaultSubset?: string;
   Subsets?: UserMap<object>;
   Redirect?: ChainReference;
@@ -170,11 +171,7 @@ class Compiler {
     const entry = this.#resolverEntry(place.service);
     const Target = this.#target(place);
     const failover = ownValue(entry.Failover, place.subset) ?? entry.Failover?.[WILDCARD];
-    const references =
-      failover === undefined
-        ? []
-        : (failover.Targets ?? failover.Datacenters?.map((Datacenter) => ({ ...failover, Datacenter })) ?? [failover]);
-    const Targets = references
+    const Targets = failoverOf(entry, place.subset)
       .map((each) => this.#target(this.#redirected(moved(place, each))))
       .filter((id) => id !== Target);
     const Policy = failover?.Policy ?? this.#view("proxy-defaults", "global")?.["FailoverPolicy"];
@@ -272,8 +269,15 @@ class Compiler {
   }
 }
 
+/** Where a subset fails over to, in order. */
+export function failoverOf({ Failover }: ResolverEntry, subset: string): readonly ChainReference[] {
+  const failover = ownValue(Failover, subset) ?? Failover?.[WILDCARD];
+  if (failover === undefined) return [];
+  return failover.Targets ?? failover.Datacenters?.map((Datacenter) => ({ ...failover, Datacenter })) ?? [failover];
+}
+
 /** Applies a reference. A subset belongs to its service, so it does not carry over to another. */
-function moved(
+export function moved(
   from: Place,
   { Service = from.service, ServiceSubset, Datacenter = from.datacenter, Peer = "" }: ChainReference,
 ): Place {
@@ -320,7 +324,8 @@ const gatewayMode = (entry: ConfigEntryInput | null): string =>
 const isDialedDirectly = (entry: ConfigEntryInput | null): boolean =>
   (entry?.["TransparentProxy"] as { DialedDirectly?: boolean } | undefined)?.DialedDirectly === true;
 
-const ownValue = <T>(map: UserMap<T> | undefined, key: string): T | undefined =>
+/** A value of a map whose keys users choose. */
+export const ownValue = <T>(map: UserMap<T> | undefined, key: string): T | undefined =>
   map !== undefined && Object.hasOwn(map, key) ? map[key] : undefined;
 
 /** Drops the fields that Consul omits when they are empty. */

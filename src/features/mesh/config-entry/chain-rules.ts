@@ -14,7 +14,9 @@ const CHAIN_KINDS: ReadonlySet<string> = new Set([
   "service-resolver",
 ]);
 /** The kinds that extend a chain beyond one service. */
-const ROUTING_KINDS = ["service-router", "service-splitter", "service-resolver"] as const;
+export const ROUTING_KINDS = ["service-router", "service-splitter", "service-resolver"] as const;
+/** Whether it is one of them. */
+export const isRoutingKind = (kind: string): boolean => ROUTING_KINDS.some((each) => each === kind);
 /** Protocols that allow routing by request. */
 export const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
 

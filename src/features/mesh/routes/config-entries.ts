@@ -9,6 +9,7 @@ import type { ConfigEntry, Uint64 } from "../../../types/records.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
 import { logUnobeyed } from "../actions/unobeyed.ts";
+import { isRoutingKind } from "../config-entry/chain-rules.ts";
 import {
   configEntryDelete,
   configEntryGet,
@@ -18,6 +19,7 @@ import {
   readConfigEntry,
   requireKind,
 } from "../endpoints/config-entry.ts";
+import { meshSettingsOrLast } from "./settings.ts";
 
 /** The routes of /v1/config. */
 export const configRoutes: readonly RouteRow[] = [
@@ -49,9 +51,14 @@ export const configRoutes: readonly RouteRow[] = [
 async function apply(c: Context): Promise<Reply> {
   const entry = await c.json(readConfigEntry, "Request decoding failed");
   const isWritten = await c.command(configEntrySet, { entry, cas: casOf(c) });
-  if (isWritten) await logUnobeyed(c.agent.log, entry);
-  return boolReply(isWritten);
+  if (!isWritten) return boolReply(false);
+  await logUnobeyed(c.agent.log, entry);
+  // The entry is written, so a failure to ask must not look like a failure to write.
+  const settings = isRoutingKind(entry.Kind) ? await meshSettingsOrLast(c).catch(() => null) : null;
+  return settings?.isEnabled === false ? jsonReply("true", ["X-Proconsul-Warning", MESH_IS_OFF]) : boolReply(true);
 }
+
+const MESH_IS_OFF = "This entry has no effect until every server has connect { enabled = true }";
 
 /** The value of `?cas`, or null if it is absent or empty. */
 function casOf(c: Context): Uint64 | null {

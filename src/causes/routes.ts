@@ -1,0 +1,61 @@
+// Joins the routes that lead nowhere with the problems of the catalog, so that each cause still appears once.
+import type { RouteProblem } from "../types/route-health.ts";
+import { entry } from "./catalog.ts";
+import type { Problem } from "./problems.ts";
+
+/** Whether it counts as a problem. */
+export const isTrouble = ({ State }: RouteProblem): boolean => State === "failing" || State === "failover";
+
+/** A route's problem belongs to the failing node or instances that explain it. Otherwise it is a problem of its own. */
+export function withRoutes(problems: readonly Problem[], routes: readonly RouteProblem[]): Problem[] {
+  const troubles = routes.filter(isTrouble);
+  if (troubles.length === 0) return [...problems];
+  const byName = new Map<string, Problem[]>();
+  for (const problem of problems)
+    if (problem.status !== "maintenance")
+      entry(byName, `${problem.view}/${problem.name.toLowerCase()}`, () => []).push(problem);
+  const hosted = new Map<Problem, RouteProblem[]>();
+  const alone = new Map<string, Problem>();
+  for (const route of troubles) {
+    const name = route.Service.toLowerCase();
+    const ofService = byName.get(`services/${name}`);
+    const host =
+      ofService?.find(({ isOutage, instances }) => isOutage || instances.some(({ key }) => key === route.Instance)) ??
+      byName.get(`nodes/${route.Node.toLowerCase()}`)?.[0] ??
+      entry(alone, name, () => problemOfRoute(route));
+    entry(hosted, host, () => []).push(route);
+  }
+  return [...problems, ...alone.values()].map((problem) => {
+    const own = hosted.get(problem);
+    return own === undefined ? problem : joined(problem, own);
+  });
+}
+
+const problemOfRoute = ({ Service, Cause }: RouteProblem): Problem => ({
+  key: `service/${Service}/routes`,
+  view: "services",
+  name: Service,
+  status: "warning",
+  summary: Cause,
+  effect: "",
+  reasons: [],
+  output: "",
+  instances: [],
+  sinceMs: undefined,
+  outages: [],
+  isOutage: false,
+  share: 0,
+});
+
+/** Adds routes to a problem, which may make it worse. */
+export function joined(problem: Problem, routes: readonly RouteProblem[]): Problem {
+  const outages = [...new Set([...problem.outages, ...routes.flatMap(({ Outages }) => Outages)])];
+  return {
+    ...problem,
+    routes,
+    status: routes.some(({ State }) => State === "failing") ? "critical" : problem.status,
+    outages,
+    isOutage: outages.length > 0,
+    share: routes.reduce((most, { Share }) => Math.max(most, Share), problem.share),
+  };
+}

@@ -1,0 +1,46 @@
+// The routes that lead to no healthy instance. Not in Consul.
+import { toRead } from "../../../acl/rights.ts";
+import { anyToken, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import { wideQuery } from "../../../endpoint/wide-reads.ts";
+import type { RouteHealth } from "../../../types/route-health.ts";
+import { Chains, ENTRY_TOPICS } from "../route-health/chains.ts";
+import { topicsOfService } from "../route-health/instances.ts";
+import { routeProblems, type RouteQuestion } from "../route-health/problems.ts";
+
+const PROBLEMS_MAX = 1000;
+const NAMES_MAX = 100;
+
+/** The arguments of `routeHealth`. */
+export type RouteHealthArgs = RouteQuestion & { readonly primaryDatacenter: string };
+
+/** Only a change to an entry, or to a service that one names, wakes it. */
+export const routeHealth: QueryEndpoint<RouteHealthArgs, RouteHealth> = {
+  kind: "query",
+  name: "mesh.route-health",
+  needs: anyToken,
+  usesPatterns: true,
+  key: (args) => keyOf("mesh.route-health", JSON.stringify(args)),
+  ...wideQuery<RouteHealthArgs, RouteHealth>({
+    // Even one entry can be large.
+    rows: (state, { datacenter }, max) => (Chains.of(state, datacenter).routed.length === 0 ? 0 : max),
+    // The work goes on reading the store. Its answer can be newer than its index, and then the next one follows at once.
+    read(state, args, rights) {
+      const services = [...Chains.of(state, args.datacenter).named, ...(args.service ? [args.service] : [])];
+      const topics = [...ENTRY_TOPICS, ...services.flatMap(topicsOfService)];
+      function* work() {
+        const { problems, isPartial } = yield* routeProblems(state, args, rights);
+        const Problems = problems
+          .slice(0, PROBLEMS_MAX)
+          .map((each) => ({ ...each, Routed: each.Routed.slice(0, NAMES_MAX), Outages: each.Outages.slice(0, NAMES_MAX) }));
+        // Only an operator learns whether there are hidden routes.
+        const Partial = rights.meets(toRead("operator"))
+          ? isPartial
+          : !rights.meets({ ...toRead("service"), scope: "prefix" });
+        const { datacenter: Datacenter, primaryDatacenter: PrimaryDatacenter } = args;
+        const More = problems.length - Problems.length;
+        return { value: { Datacenter, PrimaryDatacenter, Problems, More, Partial }, isFiltered: Partial };
+      }
+      return { value: work(), index: topics.reduce((most, topic) => Math.max(most, state.topicIndex(topic)), 1), topics };
+    },
+  }),
+};

@@ -1,0 +1,149 @@
+// Follows a service's entries to the places that get its requests. It gives the same places as the compiler of chains,
+// but expands a failover only when somebody needs it, and gives up after a number of steps.
+import type { ServiceRoute } from "../../../types/discovery-chain.ts";
+import type { ConfigEntryInput } from "../../../types/records.ts";
+import { failoverOf, moved, type Place, type ResolverEntry } from "../config-entry/chain-compiler.ts";
+import type { ChainReference, EntryView } from "../config-entry/chain-rules.ts";
+import { items } from "../config-entry/rule-helpers.ts";
+
+/** The references that are followed for one service. */
+export const STEPS_MAX = 20_000;
+/** A longer line of splitters or redirects counts as too large, and so does a circle. */
+const DEPTH_MAX = 100;
+
+/** A service's entries take more than `STEPS_MAX` steps. */
+export class TooLarge extends Error {}
+
+/** A place, and how requests get there. */
+export interface Arrival {
+  readonly place: Place;
+  /** The services whose entries were applied, or would have been. */
+  readonly path: readonly string[];
+  /** The entry that chose the place, as "kind/name". Empty if no entry did. */
+  readonly entry: string;
+}
+
+/** A share of one route's requests. */
+export interface Way extends Arrival {
+  /** Counted from 1. The requests that match no route have 0. */
+  readonly route: number;
+  readonly percent: number;
+}
+
+type Route = ServiceRoute & { Destination?: ChainReference };
+
+/** Equal for the same place. */
+export const placeKey = ({ service, subset, datacenter, peer }: Place): string =>
+  JSON.stringify([service, subset, datacenter, peer]);
+
+/** One walk through the entries of one service. Its methods throw `TooLarge`. */
+export class Walk {
+  steps = 0;
+  readonly #view: EntryView;
+  readonly #start: Place;
+
+  constructor(view: EntryView, service: string, datacenter: string) {
+    this.#view = view;
+    this.#start = { service, subset: "", datacenter, peer: "" };
+  }
+
+  /** The ways that get any requests. */
+  *ways(): Generator<Way> {
+    const { service } = this.#start;
+    const entry = `service-router/${service}`;
+    for (const [at, { Match, Destination = {} }] of items<Route>(
+      this.#view("service-router", service) ?? {},
+      "Routes",
+    ).entries()) {
+      yield* this.#split({ place: moved(this.#start, Destination), path: [service], entry }, at + 1, 100);
+      if (takesAll(Match)) return;
+    }
+    yield* this.#split({ place: this.#start, path: [service], entry: "" }, 0, 100);
+  }
+
+  /** The places that stand in for one, in their order. */
+  *failover(place: Place): Generator<Arrival> {
+    const own = placeKey(place);
+    for (const reference of failoverOf(this.resolver(place.service), place.subset)) {
+      const arrival = this.#resolved({ place: moved(place, reference), path: [], entry: "" });
+      if (placeKey(arrival.place) !== own) yield arrival;
+    }
+  }
+
+  resolver(service: string): ResolverEntry {
+    return (this.#view("service-resolver", service) ?? {}) as ResolverEntry;
+  }
+
+  *#split(from: Arrival, route: number, percent: number, isOwn = false): Generator<Way> {
+    const { service, subset } = from.place;
+    const splitter = subset === "" && !isOwn ? this.#view("service-splitter", service) : null;
+    if (splitter === null) return yield { ...this.#resolved(from), route, percent };
+    const [path, entry] = [[...from.path, service], `service-splitter/${service}`];
+    for (const split of items<ChainReference & { Weight?: number }>(splitter, "Splits")) {
+      this.#step(path);
+      // Weights have two decimals.
+      const share = Math.round(percent * (split.Weight ?? 0)) / 100;
+      const place = moved({ ...this.#start, service }, split);
+      if (share > 0) yield* this.#split({ place, path, entry }, route, share, place.service === service);
+    }
+  }
+
+  /** Follows redirects, then applies the default subset. */
+  #resolved(from: Arrival): Arrival {
+    let { place, entry } = from;
+    const path = [...from.path];
+    while (place.peer === "") {
+      path.push(place.service);
+      this.#step(path);
+      const { Redirect, DefaultSubset = "" } = this.resolver(place.service);
+      const next = Redirect === undefined ? place : moved(place, Redirect);
+      const isFinal = next === place || placeKey(next) === placeKey(place);
+      if (isFinal && (place.subset !== "" || DefaultSubset === "")) break;
+      entry = `service-resolver/${place.service}`;
+      if (isFinal) return { place: { ...place, subset: DefaultSubset }, path, entry };
+      place = next;
+    }
+    return { place, path, entry };
+  }
+
+  #step(path: readonly string[]): void {
+    if (++this.steps > STEPS_MAX || path.length > DEPTH_MAX) throw new TooLarge();
+  }
+}
+
+/** No request gets past such a route. */
+function takesAll(match: ServiceRoute["Match"]): boolean {
+  return Object.entries(match?.HTTP ?? {}).every(
+    ([field, value]) =>
+      field === "CaseInsensitive" ||
+      (field === "PathPrefix" && value === "/") ||
+      value === "" ||
+      (Array.isArray(value) && value.length === 0),
+  );
+}
+
+const named = new WeakMap<ConfigEntryInput, readonly string[]>();
+
+/** The services that a router, a splitter or a resolver names, with its own. */
+export function servicesIn(entry: ConfigEntryInput): readonly string[] {
+  let names = named.get(entry);
+  if (names !== undefined) return names;
+  try {
+    names = referencesIn(entry).flatMap((each) => (typeof each?.Service === "string" ? each.Service : []));
+  } catch {
+    // The store does not check an entry's fields, so one from a snapshot may have any.
+    names = [];
+  }
+  named.set(entry, (names = [...new Set([entry.Name, ...names])]));
+  return names;
+}
+
+function referencesIn(entry: ConfigEntryInput): (ChainReference | undefined)[] {
+  const { Redirect, Failover = {} } = entry as ResolverEntry;
+  return [
+    ...items<Route>(entry, "Routes").map(({ Destination }) => Destination),
+    ...items<ChainReference>(entry, "Splits"),
+    ...Object.values(Failover).flatMap((each) => each.Targets ?? [each]),
+    Redirect,
+  ];
+}

@@ -1,0 +1,62 @@
+// /v1/routes/health and its watch. Not in Consul.
+import type { Context } from "../../../http/handler-context.ts";
+import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import type { Followed } from "../../../http/watch-feed.ts";
+import { followList, keyedBy } from "../../../http/watch-sources.ts";
+import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
+import { isUnknownEndpoint } from "../../../rpc/forward-request.ts";
+import { OperationalError } from "../../../types/error.ts";
+import type { RouteHealth, RouteProblem } from "../../../types/route-health.ts";
+import { routeHealth, type RouteHealthArgs } from "../endpoints/route-health.ts";
+import { meshSettingsOrLast } from "./settings.ts";
+
+const tooOld = (): OperationalError =>
+  new OperationalError("not-found", "A server is too old to check routes: upgrade the servers");
+
+/** The settings come from one server, and the answer may come from another. */
+function orTooOld(error: unknown): never {
+  throw isUnknownEndpoint(error, routeHealth.name) ? tooOld() : error;
+}
+
+async function argsOf(c: Context): Promise<RouteHealthArgs> {
+  const { isEnabled, federation } = await meshSettingsOrLast(c);
+  if (federation === undefined) throw tooOld();
+  const service = c.query.get("service") ?? "";
+  return { ...federation, isEnabled, service, withPlain: c.query.has("plain") };
+}
+
+/** The route. */
+export const routeHealthRoute: RouteRow = {
+  method: "GET",
+  path: "/v1/routes/health",
+  params: ["service", "plain", ...READ_PARAMS],
+  summary: "Lists the routes, splits and failovers that lead to no healthy instance; not in Consul",
+  handle: (c) =>
+    argsOf(c)
+      .then((args) => c.readJson(routeHealth, args))
+      .catch(orTooOld),
+};
+
+const problemRows = keyedBy<RouteProblem>(({ Service, Subset, State, Effect }) =>
+  [State, Service, Subset, State === "unchecked" ? Effect : ""].join("/"),
+);
+
+/** The same problems as a stream. */
+export const routeHealthWatch: Watch = {
+  path: "/v1/watch/routes/health",
+  params: WATCH_PARAMS,
+  summary: "Streams the routes that lead to no healthy instance, followed by every change; not in Consul",
+  follow(c) {
+    let list: Followed | undefined;
+    const opened = async (): Promise<Followed> =>
+      (list ??= followList(c, routeHealth, await argsOf(c), ({ Problems }: RouteHealth) => problemRows(Problems)));
+    return {
+      get lastContactMs() {
+        return list?.lastContactMs ?? 0;
+      },
+      state: async (signal) => (await opened()).state(signal).catch(orTooOld),
+      resume: async (place, signal) => (await opened()).resume(place, signal).catch(orTooOld),
+      next: async (place, signal) => (await opened()).next(place, signal).catch(orTooOld),
+    };
+  },
+};

@@ -1,0 +1,291 @@
+// Routes that lead nowhere: each kind of them, who may see them, what the commands say, and what the check costs.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { ALL_RIGHTS } from "../../../src/acl/rights.ts";
+import { Chains } from "../../../src/features/mesh/route-health/chains.ts";
+import { routeProblems } from "../../../src/features/mesh/route-health/problems.ts";
+import type { RouteHealth } from "../../../src/types/route-health.ts";
+import { finish } from "../../../src/util/interruptible-work.ts";
+import { as, manage, newToken, nextMessage, openStream, ROOT, withServer } from "../../agent/acl/fixture.ts";
+import { FakeIo } from "../../cli/fake-io.ts";
+import type { TestAgent } from "../../support/agent.ts";
+import { runCli } from "../../support/commands.ts";
+import { canary, forget, instance, linesOf, resolve, speakHttp, split, SUBSETS, write } from "./routed.ts";
+
+const HERE = { datacenter: "dc1", isEnabled: true, isFederated: false };
+const NO_CANARY = "api has no instance in the subset v2.";
+const TENTH = "10% of the requests to api fail";
+
+/** Long work runs in turns, which need the agent's clock. */
+async function during<T>(agent: TestAgent, work: Promise<T>): Promise<T> {
+  let isDone = false;
+  void work.finally(() => (isDone = true)).catch(() => {});
+  for (;;) {
+    await agent.settle();
+    if (isDone) return work;
+    await agent.advance(1);
+  }
+}
+
+const health = async (agent: TestAgent, token = ROOT): Promise<RouteHealth> =>
+  (await during(agent, agent.fetch("GET", "/v1/routes/health", undefined, as(token)))).json();
+const lines = async (agent: TestAgent, token = ROOT) => linesOf(await health(agent, token));
+
+async function cli(agent: TestAgent, line: string, entry?: object, fetch = agent.running.fetch) {
+  const io = new FakeIo(line.split(" "));
+  io.env.CONSUL_HTTP_TOKEN = ROOT;
+  if (entry) io.files.set("entry.json", new TextEncoder().encode(JSON.stringify(entry)));
+  Object.defineProperty(io, "fetch", {
+    value: (url: string, init: RequestInit) => fetch(new Request(url, init), "127.0.0.1"),
+  });
+  return { code: await during(agent, runCli(io)), out: io.out, err: io.err };
+}
+
+const failover = (...Targets: object[]) => ({ Failover: { "*": { Targets } } });
+const route = (PathPrefix: string, Destination: object) => ({ Match: { HTTP: { PathPrefix } }, Destination });
+const withSubset = (v2: object) => ({ Subsets: { ...SUBSETS, v2 } });
+
+/** Each starts from the healthy canary. */
+const CASES: Record<string, [change: (agent: TestAgent) => Promise<unknown>[] | Promise<unknown>, ...string[]]> = {
+  "a healthy canary is no problem": [async () => {}],
+  "a critical canary": [
+    (a) => instance(a, "api-2", "critical"),
+    `failing: api has no healthy instance in the subset v2. ${TENTH}.`,
+  ],
+  "a forgotten canary": [(a) => forget(a, "api-2"), `failing: ${NO_CANARY} ${TENTH}.`],
+  "a canary whose metadata changes": [
+    (a) => instance(a, "api-2", "passing", { Meta: { version: "2" } }),
+    `failing: ${NO_CANARY} ${TENTH}.`,
+  ],
+  "a split of weight 0 is no problem": [(a) => [forget(a, "api-2"), split(a, 0)]],
+  "a warning is no problem": [(a) => instance(a, "api-2", "warning")],
+  "a warning with OnlyPassing": [
+    (a) => [instance(a, "api-2", "warning"), resolve(a, withSubset({ ...SUBSETS.v2, OnlyPassing: true }))],
+    `failing: api has only instances with a warning in the subset v2, which has OnlyPassing. ${TENTH}.`,
+  ],
+  "a warning with the weight 0": [
+    (a) => instance(a, "api-2", "warning", { Weights: { Passing: 1, Warning: 0 } }),
+    `failing: api has only instances whose weight is now 0 in the subset v2. ${TENTH}.`,
+  ],
+  "a canary in maintenance": [
+    (a) =>
+      manage(a, "PUT", "catalog/register", {
+        Node: "app",
+        Address: "10.1.0.1",
+        Check: { CheckID: "_service_maintenance:api-2", Name: "m", ServiceID: "api-2", Status: "critical" },
+      }),
+    `failing: api has only instances in maintenance in the subset v2. ${TENTH}.`,
+  ],
+  "a filter with an unknown field": [
+    (a) => resolve(a, withSubset({ Filter: "Service.Version == v2" })),
+    `failing: api has an invalid filter in the subset v2. ${TENTH}.`,
+  ],
+  "a filter with a pattern that matches is no problem": [
+    (a) => resolve(a, withSubset({ Filter: 'Service.ID matches "-2$"' })),
+  ],
+  "a default subset": [
+    (a) => [forget(a, "api-1"), manage(a, "DELETE", "config/service-splitter/api")],
+    "failing: api has no instance in the subset v1. All requests to api fail.",
+  ],
+  "a redirect to a service that never existed": [
+    (a) => write(a, "resolver", "old", { Redirect: { Service: "nwe" } }),
+    "failing: nwe has no instance. All requests to old fail.",
+  ],
+  "one cause appears once, however many routes lead to it": [
+    (a) => [
+      forget(a, "api-2"),
+      write(a, "router", "api", { Routes: [route("/new", { ServiceSubset: "v2" })] }),
+      write(a, "router", "web", { Routes: [route("/api", { Service: "api" })] }),
+    ],
+    `failing: ${NO_CANARY} All requests on route 1 of api, 10% of the requests to api that match no route and 10% of the requests on route 1 of web fail.`,
+  ],
+  "nested splits multiply": [
+    (a) => [
+      forget(a, "api-2"),
+      instance(a, "web-1"),
+      write(a, "splitter", "web", { Splits: [{ Weight: 25, Service: "api" }, { Weight: 75 }] }),
+    ],
+    `failing: ${NO_CANARY} 10% of the requests to api and 2.5% of the requests to web fail.`,
+  ],
+  "a route behind one that takes everything is no problem": [
+    (a) => write(a, "router", "web", { Routes: [route("/", { Service: "api" }), route("/x", { Service: "x" })] }),
+  ],
+  "a resolver that steers nothing is no problem": [(a) => write(a, "resolver", "idle", { ConnectTimeout: "1s" })],
+  "a failover that saves the requests": [
+    (a) => [forget(a, "api-2"), resolve(a, failover({ Service: "none" }, { ServiceSubset: "v1" }))],
+    `failover: ${NO_CANARY} ${TENTH} over to api (v1).`,
+  ],
+  "an empty failover that is not needed is no problem": [(a) => resolve(a, failover({ Service: "none" }))],
+  "a failover whose targets are all empty": [
+    (a) => [forget(a, "api-2"), resolve(a, failover({ Service: "a" }, { Service: "b" }))],
+    `failing: ${NO_CANARY} ${TENTH}. The failover to a and b finds no healthy instance.`,
+  ],
+  "a failover to another datacenter or a peer": [
+    (a) => [forget(a, "api-2"), resolve(a, failover({ Datacenter: "dc2" }, { Peer: "p" }))],
+    `failover: ${NO_CANARY} ${TENTH} over to api (v2) in dc2 (not checked), or else api at the peer p (not checked).`,
+  ],
+  "a redirect to another datacenter": [
+    (a) => write(a, "resolver", "db", { Redirect: { Datacenter: "dc2" } }),
+    "unchecked: db is not in this datacenter. All requests to db go to db in dc2.",
+  ],
+  "a route to an external service": [
+    (a) => [
+      write(a, "defaults", "pay", { ExternalSNI: "pay.example.com" }),
+      write(a, "resolver", "old", { Redirect: { Service: "pay" } }),
+    ],
+    "unchecked: pay is outside the catalog. All requests to old go to pay.",
+  ],
+};
+
+for (const [title, [change, ...expected]] of Object.entries(CASES))
+  test(`route health: ${title}`, () =>
+    withServer(async (agent) => {
+      await canary(agent);
+      assert.deepEqual(await lines(agent), []);
+      await Promise.all([change(agent)].flat());
+      assert.deepEqual(await lines(agent), expected);
+    }));
+
+test("a service has an outage only if all of its ways fail", () =>
+  withServer(async (agent) => {
+    const outages = async () => (await health(agent)).Problems.map(({ Outages }) => Outages);
+    await canary(agent);
+    await forget(agent, "api-2");
+    assert.deepEqual(await outages(), [[]]);
+    await forget(agent, "api-1");
+    assert.deepEqual(await outages(), [["api"], ["api"]]);
+  }));
+
+test("among several datacenters, a service that does not run here is not checked", () =>
+  withServer(async (agent) => {
+    const states = () =>
+      finish(routeProblems(agent.agent.server.state, { ...HERE, isFederated: true }, ALL_RIGHTS)).problems.map(
+        ({ State }) => State,
+      );
+    await canary(agent);
+    await forget(agent, "api-2");
+    assert.deepEqual(states(), ["failing"]);
+    await forget(agent, "api-1");
+    assert.deepEqual(states(), ["unchecked", "unchecked"]);
+  }));
+
+test("a token gets the same answer whether a target that it may not read is healthy, failing or gone", () =>
+  withServer(async (agent) => {
+    await speakHttp(agent);
+    await write(agent, "router", "web", { Routes: [route("/s", { Service: "secret" })] });
+    await write(agent, "resolver", "db", failover({ Service: "secret" }, { Service: "web" }));
+    await write(agent, "resolver", "secret-old", { Redirect: { Service: "secret" } });
+    await instance(agent, "web-1");
+    const rules = ["web", "db"].map((name) => `service "${name}" { policy = "read" }`).join("\n");
+    const { secret } = await newToken(agent, `${rules} node_prefix "" { policy = "read" }`);
+    const gone = await health(agent, secret);
+    assert.deepEqual(linesOf(gone), [
+      "failover: db has no instance. All requests to db fail over to secret (not checked).",
+      "unchecked: secret has instances that this token may not read, or none. All requests on route 1 of web go to secret.",
+    ]);
+    assert.equal(gone.Partial, true);
+    for (const status of ["passing", "critical"]) {
+      await instance(agent, "secret-1", status);
+      assert.deepEqual(await health(agent, secret), gone);
+    }
+    const blind = await newToken(agent, 'service_prefix "" { policy = "read" }');
+    assert.doesNotMatch((await lines(agent, blind.secret)).join(), /failing|no healthy/, "without node:read");
+    assert.deepEqual(await lines(agent, ""), []);
+  }));
+
+test("the watch tells when a route dies, and when it is mended", () =>
+  withServer(async (agent) => {
+    await canary(agent);
+    const reader = await during(agent, openStream(agent.running, "watch/routes/health", ROOT));
+    const next = async () => (await during(agent, nextMessage(reader))).shown;
+    assert.equal(await next(), "state");
+    await forget(agent, "api-2");
+    assert.equal(await next(), "change failing/api/v2/");
+    await split(agent, 0);
+    assert.equal(await next(), "change failing/api/v2/");
+    assert.deepEqual(await lines(agent), []);
+    await reader.cancel();
+  }));
+
+test("a changed instance checks only the chains that lead to its service again", () =>
+  withServer(async (agent) => {
+    await canary(agent);
+    await write(agent, "resolver", "old", { Redirect: { Service: "db" } });
+    const chains = () => finish(Chains.of(agent.agent.server.state, "dc1").all());
+    const before = chains();
+    await instance(agent, "db-1");
+    assert.deepEqual(
+      chains().map((chain, at) => `${chain.service} ${chain === before[at]}`),
+      ["api true", "old false"],
+    );
+  }));
+
+test("1,000 routes with 1,000 failover targets each are checked while healthy, and bounded when not", (t) =>
+  withServer(async (agent) => {
+    const names = Array.from({ length: 1000 }, (_, at) => `s${at}`);
+    await speakHttp(agent);
+    await instance(agent, "big-1");
+    const Subsets = Object.fromEntries(names.map((name) => [name, { Filter: `Service.ID != ${name}` }]));
+    await during(agent, write(agent, "resolver", "big", { Subsets, ...failover(...names.map((Service) => ({ Service }))) }));
+    const Routes = names.map((name) => route(`/${name}`, { ServiceSubset: name }));
+    await during(agent, write(agent, "router", "big", { Routes }));
+    assert.deepEqual(await lines(agent), []);
+    await forget(agent, "big-1");
+    const startMs = performance.now();
+    const steps = [...routeProblems(agent.agent.server.state, HERE, ALL_RIGHTS)];
+    t.diagnostic(`${steps.length} steps in ${Math.round(performance.now() - startMs)} ms`);
+    assert.ok(steps.length > 10_000 && steps.length < 50_000, `${steps.length} steps`);
+    assert.deepEqual(await lines(agent), ["unchecked: big has routing entries that are too large or too tangled to follow."]);
+  }));
+
+test("`config write`, `config delete` and `doctor` tell of requests that lead nowhere", () =>
+  withServer(async (agent) => {
+    const redirect = (Service: string) => ({ Kind: "service-resolver", Name: "old", Redirect: { Service } });
+    await canary(agent);
+    await forget(agent, "api-2");
+    const written = "Config entry written: service-resolver/old\n";
+    assert.deepEqual(await cli(agent, "config write entry.json", redirect("aip")), {
+      code: 0,
+      out: written,
+      err: "Warning: aip has no instance. All requests to old fail. Register an instance of aip, or change service-resolver/old.\n",
+    });
+    assert.deepEqual(await cli(agent, "config write entry.json", redirect("api")), { code: 0, out: written, err: "" });
+    const deleted = await cli(agent, "config delete -kind service-resolver -name old");
+    assert.deepEqual(
+      [deleted.code, deleted.err],
+      [0, "Warning: old has no instance. All requests to old fail. Register an instance of old.\n"],
+    );
+    const { Findings } = JSON.parse((await cli(agent, "doctor -format=json")).out);
+    assert.deepEqual(
+      Findings.find(({ Check }) => Check === "routes"),
+      {
+        Check: "routes",
+        Severity: "critical",
+        Problem: `${NO_CANARY} ${TENTH}.`,
+        Remedy: "Register an instance of api that matches “Service.Meta.version == v2”, or change service-splitter/api.",
+        Commands: [],
+      },
+    );
+
+    const older: TestAgent["running"]["fetch"] = async (request, from) =>
+      request.url.includes("/routes/") ? new Response(null, { status: 404 }) : agent.running.fetch(request, from);
+    assert.equal((await cli(agent, "config write entry.json", redirect("aip"), older)).err, "");
+    const report = JSON.parse((await cli(agent, "doctor -format=json", undefined, older)).out);
+    assert.match(report.Unchecked.find(({ Check }) => Check === "routes").Reason, /an older version/);
+  }));
+
+test("without connect.enabled, the reply, `config write` and `doctor` say that an entry has no effect", () =>
+  withServer(
+    async (agent) => {
+      const entry = { Kind: "service-resolver", Name: "old", Redirect: { Service: "new" } };
+      const { text, headers } = await manage(agent, "PUT", "config", entry);
+      assert.equal(text.trim(), "true");
+      assert.match(headers.get("x-proconsul-warning") ?? "", /no effect until .* connect \{ enabled = true \}/);
+      assert.equal((await speakHttp(agent)).headers.get("x-proconsul-warning"), null);
+      const { code, err } = await cli(agent, "config write entry.json", entry);
+      assert.equal(code, 0);
+      assert.match(err, /^Warning: old has routing entries that have no effect\. .* Set connect \{ enabled = true \}/);
+      assert.match((await cli(agent, "doctor")).out, /WARNING +routes: The routing entries of old have no effect/);
+    },
+    { settings: { connect: { enabled: false } } },
+  ));
