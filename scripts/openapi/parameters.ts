@@ -116,6 +116,10 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     service: [STRING, "Only for nodes with a service that matches this regular expression."],
     tag: [STRING, "That service must also have a tag that matches this regular expression."],
   },
+  "/v1/routes/health": {
+    plain: [FLAG, "With `service`, also checks its requests that no entry steers."],
+    service: [STRING, "Only the requests that are sent to this service, or through it."],
+  },
   "/v1/history": {
     "{entry}": [STRING, "The entry as kind/name, or only a kind."],
     cas: [COUNT, "The X-Consul-Index of the read that the undo is based on.", "required"],

@@ -278,10 +278,10 @@ test("without connect.enabled, the reply, `config write` and `doctor` say that a
   withServer(
     async (agent) => {
       const entry = { Kind: "service-resolver", Name: "old", Redirect: { Service: "new" } };
-      const { text, headers } = await manage(agent, "PUT", "config", entry);
-      assert.equal(text.trim(), "true");
-      assert.match(headers.get("x-proconsul-warning") ?? "", /no effect until .* connect \{ enabled = true \}/);
-      assert.equal((await speakHttp(agent)).headers.get("x-proconsul-warning"), null);
+      const reply = await manage(agent, "PUT", "config", entry);
+      assert.equal(reply.text.trim(), "true");
+      assert.match(reply.header("x-proconsul-warning") ?? "", /no effect until .* connect \{ enabled = true \}/);
+      assert.equal((await speakHttp(agent)).header("x-proconsul-warning"), null);
       const { code, err } = await cli(agent, "config write entry.json", entry);
       assert.equal(code, 0);
       assert.match(err, /^Warning: old has routing entries that have no effect\. .* Set connect \{ enabled = true \}/);
