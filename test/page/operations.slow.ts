@@ -206,7 +206,7 @@ test("a token without the rights is told what it lacks, and gets no controls", a
   await using visitor = await visit("cluster/backups", await scene.tokenWith('key "a" { policy = "read" }'));
   await visitor.sees(/not allowed to read the state of backups.*operator = "read"/);
   await visitor.click("link", "Doctor");
-  await visitor.sees("0 checks passed, and 14 could not be made");
+  await visitor.sees("0 checks passed, and 15 could not be made");
   await visitor.sees(/not allowed.*operator = "read" agent_prefix/);
   await checkLooks(visitor);
   await visitor.click("link", "Alerts");

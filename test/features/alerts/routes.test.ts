@@ -7,7 +7,8 @@ import { HOOK, receiver, setNode, statusAt, withAlerts } from "./support.ts";
 
 const ONE = { receivers: [HOOK] };
 const LONG_MS = 120_000;
-const summaries = (got: { all: { json: { data: { summary: string } } }[] }) => got.all.map(({ json }) => json.data.summary);
+const summaries = (got: { all: { json: { data: { summary: string } } }[] }) =>
+  got.all.map(({ json }) => json.data.summary);
 
 for (const how of ["the split is mended", "an instance returns"])
   test(`the alert of a dead canary outlives its instance, until ${how}`, () =>
@@ -91,7 +92,9 @@ test("a receiver hears of a target that its own service is routed to, and a toke
       );
       const shownTo = async (name: string) => {
         const { secret } = await newToken(agent, `service "${name}" { policy = "read" }`);
-        return (await agent.fetch("GET", "/v1/alerts", undefined, as(secret))).json().Alerts.map(({ Summary }) => Summary);
+        return (await agent.fetch("GET", "/v1/alerts", undefined, as(secret)))
+          .json()
+          .Alerts.map(({ Summary }) => Summary);
       };
       assert.deepEqual([await shownTo("web"), await shownTo("db")], [[], ["db has no instance."]]);
     },

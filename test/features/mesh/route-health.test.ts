@@ -226,7 +226,10 @@ test("1,000 routes with 1,000 failover targets each are checked while healthy, a
     await speakHttp(agent);
     await instance(agent, "big-1");
     const Subsets = Object.fromEntries(names.map((name) => [name, { Filter: `Service.ID != ${name}` }]));
-    await during(agent, write(agent, "resolver", "big", { Subsets, ...failover(...names.map((Service) => ({ Service }))) }));
+    await during(
+      agent,
+      write(agent, "resolver", "big", { Subsets, ...failover(...names.map((Service) => ({ Service }))) }),
+    );
     const Routes = names.map((name) => route(`/${name}`, { ServiceSubset: name }));
     await during(agent, write(agent, "router", "big", { Routes }));
     assert.deepEqual(await lines(agent), []);
@@ -235,7 +238,9 @@ test("1,000 routes with 1,000 failover targets each are checked while healthy, a
     const steps = [...routeProblems(agent.agent.server.state, HERE, ALL_RIGHTS)];
     t.diagnostic(`${steps.length} steps in ${Math.round(performance.now() - startMs)} ms`);
     assert.ok(steps.length > 10_000 && steps.length < 50_000, `${steps.length} steps`);
-    assert.deepEqual(await lines(agent), ["unchecked: big has routing entries that are too large or too tangled to follow."]);
+    assert.deepEqual(await lines(agent), [
+      "unchecked: big has routing entries that are too large or too tangled to follow.",
+    ]);
   }));
 
 test("`config write`, `config delete` and `doctor` tell of requests that lead nowhere", () =>
@@ -262,7 +267,8 @@ test("`config write`, `config delete` and `doctor` tell of requests that lead no
         Check: "routes",
         Severity: "critical",
         Problem: `${NO_CANARY} ${TENTH}.`,
-        Remedy: "Register an instance of api that matches “Service.Meta.version == v2”, or change service-splitter/api.",
+        Remedy:
+          "Register an instance of api that matches “Service.Meta.version == v2”, or change service-splitter/api.",
         Commands: [],
       },
     );

@@ -125,7 +125,7 @@ test('`doctor` reports "could not check" for every check if the token has no per
   assert.equal(code, 1);
   assert.match(
     out,
-    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: 14\. Passed: 0\./,
+    /COULD NOT CHECK ports, .*agent:read[^]*Set CONSUL_HTTP_TOKEN[^]*Findings: 0\. Could not check: 15\. Passed: 0\./,
   );
 });
 
@@ -215,7 +215,7 @@ test("`doctor` passes three servers with a backup, and reports a failed server o
   const options = { config: { backup: BACKUP }, archiveOf: () => storage.place(() => START_MS) };
   const { cluster, leader, report } = await several(t, 3, options);
   await cluster.advance(6000);
-  const well = { code: 0, out: "All is well: 14 checks passed.\n", err: "" };
+  const well = { code: 0, out: "All is well: 15 checks passed.\n", err: "" };
   assert.deepEqual(await cluster.run(cli(leader.running!, "doctor")), well);
   const [one, other] = cluster.nodes.filter((node) => node !== leader);
   await one!.crash();
@@ -230,7 +230,10 @@ test("`doctor` passes three servers with a backup, and reports a failed server o
   for (const node of [one!, other!]) await node.crash();
   await cluster.advance(5000);
   const alone = await report();
-  assert.deepEqual([...new Set(checksOf(alone.Unchecked))], ["failure-tolerance", "backup", "clocks", "server-count"]);
+  assert.deepEqual(
+    [...new Set(checksOf(alone.Unchecked))],
+    ["failure-tolerance", "routes", "backup", "clocks", "server-count"],
+  );
 });
 
 test("`doctor` detects a wrong clock from a client agent, even if a server refuses calls as a result", async (t) => {
@@ -309,11 +312,11 @@ test("`doctor` exits with 1 if it cannot reach a working agent or the flags are 
   assert.match(`${refused.code} ${refused.out}${refused.err}`, /^1 Error asking the agent: .*connection refused/);
   const io = new FakeIo(["doctor"], never);
   const ended = runCli(io);
-  await until(() => io.agent.asked.length === 5);
+  await until(() => io.agent.asked.length === 6);
   io.advance(20_000);
   assert.deepEqual([await ended, io.err], [1, "Error asking the agent: No answer in 20 s\n"]);
   for (const body of ["<html>", "{}", "[]"])
-    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 14\./);
+    assert.match((await run("doctor", () => ({ body }))).out, /Findings: 0\. Could not check: 15\./);
   for (const flag of ["-format=yaml", "-datacenter=dc2"]) {
     const { code, lines } = await run(`doctor ${flag}`);
     assert.deepEqual([code, lines], [1, []]);

@@ -93,7 +93,8 @@ export class CatalogFindings {
     // The routes come second. An instance that is removed in between is then seen by both, and not by neither.
     const routes = routing === null ? null : yield* findRoutes(this.#state, routing);
     for (const [key, found] of routes?.unknown ?? []) quiet.set(key, found);
-    for (const { Service, Node } of routes?.problems ?? []) if (Node !== "") quiet.set(`service/${fold(Service)}`, "held");
+    for (const { Service, Node } of routes?.problems ?? [])
+      if (Node !== "") quiet.set(`service/${fold(Service)}`, "held");
     const subjects = new Map<string, Problem[]>();
     for (const problem of withRoutes(problems, routes?.problems ?? []))
       entry(subjects, `${problem.view === "nodes" ? "node" : "service"}/${fold(problem.name)}`, () => []).push(problem);

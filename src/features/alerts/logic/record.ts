@@ -115,7 +115,8 @@ function outputOf(state: StateStore, { Kind, Name, Instances, problem }: Finding
 
 function endingOfRoutes(state: StateStore, name: string, after: string): Ending {
   const instances = state.healthService(name).value;
-  if (instances.length === 0) return ["gone", `${name} still has no instance ${after}, but no route that is in use here leads to it.`];
+  if (instances.length === 0)
+    return ["gone", `${name} still has no instance ${after}, but no route that is in use here leads to it.`];
   if (instances.every(({ Checks }) => Checks.some(isMaintenance)))
     return ["maintenance", `${name} was put into maintenance ${after}, so this alert is closed.`];
   return ["recovered", `The routes to ${name} have recovered ${after}.`];

@@ -31,7 +31,14 @@ export function* findRoutes(state: StateStore, question: RouteQuestion): Work<Ro
   if (!question.isEnabled) return { problems: [], unknown: [] };
   const { problems, skipped } = yield* routeProblems(state, question, ALL_RIGHTS);
   const unchecked = problems.filter(({ State }) => State === "unchecked");
-  const open = new Set(unchecked.length === 0 ? [] : state.alerts().filter(isAboutRoutes).map(({ Name }) => fold(Name)));
+  const open = new Set(
+    unchecked.length === 0
+      ? []
+      : state
+          .alerts()
+          .filter(isAboutRoutes)
+          .map(({ Name }) => fold(Name)),
+  );
   const unknown = new Map<string, Found[1]>();
   if (open.size === 0) return { problems, unknown: [] };
   for (const { Service: Name, Cause, Effect } of unchecked) {
@@ -45,7 +52,10 @@ export function* findRoutes(state: StateStore, question: RouteQuestion): Work<Ro
     for (const name of [...named, ...[...read].map((each) => each.service)]) unknown.set(fold(name), "held");
     yield 1 + named.length + read.size;
   }
-  return { problems, unknown: [...unknown].flatMap(([name, found]) => (open.has(name) ? [[`service/${name}`, found]] : [])) };
+  return {
+    problems,
+    unknown: [...unknown].flatMap(([name, found]) => (open.has(name) ? [[`service/${name}`, found]] : [])),
+  };
 }
 
 /** Loads RE2 if a subset's filter needs it. Null if there is nothing to wait for. */

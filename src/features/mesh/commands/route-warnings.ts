@@ -18,7 +18,13 @@ export async function warnOfRoutes(
   if (!isRoutingKind(kind)) return;
   const signal = AbortSignal.timeout(WAIT_MS);
   const read = async (dc?: string): Promise<RouteHealth> =>
-    (await transport.read<RouteHealth>("routes/health", { signal, ...(dc && { datacenter: dc }) }, { service: name, plain: isDeleted })).value;
+    (
+      await transport.read<RouteHealth>(
+        "routes/health",
+        { signal, ...(dc && { datacenter: dc }) },
+        { service: name, plain: isDeleted },
+      )
+    ).value;
   const lines: string[] = [];
   try {
     const here = await read();

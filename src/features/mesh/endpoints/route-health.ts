@@ -23,24 +23,29 @@ export const routeHealth: QueryEndpoint<RouteHealthArgs, RouteHealth> = {
   ...wideQuery<RouteHealthArgs, RouteHealth>({
     // Even one entry can be large.
     rows: (state, { datacenter }, max) => (Chains.of(state, datacenter).routed.length === 0 ? 0 : max),
-    // The work goes on reading the store. Its answer can be newer than its index, and then the next one follows at once.
+    // The work goes on reading the store. If its answer is newer than its index, the next one follows at once.
     read(state, args, rights) {
       const services = [...Chains.of(state, args.datacenter).named, ...(args.service ? [args.service] : [])];
       const topics = [...ENTRY_TOPICS, ...services.flatMap(topicsOfService)];
       function* work() {
         const { problems, isPartial } = yield* routeProblems(state, args, rights);
-        const Problems = problems
-          .slice(0, PROBLEMS_MAX)
-          .map((each) => ({ ...each, Routed: each.Routed.slice(0, NAMES_MAX), Outages: each.Outages.slice(0, NAMES_MAX) }));
+        const Problems = problems.slice(0, PROBLEMS_MAX).map((each) => ({
+          ...each,
+          Routed: each.Routed.slice(0, NAMES_MAX),
+          Outages: each.Outages.slice(0, NAMES_MAX),
+        }));
         // Only an operator learns whether there are hidden routes.
-        const Partial = rights.meets(toRead("operator"))
-          ? isPartial
-          : !rights.meets({ ...toRead("service"), scope: "prefix" });
+        const seesAll = rights.meets({ ...toRead("service"), scope: "prefix" });
+        const Partial = !seesAll && (isPartial || !rights.meets(toRead("operator")));
         const { datacenter: Datacenter, primaryDatacenter: PrimaryDatacenter } = args;
         const More = problems.length - Problems.length;
         return { value: { Datacenter, PrimaryDatacenter, Problems, More, Partial }, isFiltered: Partial };
       }
-      return { value: work(), index: topics.reduce((most, topic) => Math.max(most, state.topicIndex(topic)), 1), topics };
+      return {
+        value: work(),
+        index: topics.reduce((most, topic) => Math.max(most, state.topicIndex(topic)), 1),
+        topics,
+      };
     },
   }),
 };

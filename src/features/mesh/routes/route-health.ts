@@ -1,6 +1,6 @@
 // /v1/routes/health and its watch. Not in Consul.
 import type { Context } from "../../../http/handler-context.ts";
-import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import { PRESENT_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import type { Followed } from "../../../http/watch-feed.ts";
 import { followList, keyedBy } from "../../../http/watch-sources.ts";
 import { type Watch, WATCH_PARAMS } from "../../../http/watch.ts";
@@ -29,7 +29,7 @@ async function argsOf(c: Context): Promise<RouteHealthArgs> {
 export const routeHealthRoute: RouteRow = {
   method: "GET",
   path: "/v1/routes/health",
-  params: ["service", "plain", ...READ_PARAMS],
+  params: ["service", "plain", ...PRESENT_PARAMS],
   summary: "Lists the routes, splits and failovers that lead to no healthy instance; not in Consul",
   handle: (c) =>
     argsOf(c)
