@@ -1,4 +1,5 @@
 // The `./client/admin` entry point: the client of `./client`, plus the operator APIs and semaphores.
+export * from "./index.ts";
 export type { AclArea, AclRecords } from "./acl.ts";
 export type * from "./acl-types.ts";
 export type { AgentAdminArea } from "./agent-admin.ts";

@@ -17,6 +17,7 @@ interface Load {
   /** How long a request would wait. It is 0 for an idle, unmeasured instance, so one request probes it soon. */
   wait(): number;
   ejected(): boolean;
+  isFailing(): boolean;
   /** True if it has `spillInFlight` requests in flight. */
   isFull(): boolean;
   begin(): (isHealthy: boolean | null) => void;
@@ -41,6 +42,8 @@ export interface Balancer {
   pick(instances: readonly Instance[], tried?: ReadonlySet<string>): Instance | null;
   /** Counts a picked instance as busy. Call the returned function once with the outcome, or null if it is unknown. */
   begin(instance: Instance): (isHealthy: boolean | null) => void;
+  /** Whether the last request to the instance has failed. */
+  isFailing(instance: Instance): boolean;
   /** Keys of the currently ejected instances. */
   ejected(): string[];
 }
@@ -93,6 +96,7 @@ export function balancer(
     return {
       wait: () => (latencyMs ? latencyMs * memory() * (inFlight + 1) : meanMs * inFlight),
       ejected: () => ejectedUntil > now(),
+      isFailing: () => failures > 0,
       isFull: () => inFlight >= spillInFlight,
       begin() {
         const start = now();
@@ -149,6 +153,7 @@ export function balancer(
       return null;
     },
     begin: (instance) => loadOf(instance).begin(),
+    isFailing: (instance) => loadOf(instance).isFailing(),
     ejected: () => known.filter(isEjected).map((instance) => instance.key),
   };
 }

@@ -80,6 +80,8 @@ export interface WatchTarget<T> {
   read: Watched<T>;
   /** Opens the change stream at id `since`, until the signal aborts. Absent if the resource cannot be streamed. */
   stream?(since: string, signal: AbortSignal): Promise<Response>;
+  /** Checks an answer from the stream, and returns the one to use. Those of `read` are already checked. */
+  vet?(answer: Read<T>, signal: AbortSignal): Promise<Read<T>>;
 }
 
 /** A source of changes. It calls `onAnswer` and `onError`, and yields like `watch`. */

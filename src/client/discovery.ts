@@ -1,17 +1,17 @@
 // Service discovery. An in-memory replica holds a service's healthy instances. `fetch` picks one, measures its latency,
 // ejects failing instances, and retries on another instance when that is safe.
+import type { Rules } from "./attempts.ts";
+import { IDEMPOTENT, isGatewayError, sendToPool, visitOf } from "./attempts.ts";
 import type { BalancerOptions } from "./balancer.ts";
-import { balancer } from "./balancer.ts";
 import type { Clock } from "./clock.ts";
-import { either, within } from "./clock.ts";
 import type { Instance, InstanceOptions } from "./instance.ts";
 import { instanceOf, rooted } from "./instance.ts";
-import { BUDGET_MAX, BUDGET_SHARE, CALL_MS, GATEWAY_STATUSES, PAUSE_MS, RETRIES } from "./retries-and-timeouts.ts";
+import { poolOf, RIGHTS } from "./instance-pool.ts";
+import { CALL_MS } from "./retries-and-timeouts.ts";
 import type { LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
+import type { ReadyOptions } from "./replica-feed.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import type { ClientFetch, ReadOptions } from "./transport.ts";
-import { callFetch, isStream, segment } from "./transport.ts";
-import type { ServiceEntry } from "./types.ts";
 
 /** Options for selecting, caching and calling instances. */
 export interface DiscoverOptions
@@ -30,7 +30,7 @@ export interface DiscoverOptions
 
 /** The standard `fetch` options, plus retries and a timeout. */
 export interface ServiceRequest extends RequestInit {
-  /** Maximum number of retries. Default: 2. */
+  /** Maximum number of further attempts. Default: 2, or 5 while instances are unreachable. */
   retries?: number;
   /** Marks the request as safe to send twice, regardless of its method. Its body must not be a stream. */
   idempotent?: boolean;
@@ -44,12 +44,6 @@ export interface ServiceRequest extends RequestInit {
 export class NoInstanceError extends Error {
   override readonly name: string = "NoInstanceError";
 }
-
-/** The methods that are safe to send twice. */
-export const IDEMPOTENT: RegExp = /^(GET|HEAD|OPTIONS|PUT|DELETE)$/i;
-/** Matches each runtime's errors for a failed connection attempt, which means that nothing was sent. */
-export const NOT_SENT: RegExp =
-  /conn(ection ?)?refused|ENOTFOUND|EAI_AGAIN|(HOST|NET)UNREACH|CONNECT_TIMEOUT|dns error|unable to connect/i;
 
 /** Finds and calls the instances of one service. Returned by `discover`. */
 export interface Discovery extends Replica<readonly Instance[]> {
@@ -76,14 +70,13 @@ export function discover(
   name: string,
   { fetch, waitUntil, ...options }: DiscoverOptions = {},
 ): Discovery {
-  const { tag, passing = true } = options;
-  const feed = feedOf<ServiceEntry[]>(`health/service/${segment(name)}`, { passing, tag }, options);
+  const pool = poolOf(feedOf, clock, name, options, options.passing ?? true);
+  const { feed, loads } = pool;
   // Callers with another `fetch` or `waitUntil` get another object, but share what is known about the instances.
-  const loads = feed.shared(balancer, () => ({ ...balancer(clock, options), budget: BUDGET_MAX }));
   const key = waitUntil ? {} : (fetch ?? feed);
+  const defaultWaitUntil = waitUntil ?? clientWaitUntil;
   return feed.shared(key, (): Discovery => {
-    const decode = (entries: ServiceEntry[]): readonly Instance[] => entries.map((entry) => instanceOf(entry, options));
-    const [replica, peek] = feed.open(instanceOf, decode, [], waitUntil ?? clientWaitUntil, key);
+    const [replica] = feed.open(instanceOf, pool.decode, [], defaultWaitUntil, key);
     return {
       ...replica,
       name,
@@ -91,43 +84,27 @@ export function discover(
         return loads.ejected();
       },
       pick: (tried) => loads.pick(replica.lookup().value, tried),
-      async fetch(path, { retries = RETRIES, idempotent, timeoutMs = CALL_MS, waitUntil: later, ...init } = {}) {
+      async fetch(path, { retries, idempotent, timeoutMs = CALL_MS, waitUntil: later, ...init } = {}) {
         const { signal, body, method = "GET" } = init;
+        const lookup = { signal: signal ?? undefined, waitUntil: later ?? defaultWaitUntil };
         // If no instance is known, wait for the refresh instead of running it in the background.
-        await replica.ready({ signal, waitUntil: peek().value.length ? later : null } as LookupOptions);
-        const isSafe = idempotent ?? IDEMPOTENT.test(method);
-        const tried = new Set<string>();
-        loads.budget = Math.min(BUDGET_MAX, loads.budget + BUDGET_SHARE);
-        for (let attempt = 0; ; attempt++, loads.budget--) {
-          const instance = loads.pick(peek().value, tried);
-          if (!instance) {
-            const hint = (await feed.filteredByAcls()) ? ": the token needs service:read and node:read" : "";
-            throw new NoInstanceError(`no instance of ${name} is known${hint}`);
-          }
-          if (tried.has(instance.key)) await clock.sleep(PAUSE_MS * 2 ** attempt * clock.random());
-          tried.add(instance.key);
-          const mayRetry = attempt < retries && loads.budget >= 1 && !isStream(body);
-          const done = loads.begin(instance);
-          try {
-            // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
-            const response = await within(clock.sleep, timeoutMs, signal, (late) =>
-              callFetch(fetch, instance.url + rooted(path), { ...init, signal: signal ? either(late, signal) : late }),
-            );
-            done(response.status < 500);
-            if (!mayRetry || !isSafe || !GATEWAY_STATUSES.includes(response.status)) return response;
-            response.body?.cancel().catch(() => {});
-          } catch (error) {
-            done(signal?.aborted ? null : false);
-            if (signal?.aborted || !mayRetry || !(isSafe || NOT_SENT.test(errorText(error)))) throw error;
-          }
+        await replica.ready({ ...lookup, isUrgent: !pool.instances().length } as ReadyOptions);
+        if (!pool.instances().length) await feed.renew(lookup, Infinity);
+        if (!pool.instances().length) {
+          const hint = (await feed.filteredByAcls()) ? RIGHTS : "";
+          throw new NoInstanceError(`no instance of ${name} is known${hint}`);
         }
+        const isSafe = idempotent ?? IDEMPOTENT.test(method);
+        const rules: Rules = {
+          visit: visitOf(isSafe, body, retries),
+          retries,
+          attemptMs: timeoutMs,
+          isRetried: (outcome) => (isSafe || outcome === "not-sent") && isGatewayError(outcome),
+          choose: (_, instances, avoided) => loads.pick(instances, avoided) as Instance,
+          moveOn: () => pool.renew(lookup).then(() => pool),
+        };
+        return sendToPool(fetch, clock, pool, rooted(path), init, rules);
       },
     };
   });
-}
-
-/** Joins the messages and codes of an error and its causes. */
-export function errorText(error: unknown): string {
-  const { code, cause, errors = [] } = error as { code?: string; cause?: unknown; errors?: unknown[] };
-  return [error, code, cause && errorText(cause), errors.map(errorText)].join();
 }

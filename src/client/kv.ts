@@ -1,10 +1,12 @@
 // The KV store: https://developer.hashicorp.com/consul/api-docs/kv. Values are bytes, and a missing key is null.
 import type { Uint64 } from "../types/records.ts";
+import { treeHiding } from "./hidden-tree.ts";
 import type { Codec } from "./kv-codec.ts";
 import type { KvEntry, WireKeyValue } from "./kv-entry.ts";
 import { decodeEntry, kvEntry } from "./kv-entry.ts";
 import type { Updater } from "./kv-update.ts";
-import type { Decode } from "./replica-feed.ts";
+import type { Decode } from "./replica-decoder.ts";
+import type { Hiding } from "./replica-feed.ts";
 import type { Replica, ReplicaOptions } from "./replica.ts";
 import type { FeedOf } from "./replica-registry.ts";
 import { watchTarget } from "./replica-registry.ts";
@@ -48,7 +50,7 @@ export interface KvArea {
    * key and options share one replica.
    */
   follow<T>(key: string, codec: Codec<T>, options?: FollowOptions): KvReplica<T | null>;
-  /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. */
+  /** Tracks all values under `prefix` in memory. The map's keys omit the prefix. `error` tells of hidden keys. */
   followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions): KvReplica<ReadonlyMap<string, T>>;
 }
 
@@ -77,8 +79,9 @@ export function kvArea(
     decode: Decode<WireKeyValue[], T>,
     empty: T,
     { waitUntil = clientWaitUntil, ...options }: FollowOptions = {},
+    hiding?: Hiding<WireKeyValue[]>,
   ): KvReplica<T> =>
-    feedOf<WireKeyValue[]>(path(key), { recurse }, options, []).open(codec, decode, empty, waitUntil)[0];
+    feedOf<WireKeyValue[]>(path(key), { recurse }, options, [], hiding).open(codec, decode, empty, waitUntil)[0];
   const area: KvArea = {
     async get(key, options) {
       const read = await list(key, false, options);
@@ -99,11 +102,11 @@ export function kvArea(
       follow(key, false, codec, ([entry]) => (entry ? codec.decode(decodeEntry(entry).Value) : null), null, options),
     followTree<T>(prefix: string, codec: Codec<T>, options?: FollowOptions) {
       // The agent sees the prefix without leading and repeated slashes.
-      const { length } = decodeURIComponent(segments(prefix));
+      const seen = decodeURIComponent(segments(prefix));
       const decode: Decode<WireKeyValue[], ReadonlyMap<string, T>> = (entries, before, report) => {
         const values = new Map<string, T>();
         for (const { Key, Value } of entries.map(decodeEntry)) {
-          const name = Key.slice(length);
+          const name = Key.slice(seen.length);
           try {
             values.set(name, codec.decode(Value));
           } catch (error) {
@@ -114,7 +117,7 @@ export function kvArea(
         }
         return values;
       };
-      return follow(prefix, true, codec, decode, new Map(), options);
+      return follow(prefix, true, codec, decode, new Map(), options, treeHiding(transport, seen, options));
     },
   };
   return area;

@@ -3,21 +3,40 @@
 //
 // On runtimes where nothing runs between requests, such as Workers, lookups trigger the refresh. A value younger than
 // `freshMs` is served as is. Up to `youngMs`, it is served while a refresh runs. After that, the caller waits for the
-// refresh, and gets the old value only if the refresh fails. Requests share only data there, never a promise or a
-// signal: workerd ties those to one request, and drops them when it ends.
+// refresh, and gets the old value only if the refresh fails. `shared-read.ts` says how requests share a refresh.
 import type { Uint64 } from "../types/records.ts";
 import type { Clock } from "./clock.ts";
-import { asyncDispose, backoffMs, isEdgeRuntime, systemClock, within } from "./clock.ts";
+import { asyncDispose, backoffMs, isEdgeRuntime, within } from "./clock.ts";
 import { stringifyJson } from "./json.ts";
-import { INTERVAL_MS, JOIN_MS, KEEP_MS, WAIT_GRACE_MS, WAIT_MAX_MS, WAIT_MS } from "./retries-and-timeouts.ts";
+import {
+  ASK_AGAIN_MS,
+  INTERVAL_MS,
+  KEEP_MS,
+  REFUSALS_MAX,
+  REFUSED_AGAIN_MS,
+  WAIT_GRACE_MS,
+  WAIT_MAX_MS,
+  WAIT_MS,
+} from "./retries-and-timeouts.ts";
 import type { Lookup, LookupOptions, Replica, ReplicaOptions } from "./replica.ts";
+import { type Answers, type Decode, decoder } from "./replica-decoder.ts";
 import type { Kept } from "./replica-storage.ts";
 import { LEFT_OUT, type Rider } from "./refresh-together.ts";
+import { sharedRead } from "./shared-read.ts";
 import type { Read, RideOptions, Via } from "./transport.ts";
+import { ClientError, isOutage } from "./transport.ts";
 import type { Watched, WatchSource, WatchTarget } from "./blocking-watch.ts";
 
-/** Decodes an answer. Passes partial failures to `report`, and throws on total failure. `before` is the old value. */
-export type Decode<W, T> = (wire: W, before: T, report: (error: unknown) => void) => T;
+/** How a feed of a list reports the rows that ACLs hide. */
+export interface Hiding<W> {
+  /** Names the missing right. */
+  readonly message: string;
+  /** Whether the answer is empty only for lack of the right. The feed then keeps what it has `known`. */
+  hidesAll?(answer: Read<W>, known: () => Promise<W | undefined>, nowMs: number, signal: AbortSignal): Promise<boolean>;
+}
+
+/** With `isUrgent`, a caller waits for a refresh that `waitUntil` would let run after the response. */
+export type ReadyOptions = LookupOptions & { isUrgent?: boolean };
 
 /** The shared part of the replicas of one question. */
 export interface Feed<W> extends Rider {
@@ -37,9 +56,27 @@ export interface Feed<W> extends Rider {
   shared<T>(key: object, make: () => T): T;
   /** Whether ACLs removed rows from the answer. */
   filteredByAcls(): boolean | Promise<boolean>;
+  /** Whether the last read has failed, and the next one is not due yet. */
+  isPausing(): boolean;
+  /** Whether the last read has met an outage. */
+  isAway(): boolean;
+  /** When a server first answered after the last outage. */
+  backAt(): number;
+  /**
+   * For a caller who cannot use the value: waits for another read, if the last one met an outage or is older than
+   * `ageMs`. A watch that works needs none. Never rejects.
+   */
+  renew(options: LookupOptions, ageMs: number): Promise<unknown>;
+  /** Keeps a value that is rarely needed in memory. It rides along in batches, and starts a read only when old. */
+  standBy(signal?: AbortSignal): Promise<unknown> | undefined;
+  /** Waits for a read that begins now. Never rejects. */
+  reload(): Promise<unknown>;
   /** Closes all its replicas. */
   close(): Promise<void>;
 }
+
+/** An answer. If ACLs have withheld all of it, `value` is the one before. */
+type Vetted<W> = Read<W> & { isWithheld?: boolean };
 
 /**
  * Starts a feed. `kept` is its slot in the storage, and `onClose` is called once when it closes.
@@ -53,31 +90,41 @@ export function openFeed<W>(
   kept: Kept | undefined,
   onClose: () => void,
   together: (sinceMs: number, signal?: AbortSignal) => Promise<unknown>,
+  hiding?: Hiding<W>,
 ): Feed<W> {
   const { now, wall, sleep, random } = clock;
-  const stop = background ? new AbortController() : null;
+  const reading = sharedRead(now, timeoutMs);
   /** Called at the next change. */
   const waiting = new Set<() => void>();
   const values = new WeakMap<object, unknown>();
+  const answers: Answers<W> = {};
+  let watch: AbortController | undefined;
   /** The first decoder. It sees every answer, also those that nobody looks up. */
   let check: (() => unknown) | undefined;
   let holders = 0;
   let isClosed = false;
-  let wire: W | undefined;
-  /** The last answer that could be decoded. */
-  let goodWire: W | undefined;
   let index: Uint64 = 0;
   let source: Lookup<unknown>["source"] = "none";
+  /** Set while ACLs hide rows. */
+  let hidden: Error | undefined;
+  let isWithheld = false;
   let filtered: boolean | Promise<boolean> = false;
-  /** When the value was last known to be current. */
+  let filteredAt = -Infinity;
+  /** When the value was last known to be current, and when an answer last was. They differ while it is withheld. */
   let confirmedAt = -Infinity;
+  let answeredAt = -Infinity;
   /** How old the value was after the last attempt to refresh it. */
   let lagMs = 0;
   let error: unknown = null;
   let failures = 0;
-  /** When the current refresh began, and when the next may begin. */
-  let askedAt = -Infinity;
+  /** How many reads have begun, which of them gave the value, and how many have ended. */
+  let begun = 0;
+  let taken = 0;
+  let ended = 0;
+  /** When the last read ended, and when the next may begin. */
+  let endedAt = -Infinity;
   let retryAt = -Infinity;
+  let backAt = -Infinity;
   let keptAt = -Infinity;
   let usedAt = -Infinity;
   let keeping: Promise<void> | null = null;
@@ -87,14 +134,18 @@ export function openFeed<W>(
     if (!values.has(key)) values.set(key, make());
     return values.get(key) as T;
   };
-  const age = (): number => now() - confirmedAt;
-  /** A refresh older than the timeout counts as cancelled. */
-  const isAsking = (): boolean => now() - askedAt <= timeoutMs;
+  const age = (): number => now() - answeredAt;
+  const isAway = (): boolean => !!error && isOutage(error);
+  const isPausing = (): boolean => now() < retryAt;
+  /** Without a value there is nothing to serve during a long pause. */
   const isDue = (ageMs = freshMs): boolean =>
-    !background && (!wire || age() > ageMs) && now() >= retryAt && !isAsking();
+    !background &&
+    !reading.isRunning() &&
+    (answers.latest
+      ? age() > ageMs && !isPausing()
+      : !isPausing() || now() - endedAt >= (isAway() ? ASK_AGAIN_MS : REFUSED_AGAIN_MS));
   const inTime = <T>(task: (signal: AbortSignal) => Promise<T>, signal?: AbortSignal): Promise<T> =>
     within(sleep, timeoutMs, signal, task);
-  const read = (signal: AbortSignal, via?: Via): Promise<Read<W>> => target.read({ signal, via } as RideOptions);
 
   /** Resolves at the next change. If the signal aborts first, it never does. */
   const change = (signal: AbortSignal): Promise<void> =>
@@ -110,119 +161,161 @@ export function openFeed<W>(
   /** Saves the answer to storage. If a write is in progress, the latest answer is written after it. */
   const keep = (): void => {
     // Never overwrite a good answer with one that cannot be decoded.
-    if (!kept || !wire || wire !== goodWire) return;
+    if (!kept || !answers.latest || answers.latest !== answers.good || isWithheld) return;
     keptAt = -Infinity;
     keeping ??= (async () => {
       while (keptAt === -Infinity) {
         keptAt = now();
-        await inTime(() => kept.write({ at: wall() - age(), index, wire: goodWire })).catch(() => {});
+        await inTime(() => kept.write({ at: wall() - now() + confirmedAt, index, wire: answers.good })).catch(() => {});
       }
       keeping = null;
     })();
   };
   const take = (answer: W): void => {
-    wire = answer;
+    answers.latest = answer;
     check?.();
     if (source === "server") keep();
     changed();
   };
-  const confirmed = (answer: Read<unknown>): void => {
+  const takeIfNew = (answer: W): void =>
+    stringifyJson(answers.latest) === stringifyJson(answer) ? changed() : take(answer);
+  const confirmed = (answer: Vetted<unknown>): void => {
+    ended++;
+    endedAt = now();
+    if (isAway()) backAt = endedAt;
     failures = 0;
     error = null;
     retryAt = -Infinity;
     // A follower's answer is only as recent as its last contact with the leader.
     lagMs = answer.lastContactMs;
-    confirmedAt = now() - lagMs;
+    answeredAt = endedAt - lagMs;
+    isWithheld = !!answer.isWithheld;
+    hidden =
+      hiding && (isWithheld || answer.filteredByAcls)
+        ? (hidden ?? new ClientError(403, "", hiding.message))
+        : undefined;
+    if (isWithheld) return;
+    confirmedAt = answeredAt;
     source = "server";
     index = answer.index;
-    if (now() - keptAt >= KEEP_MS) keep();
+    if (endedAt - keptAt >= KEEP_MS) keep();
   };
-  const failed = (failure: unknown): void => {
+  const nextPauseMs = (): number => backoffMs(failures + 1, random);
+  const failed = (failure: unknown, pauseMs = nextPauseMs()): void => {
+    ended++;
+    failures++;
     error = failure;
-    retryAt = now() + backoffMs(++failures, random);
+    retryAt = (endedAt = now()) + pauseMs;
     changed();
   };
 
   /** Loads the value from storage, unless a server answers first. */
-  const recall = async (): Promise<void> => {
-    const answer = kept && (await inTime(kept.read).catch(() => {}));
-    if (!answer || wire) return;
-    confirmedAt = now() - Math.max(0, wall() - answer.at);
-    source = "storage";
-    index = answer.index;
-    take(answer.wire as W);
-  };
-
-  const ride: Rider["ride"] = async (via, signal) => {
-    // The last refresh never ended, so the runtime has cancelled it.
-    if (askedAt > -Infinity) lagMs = age();
-    const start = (askedAt = now());
-    try {
-      const answer = await inTime((inner) => read(inner, via), signal);
-      // Do not wait for another request's storage write. It may have been cancelled along with that request.
-      keeping = null;
-      filtered = answer.filteredByAcls;
-      confirmed(answer);
-      if (stringifyJson(wire) !== stringifyJson(answer.value)) take(answer.value);
-      await keeping;
-    } catch (failure) {
-      // If the caller aborted, the server did not fail, so no backoff applies.
-      if (!signal?.aborted && failure !== LEFT_OUT) failed(failure);
+  const recall = async (): Promise<W | undefined> => {
+    const answer = kept && !answers.latest && (await inTime(kept.read).catch(() => {}));
+    if (answer && !answers.latest) {
+      confirmedAt = answeredAt = now() - Math.max(0, wall() - answer.at);
+      source = "storage";
+      index = answer.index;
+      take(answer.wire as W);
     }
-    if (askedAt === start) askedAt = -Infinity;
+    return answers.latest;
   };
-  /** A first read goes alone, so that keys which are read only once cause no other work. */
-  const refresh = (signal?: AbortSignal): Promise<unknown> =>
-    wire ? together(confirmedAt - youngMs, signal) : ride(undefined, signal);
 
-  const follow = async (signal: AbortSignal): Promise<void> => {
-    const poll: Watched<W> = (options) => {
-      const waitMs = Math.round(WAIT_MS * (0.9 + 0.2 * random()));
-      return within(sleep, waitMs * 1.0625 + WAIT_GRACE_MS, options.signal, (inner) =>
-        target.read({ ...options, wait: `${waitMs}ms`, signal: inner }),
-      );
-    };
+  const vet = async (answer: Read<W>, signal: AbortSignal): Promise<Vetted<W>> =>
+    (await hiding?.hidesAll?.(answer, recall, now(), signal))
+      ? { ...answer, value: answers.latest ?? answer.value, isWithheld: true }
+      : answer;
+  const read = async (options: RideOptions & { signal: AbortSignal }): Promise<Vetted<W>> =>
+    vet(await target.read(options), options.signal);
+
+  const ride = (via?: Via, signal?: AbortSignal): Promise<void> =>
+    reading.run(async (wasDropped) => {
+      if (wasDropped) lagMs = age();
+      const turn = ++begun;
+      try {
+        const answer = await inTime((inner) => read({ signal: inner, via }), signal);
+        if (turn < taken) return;
+        taken = turn;
+        // Another request's storage write may have been dropped along with that request, so write again.
+        if (keeping) keptAt = -Infinity;
+        keeping = null;
+        confirmed(answer);
+        takeIfNew(answer.value);
+        await keeping;
+      } catch (failure) {
+        // If the caller aborted, the server did not fail, so no backoff applies.
+        if (!signal?.aborted && failure !== LEFT_OUT && turn > taken) failed(failure);
+      }
+    });
+  /** With `waitUntil`, the read outlives the caller's request. Never rejects. */
+  const refresh = ({ signal, waitUntil }: LookupOptions): Promise<unknown> => {
+    const own = waitUntil ? undefined : signal;
+    // A first read goes alone, so that keys which are read only once cause no other work.
+    const refreshing = answers.latest ? together(answeredAt - youngMs, own) : ride(undefined, own);
+    waitUntil?.(refreshing);
+    return waitUntil ? within(sleep, Infinity, signal, () => refreshing).catch(() => {}) : refreshing;
+  };
+
+  const poll: Watched<W> = (options) => {
+    const waitMs = Math.round(WAIT_MS * (0.9 + 0.2 * random()));
+    return within(sleep, waitMs * 1.0625 + WAIT_GRACE_MS, options.signal, (inner) =>
+      read({ ...options, wait: `${waitMs}ms`, signal: inner }),
+    );
+  };
+  /** Starts the watch, or starts it again. */
+  const follow = async (): Promise<void> => {
+    let isAgain = !!watch;
+    watch?.abort();
+    const { signal } = (watch = new AbortController());
+    retryAt = -Infinity;
     const options = {
       ...clock,
       signal,
       intervalMs: INTERVAL_MS,
-      retryMs: (count: number) => backoffMs(count, random),
-      onAnswer: confirmed,
+      retryMs: nextPauseMs,
+      onAnswer: (answer: Read<unknown>) => signal.aborted || confirmed(answer),
       onError: failed,
     };
-    for await (const answer of watchSource({ ...target, read: poll }, options)) take(answer.value);
+    try {
+      for await (const { value } of watchSource({ ...target, read: poll, vet }, options)) {
+        if (signal.aborted) return;
+        (isAgain ? takeIfNew : take)(value);
+        isAgain = false;
+      }
+    } catch (failure) {
+      if (!signal.aborted) failed(failure);
+    }
+  };
+  /** Waits for the watch, and cuts its long pauses short. @throws TimeoutError, or the signal's reason */
+  const hurry = (mustWait: () => boolean, signal?: AbortSignal): Promise<void> =>
+    inTime(async (inner) => {
+      while (mustWait() && !isClosed && !inner.aborted) {
+        // The first pauses are short, and a stream that is refused must get as far as long polling.
+        if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) void follow();
+        await within(sleep, ASK_AGAIN_MS, inner, change).catch(() => {});
+      }
+    }, signal);
+
+  const renew: Feed<W>["renew"] = async (options, ageMs) => {
+    const { signal } = options;
+    const seen = ended;
+    const mustWait = (): boolean => ended === seen && !isClosed && !signal?.aborted;
+    if (error ? !isAway() : background || now() - endedAt <= ageMs) return;
+    if (background) return hurry(mustWait, signal).catch(() => {});
+    // All who come during this pause share the read after it.
+    const pauseMs = endedAt + ASK_AGAIN_MS - now();
+    if (error && isPausing() && pauseMs > 0) await sleep(pauseMs, signal);
+    return reading.after(mustWait, () => mustWait() && refresh(options));
   };
 
   const close = async (): Promise<void> => {
     if (isClosed) return;
     isClosed = true;
-    stop?.abort();
+    watch?.abort();
     onClose();
     changed();
-    await keeping;
-  };
-
-  /** Returns a function that decodes each answer once. If that fails, the value is the last that could be decoded. */
-  const decoder = <T>(decode: Decode<W, T>, value: T): (() => [T, unknown]) => {
-    let decoded: W | undefined;
-    let failure: unknown;
-    const report = (cause: unknown): unknown => (failure ??= cause);
-    return () => {
-      if (decoded !== wire)
-        // A codec that is written inside a handler is new in each call, and has not seen the last good answer.
-        for (const answer of [goodWire, wire]) {
-          if (!answer || answer === decoded) continue;
-          decoded = answer;
-          failure = null;
-          try {
-            value = decode(answer, value, report);
-          } catch (cause) {
-            report(cause);
-          }
-          if (!failure) goodWire = answer;
-        }
-      return [value, failure];
-    };
+    // At the edge, the write belongs to the request that began it.
+    if (background || !isEdgeRuntime()) await keeping;
   };
 
   const open: Feed<W>["open"] = <T>(
@@ -232,19 +325,23 @@ export function openFeed<W>(
     defaultWaitUntil: LookupOptions["waitUntil"],
     key?: object,
   ) => {
-    const current = shared(codec, () => decoder(decode, empty));
+    const current = shared(codec, () => decoder(answers, decode, empty));
     check ??= current;
     holders++;
     let isReleased = false;
     const isOpen = (): boolean => !isReleased && !isClosed;
-    const isLoading = (): boolean => !wire && isOpen();
     const peek = (obstacle: unknown = null): Lookup<T> => {
       const [value, failure] = current();
       const trouble = error ?? failure ?? obstacle;
-      const ageMs = age();
-      // An open replica without a watch grows old whenever nobody asks, and that is no trouble.
-      const stale = !!trouble || source !== "server" || (background || !isOpen() ? ageMs : lagMs) > WAIT_MAX_MS;
-      return { value, ageMs, stale, error: trouble, index, source };
+      const ageMs = now() - confirmedAt;
+      const stale =
+        !!trouble ||
+        source !== "server" ||
+        // The rows that ACLs leave are current.
+        (!!hidden && (isWithheld || !(answers.latest as unknown[] | undefined)?.length)) ||
+        // An open replica without a watch grows old whenever nobody asks, and that is no trouble.
+        (background || !isOpen() ? ageMs : lagMs) > WAIT_MAX_MS;
+      return { value, ageMs, stale, error: trouble ?? hidden ?? null, index, source };
     };
     const lookup = ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): Lookup<T> => {
       usedAt = now();
@@ -256,25 +353,24 @@ export function openFeed<W>(
         hasWarned = true;
         return peek(obstacle);
       }
-      const refreshing = refresh(signal);
-      waitUntil?.(refreshing);
+      void refresh({ signal, waitUntil });
       return peek();
     };
-    const ready = async ({ signal, waitUntil = defaultWaitUntil }: LookupOptions = {}): Promise<Lookup<T>> => {
-      const mustWait = (): boolean => !wire || (isOpen() && age() > (waitUntil ? youngMs : freshMs));
-      // During an outage, one request waits for the server and the others take the old value.
-      const mustJoin = (): boolean => isAsking() && mustWait() && !(wire && error) && !signal?.aborted;
+    const ready = async ({ signal, waitUntil = defaultWaitUntil, isUrgent }: ReadyOptions = {}): Promise<Lookup<T>> => {
+      const options = { signal, waitUntil };
+      const mustWait = (): boolean =>
+        !signal?.aborted && (!answers.latest || (isOpen() && age() > (waitUntil && !isUrgent ? youngMs : freshMs)));
       let timeout: unknown;
       usedAt = now();
       if (!background) {
-        if (!wire) await recall();
-        while (mustJoin()) await systemClock.sleep(JOIN_MS);
-        if (isDue() && mustWait()) await refresh(signal);
-      } else if (!wire)
-        await inTime(async (inner) => {
-          while (isLoading()) await change(inner);
-        }, signal).catch((failure: unknown) => (timeout = failure));
-      if (wire) return waitUntil ? lookup({ signal, waitUntil }) : peek();
+        if (!answers.latest) await recall();
+        // During an outage, one request waits for the server and the others take the old value.
+        const mustJoin = (): boolean => mustWait() && !(answers.latest && error);
+        if (!answers.latest && isAway()) await renew(options, 0);
+        else if (mustWait()) await reading.after(mustJoin, () => isDue() && mustWait() && refresh(options));
+      } else if (!answers.latest)
+        await hurry(() => !answers.latest && isOpen(), signal).catch((failure: unknown) => (timeout = failure));
+      if (answers.latest) return waitUntil ? lookup(options) : peek();
       signal?.throwIfAborted();
       throw error ?? timeout ?? new Error("closed");
     };
@@ -293,8 +389,8 @@ export function openFeed<W>(
         while (isOpen()) {
           if (signal?.aborted) return;
           if (!background) await ready({ signal }).catch(() => {});
-          if (wire !== shown) {
-            shown = wire;
+          if (answers.latest !== shown) {
+            shown = answers.latest;
             yield peek();
           } else if (background) await within(sleep, Infinity, signal, change).catch(() => {});
           else await sleep(freshMs, signal);
@@ -306,27 +402,43 @@ export function openFeed<W>(
     return [replica, peek];
   };
 
-  if (stop) {
+  if (background) {
     void recall();
-    follow(stop.signal).catch(failed);
+    void follow();
   }
   return {
     background,
     open,
     shared,
     // From half of its time on. Feeds that began at different times then fall into step within one round.
-    wants: (sinceMs) => !!wire && usedAt >= sinceMs && isDue(freshMs / 2),
+    wants: (sinceMs) => !!answers.latest && usedAt >= sinceMs && isDue(freshMs / 2),
     ride,
     filteredByAcls() {
-      // A stream does not tell, so ask. Only a failing call needs this.
-      if (background && !isAsking()) {
-        askedAt = now();
-        filtered = inTime(read).then(
+      // The stream of an earlier version does not tell, so ask. Only a failing call needs this.
+      if (background && !hidden && now() - filteredAt > timeoutMs) {
+        filteredAt = now();
+        filtered = inTime((signal) => target.read({ signal })).then(
           (answer) => answer.filteredByAcls,
           () => false,
         );
       }
-      return filtered;
+      return !!hidden || filtered;
+    },
+    isPausing,
+    isAway,
+    backAt: () => backAt,
+    renew,
+    standBy(signal) {
+      usedAt = now();
+      const isOld = (): boolean => !isClosed && !isPausing() && isDue(Math.max(freshMs, youngMs));
+      return isOld() ? recall().then(() => isOld() && refresh({ signal })) : undefined;
+    },
+    async reload() {
+      const seen = ended;
+      if (isClosed) return;
+      if (!background) return ride();
+      void follow();
+      return hurry(() => ended === seen).catch(() => {});
     },
     close,
   };

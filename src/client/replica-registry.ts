@@ -2,7 +2,7 @@
 import type { Clock } from "./clock.ts";
 import { isEdgeRuntime } from "./clock.ts";
 import { batches } from "./refresh-together.ts";
-import type { Feed } from "./replica-feed.ts";
+import type { Feed, Hiding } from "./replica-feed.ts";
 import { openFeed } from "./replica-feed.ts";
 import { FEEDS_MAX, WATCHES_MAX } from "./retries-and-timeouts.ts";
 import type { ReplicaOptions } from "./replica.ts";
@@ -12,7 +12,13 @@ import type { Query, ReadOptions, Transport } from "./transport.ts";
 import type { WatchSource, WatchTarget } from "./blocking-watch.ts";
 
 /** Returns the feed of a GET, and starts it if there is none. */
-export type FeedOf = <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W) => Feed<W>;
+export type FeedOf = <W>(
+  path: string,
+  query: Query,
+  options: ReplicaOptions & ReadOptions,
+  missing?: W,
+  hiding?: Hiding<W>,
+) => Feed<W>;
 
 /** Returns the `FeedOf` that keeps its feeds in `feeds`, the most recently used last. */
 export function sharedFeeds(
@@ -26,7 +32,7 @@ export function sharedFeeds(
   const together = batches(transport, clock.now);
   /** Feeds share a request only if they have one asker, and none would keep the others waiting. */
   const groups = new WeakMap<object, string>();
-  return <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W) => {
+  return <W>(path: string, query: Query, options: ReplicaOptions & ReadOptions, missing?: W, hiding?: Hiding<W>) => {
     const id = JSON.stringify([path, query, options]);
     let feed = feeds.get(id);
     if (!feed) {
@@ -38,7 +44,7 @@ export function sharedFeeds(
         background = watches < WATCHES_MAX && !isEdgeRuntime(),
       } = options;
       const { token = "", ...place } = transport.identity(options);
-      const settled = { ...options, consistency, background };
+      const settled = { ...options, consistency, background, reload: () => made.reload() };
       const slot = storage && kept(storage, JSON.stringify([place, path, query, filter, near, nodeMeta]), token);
       watches += +background;
       const group = JSON.stringify([place, token, consistency, options.timeoutMs]);
@@ -51,7 +57,7 @@ export function sharedFeeds(
         return together(made, others, sinceMs, { datacenter: place.datacenter, token, consistency }, signal);
       };
       const target = watchTarget(transport, path, query, settled, missing);
-      const made: Feed<unknown> = openFeed(target, settled, clock, source, slot, closed, refresh);
+      const made: Feed<unknown> = openFeed(target, settled, clock, source, slot, closed, refresh, hiding);
       groups.set((feed = made), group);
     }
     feeds.delete(id);

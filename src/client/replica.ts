@@ -30,9 +30,12 @@ export interface Lookup<T> {
   readonly value: T;
   /** Time since a server last confirmed the value; Infinity if none has. */
   readonly ageMs: number;
-  /** True if there is trouble: an error, no answer from a server yet, or a server that has lost its leader. */
+  /**
+   * True if there is trouble: an error, no answer from a server yet, or a server that has lost its leader. Rows that
+   * ACLs hide count only if none is left.
+   */
   readonly stale: boolean;
-  /** Why the last refresh or decoding failed, or why no refresh can start. Otherwise null. */
+  /** Why the last refresh or decoding failed, why no refresh can start, or which right is missing. Otherwise null. */
   readonly error: unknown;
   readonly index: Uint64;
   /** Where the value came from. "none" means that nothing is loaded yet and `value` is empty. */

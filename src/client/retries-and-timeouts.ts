@@ -17,6 +17,18 @@ export const INTERVAL_MS = 100;
 export const KEEP_MS = 60_000;
 /** How often a request looks whether the refresh of another request has ended. */
 export const JOIN_MS = 5;
+/** At the edge, a refresh shows this often that its request still runs. */
+export const PULSE_MS = 20;
+/** Without that pulse, a waiting request takes over after this many looks, and any other after this time. */
+export const PULSE_LOST_POLLS = 20;
+/** See above. */
+export const PULSE_LOST_MS = 1_000;
+/** During an outage, a feed whose callers have nothing to use asks this often. */
+export const ASK_AGAIN_MS = 500;
+/** A feed without a value asks this often while the agent refuses it. */
+export const REFUSED_AGAIN_MS = 5_000;
+/** How often the client asks whether an empty tree is still hidden, if the answers do not say so. */
+export const RIGHTS_MS = 60_000;
 /** Further feeds get no watch by default, because an agent allows 200 connections from one machine. */
 export const WATCHES_MAX = 150;
 /** Beyond this many feeds without a watch, the least recently used one is forgotten. Its replicas keep working. */
@@ -54,6 +66,22 @@ export const BUDGET_SHARE = 0.2;
 export const BUDGET_MAX = 10;
 /** The pause before an instance is tried again. It doubles with each attempt. */
 export const PAUSE_MS = 50;
+/** It stops doubling after this many attempts. */
+export const DOUBLINGS_MAX = 4;
+/** By default, a call passes over at most this many unreachable instances. */
+export const PASSED_OVER_MAX = 5;
+/** From this status on, those of `GATEWAY_STATUSES` stand for a connection that failed. */
+export const UNREACHABLE_STATUS = 521;
+/** Calls avoid an unreachable instance for this long, plus the time for which it has been unreachable. */
+export const DOWN_MS = 1_000;
+/** The longest such pause. */
+export const DOWN_MAX_MS = 10_000;
+/** The pause for a request that could not be sent again. By then, the usual checks have noticed a dead instance. */
+export const DOWN_RISKY_MS = 20_000;
+/** While no instance is reachable, their list is read this often. */
+export const RENEW_MS = 1_000;
+/** For this long after an outage, an empty list may only mean that the heartbeats have not arrived yet. */
+export const FORMER_MS = 15_000;
 
 /** The pause after a failed heartbeat, or a failed request for a lock. */
 export const RENEW_RETRY_MS = 1_000;

@@ -96,8 +96,17 @@ export type Body = string | Uint8Array | ReadableStream<Uint8Array>;
 
 /** Answers a read in the network's place, or leaves it to the network. `target` is its path and query below "/v1/". */
 export type Via = ((target: string, signal?: AbortSignal) => Promise<Response | undefined>) | undefined;
-/** The options of a read that may be part of a batch. */
-export type RideOptions = ReadOptions & { via?: Via };
+/** The options of a replica's read. It may be part of a batch. `reload` makes the replica read again. */
+export type RideOptions = ReadOptions & { via?: Via; reload?: () => Promise<unknown> };
+
+/** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
+export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
+
+/** True unless the agent has refused the request itself, which asking again would not change. */
+export function isOutage(error: unknown): boolean {
+  const { status = 0 } = Object(error) as { status?: number };
+  return status < 400 || status >= 500;
+}
 
 /** A request. `path` is relative to "/v1/" and already encoded. */
 export interface ClientRequest {
@@ -138,8 +147,8 @@ export class Transport {
     // The command line brings a lighter class, which loads faster than Node's.
     const headers = new ((this.#defaults as { Headers?: typeof Headers }).Headers ?? Headers)(this.#defaults.headers);
     if (token) headers.set("X-Consul-Token", token);
-    const { signal, via } = options as RideOptions;
-    const init = { method, headers, body: body as BodyInit, signal };
+    const { signal, via, reload } = options as RideOptions;
+    const init = { method, headers, body: body as BodyInit, signal, ...(reload && { [RELOAD]: reload }) };
     const response =
       (via && (await via(target, signal))) ??
       (await callFetch(this.#defaults.fetch, url, init).catch((cause: unknown) => {
@@ -188,8 +197,15 @@ export async function callFetch(
   init: RequestInit & { duplex?: "half" },
 ): Promise<Response> {
   if (isStream(init.body)) init.duplex = "half";
-  // Browsers and Workers throw if the global `fetch` is called as a method of another object.
-  return typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init);
+  try {
+    // Browsers and Workers throw if the global `fetch` is called as a method of another object.
+    return await (typeof fetch === "function" ? fetch(url, init) : fetch.fetch(url, init));
+  } catch (error) {
+    // Node and Deno obey https://fetch.spec.whatwg.org/#port-blocking.
+    if (!/^bad port$|port \d+ are blocked/.test(reason(Object(error)))) throw error;
+  }
+  const { port, host } = new URL(url);
+  throw new TypeError(`fetch blocks port ${port}: move ${host} to another port`);
 }
 
 function queryString(

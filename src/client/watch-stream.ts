@@ -17,6 +17,8 @@ export interface Message {
   Changes?: { Op: "put" | "delete"; Key: string; Value?: unknown }[];
   /** Milliseconds since the follower last heard from the leader. */
   LastContact?: number;
+  /** Whether ACLs have left out rows. It holds until the next state, or the next message that has it. */
+  Filtered?: boolean;
   Reason?: string;
 }
 
@@ -31,7 +33,9 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
   let refusals = 0;
   let shown: string | undefined;
   let value: T | undefined;
+  let shownValue: T | undefined;
   let index: Uint64 = 0;
+  let filteredByAcls = false;
   while (target.stream) {
     let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
     try {
@@ -45,7 +49,9 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
         if (Part === 0) {
           rows.clear();
           since = "";
+          filteredByAcls = false;
         }
+        filteredByAcls = message.Filtered ?? filteredByAcls;
         for (const { Op, Key, Value } of Changes) {
           if (Op === "put") rows.set(Key, Value);
           else rows.delete(Key);
@@ -56,10 +62,13 @@ export const streamsOrPolls: WatchSource = async function* streamed<T>(target: W
         if (Event !== "progress") value = [...rows.keys()].sort().map((key) => rows.get(key)) as T;
         // A comment may come before the first state.
         if (!value) continue;
-        const read: Read<T> = { ...readMeta(headers), knownLeader: true, lastContactMs: LastContact, index, value };
+        const meta = { ...readMeta(headers), knownLeader: true, lastContactMs: LastContact, filteredByAcls };
+        const given: Read<T> = { ...meta, index, value };
+        const read = target.vet ? await inTime((inner) => target.vet!(given, inner)) : given;
         options.onAnswer?.(read);
-        if (Event === "progress") continue;
-        const text = stringifyJson(value);
+        if (read.value === shownValue) continue;
+        shownValue = read.value;
+        const text = stringifyJson(read.value);
         if (text !== shown) yield read;
         shown = text;
       }

@@ -34,6 +34,8 @@ export interface Place {
 export interface FeedStep {
   readonly place: Place;
   readonly rows: readonly string[] | null;
+  /** More fields for its message, as JSON with a leading comma. */
+  readonly fields?: string;
 }
 
 /** The full state. Its rows are made as they are sent. */
@@ -93,7 +95,7 @@ export async function* changeFeed(followed: Followed, since: Place | null, signa
       isFirst = false;
       ({ place } = step);
       const changes = step.rows.length === 0 ? "" : `,"Changes":[${step.rows.join(",")}]`;
-      yield at(changes === "" ? "progress" : "change", place, contactOf(followed) + changes);
+      yield at(changes === "" ? "progress" : "change", place, contactOf(followed) + (step.fields ?? "") + changes);
     } catch (error) {
       if (signal.aborted) return;
       if (isFirst || !(error instanceof OperationalError)) throw error;

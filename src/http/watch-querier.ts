@@ -16,6 +16,8 @@ export class Querier {
   readonly #options: Pick<QueryOptions, "consistency" | "maxStaleMs">;
   /** The last contact of the most recent answer. */
   lastContactMs = 0;
+  /** Whether the reader has been told that ACLs leave out rows. */
+  #isFiltered = false;
   /** Identifies the rights that the most recent answer was filtered for. */
   #fingerprint: string | undefined;
 
@@ -51,6 +53,16 @@ export class Querier {
     this.lastContactMs = answer.lastContactMs;
     if (endpoint.needs !== noToken) this.#fingerprint = answer.shared.fingerprint;
     return answer;
+  }
+
+  /**
+   * The field that tells the reader what the header of a plain read would, or "" if they know it.
+   * @param holds whether the answer is the whole state, the whole list after a change, or only the changes
+   */
+  filteredField({ shared }: Answer<unknown>, holds: "state" | "list" | "changes"): string {
+    const was = holds !== "state" && this.#isFiltered;
+    this.#isFiltered = this.#context.filterHeaders(shared).length > 0 || (holds === "changes" && was);
+    return this.#isFiltered === was ? "" : `,"Filtered":${this.#isFiltered}`;
   }
 }
 

@@ -37,6 +37,7 @@ export function keysOf(c: Context): Followed {
     return {
       place: { ...place, index: Math.max(Index, place.index) },
       rows: isKnown ? await worked(c, textsOf(Changes.values(), changeRow), signal) : null,
+      fields: querier.filteredField(answer, "changes"),
     };
   };
   return {
@@ -45,15 +46,17 @@ export function keysOf(c: Context): Followed {
     },
     async state(signal) {
       const all = { key, recurse, index: 0 };
-      let { shared } = await querier.ask(kvSince, all, 0, signal, true);
-      if (shared.read.value.Identity === "" && (await ensureHistoryId(c))) {
-        shared.read.rest?.close();
-        ({ shared } = await querier.ask(kvSince, all, 0, signal, true));
+      let answer = await querier.ask(kvSince, all, 0, signal, true);
+      if (answer.shared.read.value.Identity === "" && (await ensureHistoryId(c))) {
+        answer.shared.read.rest?.close();
+        answer = await querier.ask(kvSince, all, 0, signal, true);
       }
+      const { shared } = answer;
       const { Identity, Index, Changes } = shared.read.value;
       return {
         place: { identity: Identity, index: Index, fingerprint: shared.fingerprint },
         batches: batches(c, Changes, changeRow, shared.read.rest),
+        fields: querier.filteredField(answer, "state"),
       };
     },
     resume: (place, signal) => since(place, false, signal),
@@ -158,6 +161,7 @@ export function followList<A, R>(
       return {
         place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
         batches: stateRows(answer),
+        fields: querier.filteredField(answer, "state"),
       };
     },
     async resume(place, signal) {
@@ -166,7 +170,7 @@ export function followList<A, R>(
       const answer = await querier.ask(endpoint, args, Math.max(0, place.index - 1), signal, true);
       try {
         if (answer.index !== place.index || !continues(answer, place)) return unknown(place);
-        return { place, rows: await changes(UNSEEN, answer, signal) };
+        return { place, rows: await changes(UNSEEN, answer, signal), fields: querier.filteredField(answer, "list") };
       } finally {
         answer.shared.read.rest?.close();
       }
@@ -178,7 +182,8 @@ export function followList<A, R>(
         if (answer.index < place.index && (await identity(signal)) !== place.identity) return unknown(place);
         if (answer.index <= place.index) return { place, rows: [] };
         const rows = await changes(sent, answer, signal);
-        return rows === null ? unknown(place) : { place: { ...place, index: answer.index }, rows };
+        if (rows === null) return unknown(place);
+        return { place: { ...place, index: answer.index }, rows, fields: querier.filteredField(answer, "list") };
       } catch (error) {
         // The server that had the pages is lost. Another one can send the state.
         if (error instanceof OperationalError && answer.shared.read.rest !== undefined) return unknown(place);

@@ -231,10 +231,12 @@ test("the load balancer returns the successful retry, or the last response if al
 });
 
 test("load balancer: at most a fifth of the requests are retried once the initial budget is spent", async () => {
-  const it = world(named("a", "b", "c"));
-  it.answer = refused;
-  for (let request = 0; request < 100; request += 1) await it.web.fetch("/").catch(() => {});
-  assert.ok(it.calls.length >= 125 && it.calls.length <= 131, String(it.calls.length));
+  for (const answer of [reset, () => new Response("", { status: 503 })]) {
+    const it = world(named("a", "b", "c"));
+    it.answer = answer;
+    for (let request = 0; request < 100; request += 1) await it.web.fetch("/").catch(() => {});
+    assert.ok(it.calls.length >= 125 && it.calls.length <= 133, String(it.calls.length));
+  }
 });
 
 test("the load balancer tries the next instance when response headers time out", async () => {

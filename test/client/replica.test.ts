@@ -297,7 +297,7 @@ test("client cache without a watch: a lookup waits for a refresh only if the val
   const waitUntil = (promise: Promise<unknown>): void => void pending.push(promise);
   assert.equal(consul.requests, 0);
   await web(options).ready({ waitUntil });
-  assert.equal(consul.requests, 1);
+  assert.deepEqual([consul.requests, pending.splice(0).length], [1, 1]);
   assert.equal(clock.sleeps.size, 0);
   await clock.advance(4_000);
   await web(options).ready({ waitUntil });
@@ -337,9 +337,9 @@ test("client cache without a watch: cancelling a shared request does not block o
   await client.close();
 });
 
-test("client cache without a watch: a failure starts a backoff, even if nothing is cached", async () => {
+test("client cache without a watch: a refusal starts a backoff, even if nothing is cached", async () => {
   const { clock, consul, client, web } = world();
-  consul.gone = 500;
+  consul.gone = 403;
   const service = web({ background: false });
   await assert.rejects(service.ready(), ClientError);
   await assert.rejects(service.ready(), ClientError);

@@ -2,32 +2,40 @@
 import type { DiscoveryChain } from "../../types/discovery-chain.ts";
 import type { Query, Read, ReadOptions, RideOptions } from "../transport.ts";
 import { ClientError, Transport } from "../transport.ts";
-import { RoutingError } from "./routing-error.ts";
 
 /** The path of the chains. */
 export const CHAINS = "discovery-chain/";
 const KINDS = ["service-router", "service-splitter", "service-resolver"];
+
+/** The reply of `/v1/discovery-chain`. */
+export interface ChainReply {
+  Chain: DiscoveryChain;
+  /** The kinds of the service's entries, if the agent has no mesh to compile them. */
+  Ignored?: string[];
+}
 
 /** A transport whose other reads are unchanged. */
 export class ChainTransport extends Transport {
   override async read<T>(path: string, options?: ReadOptions, query?: Query, missing?: T): Promise<Read<T>> {
     if (!path.startsWith(CHAINS)) return super.read(path, options, query, missing);
     // The options that select instances mean nothing to a chain.
-    const { datacenter, token, signal, consistency, index, wait, via }: RideOptions = options ?? {};
+    const { datacenter, token, signal, consistency, index, wait, via, reload }: RideOptions = options ?? {};
     const asker = { datacenter, token, signal, consistency };
     try {
-      return await super.read(path, { ...asker, index, wait, via } as RideOptions);
+      return await super.read(path, { ...asker, index, wait, via, reload } as RideOptions);
     } catch (error) {
       if (!(error instanceof ClientError && error.body.includes("Connect must be enabled"))) throw error;
     }
-    // Such an agent stores entries, but does not compile them. Without any, the chain is known.
+    // Such an agent stores entries, but does not compile them. The plain service is better than none.
     const name = path.slice(CHAINS.length);
     const entries = await Promise.all(KINDS.map((kind) => super.read(`config/${kind}/${name}`, asker, {}, null)));
-    const kind = KINDS.find((_, at) => entries[at]?.value);
-    if (kind)
-      throw new RoutingError(`it has a ${kind}, which needs connect.enabled and agents of version 0.2.0 or later`);
+    const Ignored = KINDS.filter((_, at) => entries[at]?.value);
     // Without an index, a watch polls.
-    return { ...(entries[0] as Read<null>), index: 0, value: { Chain: plainChain(decodeURIComponent(name)) } as T };
+    return {
+      ...(entries[0] as Read<null>),
+      index: 0,
+      value: { Chain: plainChain(decodeURIComponent(name)), Ignored } as T,
+    };
   }
 }
 

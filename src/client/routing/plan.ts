@@ -13,6 +13,7 @@ import type {
   ServiceRoute,
 } from "../../types/discovery-chain.ts";
 import { durationMs, nsPerMs, TIMER_MS_MAX } from "../../util/duration.ts";
+import type { ChainReply } from "./chain-transport.ts";
 import type { Matcher } from "./matching.ts";
 import { matcherOf, patternsOf } from "./matching.ts";
 import type { RetryRule } from "./retry-rule.ts";
@@ -20,6 +21,7 @@ import { retryRuleOf } from "./retry-rule.ts";
 
 /** A chain keeps at most this many warnings. */
 const WARNINGS_MAX = 100;
+const NEEDS_MESH = "cannot work without connect.enabled and agents of version 0.2.0 or later";
 
 /** Changes headers in place. */
 export type Edit = (headers: Headers) => void;
@@ -61,7 +63,7 @@ export interface Plan {
 type Warn = (message: string) => void;
 
 /** @param onWarning gets each warning once. @throws Error if this is no chain. */
-export function planOf(chain: DiscoveryChain, onWarning: Warn): Plan {
+export function planOf({ Chain: chain, Ignored }: ChainReply, onWarning: Warn): Plan {
   const warnings = new Set<string>();
   const warn: Warn = (message) => {
     if (warnings.has(message) || warnings.size >= WARNINGS_MAX) return;
@@ -70,6 +72,7 @@ export function planOf(chain: DiscoveryChain, onWarning: Warn): Plan {
   };
   const start = chain?.Nodes?.[chain.StartNode];
   if (!start) throw new Error("the agent's answer is not a discovery chain");
+  if (Ignored?.length) warn(`calling the plain service, because its ${Ignored.join(" and ")} ${NEEDS_MESH}`);
   const given =
     start.Type === "router" ? start.Routes : [{ Definition: {} as ServiceRoute, NextNode: chain.StartNode }];
   const routes = given.map(({ Definition, NextNode }, at) =>

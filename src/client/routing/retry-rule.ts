@@ -1,10 +1,8 @@
 // The failures after which a route sends a request again:
 // https://www.envoyproxy.io/docs/envoy/latest/configuration/http/http_filters/router_filter#x-envoy-retry-on
 import type { RouteDestination } from "../../types/discovery-chain.ts";
-import { GATEWAY_STATUSES } from "../retries-and-timeouts.ts";
+import { isGatewayError, type Outcome } from "../attempts.ts";
 
-/** How an attempt ended: with a response, without a connection, or with any other error. */
-export type Outcome = Response | "not-sent" | "broken";
 type Condition = (outcome: Outcome, isIdempotent: boolean) => boolean;
 
 /** What a route says about retries. The client's own rules apply to what it leaves undefined. */
@@ -18,9 +16,6 @@ const status =
   (outcome) =>
     typeof outcome === "string" ? isErrorToo : test(outcome);
 const grpcStatus = (code: string): Condition => status(({ headers }) => headers.get("grpc-status") === code);
-
-/** True for the statuses of a gateway that failed, and for every error. */
-export const isGatewayError: Condition = status((response) => GATEWAY_STATUSES.includes(response.status), true);
 
 const CONDITIONS: ReadonlyMap<string, Condition> = new Map([
   ["5xx", status((response) => response.status >= 500, true)],

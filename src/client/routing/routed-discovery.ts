@@ -1,21 +1,24 @@
 // A `Discovery` that obeys the service's discovery chain.
+import { IDEMPOTENT, visitOf } from "../attempts.ts";
 import type { Clock } from "../clock.ts";
 import { asyncDispose, within } from "../clock.ts";
 import type { DiscoverOptions, Discovery } from "../discovery.ts";
 import { NoInstanceError } from "../discovery.ts";
 import type { Instance } from "../instance.ts";
 import { rooted } from "../instance.ts";
+import type { Pool } from "../instance-pool.ts";
 import type { Lookup, LookupOptions } from "../replica.ts";
 import type { FeedOf } from "../replica-registry.ts";
 import { segment } from "../transport.ts";
 import { send } from "./call.ts";
+import type { ChainReply } from "./chain-transport.ts";
 import { CHAINS } from "./chain-transport.ts";
 import { weighted } from "./choice.ts";
 import { askedOf, loadEngine } from "./matching.ts";
 import type { Plan, Split } from "./plan.ts";
-import type { ChainReply } from "./router.ts";
 import { mayBeSkipped, Router } from "./router.ts";
 import type { Target } from "./targets.ts";
+import { pickerOf } from "./targets.ts";
 
 /**
  * Its `fetch` obeys the rules, and can also throw `RoutingError`. `lookup`, `ready`, `changes` and `pick` have no
@@ -25,6 +28,9 @@ export interface RoutedDiscovery extends Discovery {
   /** What this client does not obey in the current rules. Each is also logged. */
   readonly warnings: string[];
 }
+
+/** Ends the attempts of a request whose rules have changed meanwhile. It then starts again. */
+const REPLANNED: object = {};
 
 type Instances = Lookup<readonly Instance[]>;
 type WaitUntil = LookupOptions["waitUntil"];
@@ -95,7 +101,7 @@ function routedDiscovery(
       return [...(router.plan()?.warnings ?? [])];
     },
     get ejected() {
-      return [...new Set([...router.targets.values()].flatMap(({ loads }) => loads.ejected()))];
+      return [...new Set([...router.targets.values()].flatMap(({ pool }) => pool.loads.ejected()))];
     },
     lookup: (given) => instancesOf(router, settled(given)),
     ready,
@@ -104,7 +110,7 @@ function routedDiscovery(
       const splits = router.plan()?.fallback.splits;
       const split = splits && weighted(splits, clock.random());
       const target = split && walk(router, split, settled()).target;
-      return target ? target.loads.choose(target.peek().value, split.policy, "", tried) : null;
+      return target ? pickerOf(target.pool, clock)(target.peek().value, split.policy, "", tried) : null;
     },
     async *changes({ signal } = {}) {
       let shown: readonly Instance[] | undefined;
@@ -133,16 +139,32 @@ function routedDiscovery(
       const options = settled({ signal: request.signal ?? undefined, waitUntil });
       const headers = new Headers(request.headers);
       const asked = askedOf(router.name, rooted(path), request.method ?? "GET", headers);
+      const visit = visitOf(request.idempotent ?? IDEMPOTENT.test(asked.method), request.body, request.retries);
       for (;;) {
         const plan = await router.loadPlan(options);
         if (plan.hasPatterns) await loadEngine();
         if (router.plan() !== plan) continue;
         const route = plan.routes.find(({ matches }) => matches(asked)) ?? plan.fallback;
         const split = weighted(route.splits, clock.random());
-        const target = await router.resolve(plan, split, options);
-        if (!target?.peek().value.length || router.plan() !== plan) continue;
-        router.refreshAhead(route, options);
-        return send(fetch, clock, { asked, route, split, target }, { ...request, headers });
+        const pool = await router.resolve(plan, split, options, visit);
+        if (!pool?.instances().length || router.plan() !== plan) continue;
+        const moveOn = async (from: Pool, leftMs: number): Promise<Pool> => {
+          const next = await within(clock.sleep, leftMs, options.signal, (signal) =>
+            router.plan() === plan
+              ? router.moveOn(plan, split, from, { ...options, signal }, visit)
+              : Promise.resolve(null),
+          );
+          if (!next) throw REPLANNED;
+          return next;
+        };
+        const ahead = router.refreshAhead(route, options);
+        try {
+          return await send(fetch, clock, { asked, route, split, pool, visit, moveOn }, { ...request, headers });
+        } catch (error) {
+          if (error !== REPLANNED) throw error;
+        } finally {
+          await ahead;
+        }
       }
     },
     close,

@@ -1,11 +1,16 @@
 // What all callers of one service share: its plan, and the targets that the plan names. It holds only data and
 // replicas, never a promise of one request.
-import type { ChainTarget, DiscoveryChain } from "../../types/discovery-chain.ts";
+import type { ChainTarget } from "../../types/discovery-chain.ts";
 import type { Clock } from "../clock.ts";
+import { within } from "../clock.ts";
 import { NoInstanceError } from "../discovery.ts";
+import type { Pool, Visit } from "../instance-pool.ts";
+import { RIGHTS } from "../instance-pool.ts";
 import type { Lookup, LookupOptions, Replica } from "../replica.ts";
-import type { Feed } from "../replica-feed.ts";
+import type { Feed, ReadyOptions } from "../replica-feed.ts";
 import type { FeedOf } from "../replica-registry.ts";
+import { RENEW_MS } from "../retries-and-timeouts.ts";
+import type { ChainReply } from "./chain-transport.ts";
 import type { Plan, Route, Split } from "./plan.ts";
 import { planOf } from "./plan.ts";
 import { messageOf, RoutingError } from "./routing-error.ts";
@@ -16,12 +21,10 @@ import { openTarget, targetKey } from "./targets.ts";
 const WATCHED_AHEAD_MAX = 16;
 /** Without watches, a request refreshes this many of its route's splits. A Worker has six connections at a time. */
 const REFRESHED_AHEAD_MAX = 4;
-const RIGHTS = ": the token needs service:read and node:read";
-
-/** The reply of `/v1/discovery-chain`. */
-export interface ChainReply {
-  Chain: DiscoveryChain;
-}
+/** A request waits this long for a read that it can do without. */
+const SPARE_MS = 1_000;
+/** Without `waitUntil`, one request in this time waits for the targets that it does not need itself. */
+const AHEAD_EVERY_MS = 60_000;
 
 /** The routing state of one service. */
 export class Router {
@@ -36,11 +39,15 @@ export class Router {
   isClosed = false;
   readonly #open: (target: ChainTarget, isRemote: boolean) => Target;
   #plan: Plan | null = null;
-  #wasRefused = false;
+  readonly #feed: Feed<ChainReply>;
+  readonly #clock: Clock;
+  readonly #aheadAt = new WeakMap<Route, number>();
 
   constructor(feedOf: FeedOf, clock: Clock, feed: Feed<ChainReply>, name: string, options: SharedOptions) {
     this.name = name;
-    const decode = ({ Chain }: ChainReply): Plan => planOf(Chain, (message) => this.#warn(message));
+    this.#feed = feed;
+    this.#clock = clock;
+    const decode = (reply: ChainReply): Plan => planOf(reply, (message) => this.#warn(message));
     [this.chain, this.peek] = feed.open<Plan | null>(planOf, decode, null, undefined, Router);
     // Nothing would stop a watch that starts after the end.
     const mayWatch = (): boolean => feed.background && !this.isClosed;
@@ -68,10 +75,6 @@ export class Router {
     const { error } = await this.chain.ready(options).catch((failure: unknown) => ({ error: failure }));
     options.signal?.throwIfAborted();
     const plan = this.plan();
-    // Unlike an outage, this does not pass by itself.
-    const isRefused = !!plan && error instanceof RoutingError;
-    if (isRefused && !this.#wasRefused) this.#warn(`keeping the old rules: ${messageOf(error)}`);
-    this.#wasRefused = isRefused;
     if (plan) return plan;
     throw new RoutingError(`the rules of ${this.name} could not be read: ${messageOf(error)}`, { cause: error });
   }
@@ -82,56 +85,105 @@ export class Router {
     let target = this.targets.get(key);
     if (!target) {
       this.targets.set(key, (target = this.#open(given, given.Datacenter !== this.#plan?.datacenter)));
-      if (target.feed.background) void this.#follow(target.replica);
+      if (target.pool.feed.background) void this.#follow(target.replica);
     }
     return target;
   }
 
-  /** Loads the first targets of a route's splits after the response, so that a rare one is in memory too. */
-  refreshAhead({ splits }: Route, { waitUntil }: LookupOptions): void {
-    if (!waitUntil) return;
-    for (const { targets } of splits.slice(0, REFRESHED_AHEAD_MAX))
-      if (targets[0] && !targets[0].Peer) this.target(targets[0]).replica.lookup({ waitUntil });
+  /**
+   * Without watches, loads a route's other targets, so that a rare split and a failover are in memory in an outage.
+   * Returns what the request must wait for. Never rejects.
+   */
+  refreshAhead(route: Route, { signal, waitUntil }: LookupOptions): Promise<unknown> | undefined {
+    const { now, sleep } = this.#clock;
+    if (!waitUntil && (this.#feed.background || now() - (this.#aheadAt.get(route) ?? -Infinity) < AHEAD_EVERY_MS))
+      return undefined;
+    const splits = route.splits.slice(0, REFRESHED_AHEAD_MAX);
+    const own = (all: ChainTarget[]): Target[] =>
+      [...new Set(all)].flatMap((each) => (each.Peer ? [] : this.target(each))).slice(0, REFRESHED_AHEAD_MAX);
+    const firsts = own(splits.flatMap(({ targets }) => targets.slice(0, 1)));
+    const failovers = own(splits.flatMap(({ targets }) => targets.slice(1)));
+    const standBy = (targets: Target[], inner?: AbortSignal): Promise<unknown>[] =>
+      targets.flatMap(({ pool }) => pool.feed.standBy(inner) ?? []);
+    if (waitUntil) {
+      for (const { replica, pool } of firsts) if (!pool.feed.isPausing()) replica.lookup({ waitUntil });
+      for (const loading of standBy(failovers)) waitUntil(loading);
+      return undefined;
+    }
+    this.#aheadAt.set(route, now());
+    const load = (inner: AbortSignal): Promise<unknown> => Promise.all(standBy([...firsts, ...failovers], inner));
+    return within(sleep, SPARE_MS, signal, load).catch(() => {});
   }
 
   /**
    * Returns the first of a split's targets that has an instance, or null if the plan has changed meanwhile. A target is
-   * loaded only if those before it have none.
+   * loaded only if those before it have none. For a `visit`, instances that are down or tried are a last resort.
    * @throws NoInstanceError if all are known to be empty, RoutingError if one is unknown, or the signal's reason
    */
-  async resolve(plan: Plan, split: Split, options: LookupOptions): Promise<Target | null> {
+  async resolve(plan: Plan, split: Split, options: ReadyOptions, visit?: Visit): Promise<Pool | null> {
     const unread: [ChainTarget, unknown][] = [];
     const own = split.targets.filter(({ Peer }) => !Peer);
+    let mayLearnMore = !!options.waitUntil;
     for (const given of own) {
       const target = this.target(given);
+      const { pool } = target;
       const { source, error } = target.peek();
       const hasFailed = source === "none" && !!error && own.length > 1 && mayBeSkipped(plan, split, given);
       let failure = error;
+      mayLearnMore ||= !!error;
       // While a target cannot be read, it must not delay each request on its way to the next one.
-      if (hasFailed && (target.feed.background || options.waitUntil)) target.replica.lookup(options);
-      else await target.replica.ready(options).catch((cause: unknown) => (failure = cause));
+      if (!hasFailed || !(pool.feed.background || options.waitUntil || pool.feed.isPausing()))
+        await target.replica.ready(options).catch((cause: unknown) => (failure = cause));
+      else if (!pool.feed.isPausing()) target.replica.lookup(options);
       options.signal?.throwIfAborted();
       if (this.plan() !== plan) return null;
       const known = target.peek();
-      if (known.value.length) {
+      if (known.value.length && (!visit || pool.has(visit, true))) {
         for (const [skipped, cause] of unread) this.#warnOfSkipping(skipped, cause);
         for (const skipped of own.slice(0, own.indexOf(given))) void this.#warnIfHidden(skipped);
-        return target;
+        return pool;
       }
       if (known.source !== "none") continue;
       if (!mayBeSkipped(plan, split, given)) throw unreadable(given, failure);
       unread.push([given, failure]);
     }
-    if (options.waitUntil) {
-      // With nothing to call, wait for the refreshes instead of running them in the background.
-      return this.resolve(plan, split, { signal: options.signal });
+    const pools = own.map((given) => this.target(given).pool);
+    const lastResort =
+      visit &&
+      (pools.find((pool) => pool.has(visit, true)) ??
+        pools.find((pool) => pool.has(visit)) ??
+        pools.find((pool) => pool.instances().length));
+    if (lastResort) return lastResort;
+    if (mayLearnMore && !options.isUrgent) {
+      // With nothing to call, wait for the refreshes instead of running them in the background or after a pause.
+      const urgent = { ...options, isUrgent: true };
+      await Promise.all([this.chain.ready(urgent), ...pools.map(({ feed }) => feed.renew(options, Infinity))]);
+      return this.plan() === plan ? this.resolve(plan, split, urgent, visit) : null;
     }
     if (unread[0]) throw unreadable(...unread[0]);
     const peer = split.targets.find(({ Peer }) => Peer);
     if (peer) throw new RoutingError(`${this.name} leads to the peer ${peer.Peer}, which this client cannot call`);
-    const hidden = await Promise.all(own.map(async (given) => this.target(given).feed.filteredByAcls()));
+    const hidden = await Promise.all(pools.map(async ({ feed }) => feed.filteredByAcls()));
     const hint = hidden.includes(true) ? RIGHTS : "";
     throw new NoInstanceError(`no instance of ${own.map(({ ID }) => ID).join(" or ")} is known${hint}`);
+  }
+
+  /**
+   * After an instance of `from` was unreachable, reads the lists and the rules again, since a deployment may have
+   * changed them. Returns the pool in which to go on, or null if the plan has changed.
+   */
+  async moveOn(plan: Plan, split: Split, from: Pool, options: LookupOptions, visit: Visit): Promise<Pool | null> {
+    const targets = split.targets.flatMap((given) => (given.Peer ? [] : this.target(given)));
+    const renew = (some: Target[], signal?: AbortSignal): Promise<unknown> =>
+      Promise.all(some.map(({ pool }) => pool.renew({ ...options, signal })));
+    if (targets.some(({ pool }) => pool.has(visit, true))) {
+      // Another instance is at hand, so the servers must not hold the request up.
+      const own = targets.filter(({ pool }) => pool === from && !pool.feed.isAway());
+      await within(this.#clock.sleep, SPARE_MS, options.signal, (inner) => renew(own, inner)).catch(() => {});
+    } else await Promise.all([renew(targets, options.signal), this.#feed.renew(options, RENEW_MS)]);
+    if (this.plan() !== plan) return null;
+    const open = targets.find(({ pool }) => pool.has(visit, true)) ?? targets.find(({ pool }) => pool.has(visit));
+    return open?.pool ?? from;
   }
 
   /** Stops the watches. What is in memory stays usable. */
@@ -162,9 +214,10 @@ export class Router {
   /** ACLs make a target look empty. With a watch, finding that out takes a read, so no call waits for it. */
   async #warnIfHidden(given: ChainTarget): Promise<void> {
     const target = this.target(given);
-    if (target.wasAskedWhy || target.peek().source !== "server") return;
+    const { source, value } = target.peek();
+    if (target.wasAskedWhy || source !== "server" || value.length) return;
     target.wasAskedWhy = true;
-    if (await target.feed.filteredByAcls()) this.#warn(`failing over, because ACLs hide ${given.ID}${RIGHTS}`);
+    if (await target.pool.feed.filteredByAcls()) this.#warn(`failing over, because ACLs hide ${given.ID}${RIGHTS}`);
   }
 
   #warn(message: string): void {

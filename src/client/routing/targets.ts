@@ -1,16 +1,13 @@
 // The instances of a chain's targets. Each target is a replica of its own, with its own balancer and retry budget.
 import type { ChainTarget } from "../../types/discovery-chain.ts";
-import type { Balancer } from "../balancer.ts";
-import { balancer } from "../balancer.ts";
 import type { Clock } from "../clock.ts";
 import type { DiscoverOptions } from "../discovery.ts";
 import type { Instance } from "../instance.ts";
 import { instanceOf } from "../instance.ts";
+import type { Pool } from "../instance-pool.ts";
+import { poolOf } from "../instance-pool.ts";
 import type { Lookup, Replica } from "../replica.ts";
-import type { Feed } from "../replica-feed.ts";
 import type { FeedOf } from "../replica-registry.ts";
-import { BUDGET_MAX } from "../retries-and-timeouts.ts";
-import { segment } from "../transport.ts";
 import type { ServiceEntry } from "../types.ts";
 import type { Picker } from "./choice.ts";
 import { picker } from "./choice.ts";
@@ -20,10 +17,9 @@ export type SharedOptions = Omit<DiscoverOptions, "fetch" | "waitUntil">;
 
 /** One target in memory. */
 export interface Target {
-  readonly feed: Feed<ServiceEntry[]>;
+  readonly pool: Pool;
   readonly replica: Replica<readonly Instance[]>;
   peek(): Lookup<readonly Instance[]>;
-  readonly loads: Balancer & { budget: number; choose: Picker };
   /** True once the log has said that it cannot be read. */
   hasWarned?: boolean;
   /** True once it is known, or being asked, whether ACLs are why it is empty. */
@@ -49,17 +45,15 @@ export function openTarget(
     filter: given.filter && Subset.Filter ? `(${Subset.Filter}) and (${given.filter})` : given.filter || Subset.Filter,
     passing: Subset.OnlyPassing || given.passing,
   };
-  const { passing, tag } = options;
-  const feed = feedOf<ServiceEntry[]>(`health/service/${segment(Service)}`, { passing, tag }, options);
-  const decode = (entries: ServiceEntry[]): readonly Instance[] =>
-    entries.filter((entry) => passing === false || takesRequests(entry)).map((entry) => instanceOf(entry, options));
-  const [replica, peek] = feed.open(instanceOf, decode, [], undefined);
-  const loads = feed.shared(balancer, () => {
-    const own = balancer(clock, options);
-    return { ...own, budget: BUDGET_MAX, choose: picker(own, clock.random) };
-  });
-  return { feed, replica, peek, loads };
+  const { passing } = options;
+  const pool = poolOf(feedOf, clock, Service, options, passing, passing === false ? undefined : takesRequests);
+  const [replica, peek] = pool.feed.open(instanceOf, pool.decode, [], undefined);
+  return { pool, replica, peek };
 }
+
+/** The picker of a pool. */
+export const pickerOf = ({ feed, loads }: Pool, { random }: Clock): Picker =>
+  feed.shared(picker, () => picker(loads, random));
 
 /** As in a sidecar, an instance with a warning still serves, unless its weight is 0. */
 function takesRequests({ Service, Checks }: ServiceEntry): boolean {

@@ -5,70 +5,14 @@ import { test } from "node:test";
 import { Hono } from "hono";
 import { consul, proxy } from "../../../runtimes/hono/index.ts";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
-import type { ClientFetch, ClientOptions, DiscoverOptions, ServiceRequest } from "../../../src/client/index.ts";
+import type { DiscoverOptions, ServiceRequest } from "../../../src/client/index.ts";
 import { longPolls, NoInstanceError, TimeoutError } from "../../../src/client/index.ts";
-import { createClient, RoutingError } from "../../../src/client/routing/index.ts";
+import { RoutingError } from "../../../src/client/routing/index.ts";
 import { eventually } from "../../support/eventually.ts";
-import { type Case, type CaseInstance, resolver, router, splitter } from "../../system/traffic/cases.ts";
-import { nameOf, stage } from "../../system/traffic/stage.ts";
+import { resolver, router, splitter } from "../../system/traffic/cases.ts";
+import { failing, never, other, refusal, textOf, to, v1, v2, v3, world } from "./world.ts";
 
-const [v1, v2, v3] = ["v1", "v2", "v3"].map((version) => ({ service: "api", version }));
-const other = { service: "other" };
-const to = (ServiceSubset: string) => splitter([{ Weight: 100, ServiceSubset }]);
 const anyVersion = (LoadBalancer: object) => resolver({ DefaultSubset: "", LoadBalancer });
-const refusal = (): Error => new TypeError("fetch failed", { cause: { code: "ECONNREFUSED" } });
-const never = (): Promise<Response> => new Promise(() => {});
-
-/** An agent with these rules, and a client whose reads, calls and warnings are recorded. */
-async function world(entries: Case["entries"], instances: CaseInstance[], config: Record<string, unknown> = {}) {
-  const agent = await startTestAgent({ config });
-  await stage(agent.client, "", { name: "", entries, instances, requests: [] }, (at) => 1000 + at);
-  const { warn } = console;
-  const clients: AsyncDisposable[] = [];
-  let seed = 1;
-  const self = {
-    agent,
-    skippedMs: 0,
-    reads: [] as string[],
-    calls: [] as string[],
-    warnings: [] as string[],
-    /** Answers instead of the agent, unless it returns undefined. */
-    intercept: (_url: URL, _init: RequestInit): Promise<Response> | Response | undefined => undefined,
-    reply: (name: string, _init: RequestInit, _url: string): Promise<Response> | Response => new Response(name),
-    send: (async (url, init) => {
-      const name = nameOf(instances[Number(new URL(url).port) - 1000] ?? { service: new URL(url).host });
-      self.calls.push(name);
-      return self.reply(name, init, url);
-    }) as ClientFetch,
-    client(options: ClientOptions = {}) {
-      const client = createClient({
-        fetch: async (url, init) => {
-          self.reads.push(url.replace(/.*\/v1\/|\?.*/g, ""));
-          return self.intercept(new URL(url), init) ?? agent.fetch(url, init);
-        },
-        clock: {
-          now: () => performance.now() + self.skippedMs,
-          random: () => (seed = (Math.imul(seed, 1_664_525) + 1_013_904_223) >>> 0) / 2 ** 32,
-        },
-        ...options,
-      });
-      clients.push(client);
-      return client;
-    },
-    api: (options: DiscoverOptions = {}) => self.client().discover("api", { fetch: self.send, ...options }),
-    write: (entry: object) => agent.client.transport.write("PUT", "config", {}, {}, entry),
-    async [Symbol.asyncDispose]() {
-      console.warn = warn;
-      for (const client of clients) await client[Symbol.asyncDispose]();
-      await agent.close();
-    },
-  };
-  console.warn = (warning) => self.warnings.push(String(warning));
-  return self;
-}
-const textOf = async (response: Promise<Response>): Promise<string> => (await response).text();
-const failing = (part: string) => (url: URL) =>
-  url.href.includes(part) ? new Response("No cluster leader", { status: 500 }) : undefined;
 
 test("a routing client follows a change of the rules, and calls without asking the agent", async () => {
   await using w = await world([resolver(), to("v1")], [v1, v2]);
@@ -107,7 +51,7 @@ test("a routing client stops watching a target that the rules drop, and all targ
   assert.equal(await textOf(api.fetch("/")), "api-v2");
 });
 
-test("without watches, failover is loaded when it is needed, and an outage changes nothing", async () => {
+test("without watches, failover is loaded ahead of need, and an outage changes nothing", async () => {
   const halves = splitter(["v1", "v2"].map((ServiceSubset) => ({ Weight: 50, ServiceSubset })));
   await using w = await world([resolver({ Failover: { v1: { Service: "other" } } }), halves], [v1, v2, other]);
   const pending: Promise<unknown>[] = [];
@@ -120,7 +64,7 @@ test("without watches, failover is loaded when it is needed, and an outage chang
   };
   await api.fetch("/");
   await Promise.all(pending);
-  const loaded = ["discovery-chain/api", "health/service/api", "health/service/api"];
+  const loaded = ["discovery-chain/api", "health/service/api", "health/service/api", "health/service/other"];
   assert.deepEqual(w.reads, loaded);
   w.intercept = failing("");
   w.skippedMs += 3_600_000;
@@ -209,15 +153,22 @@ test("failover from instances that ACLs hide is logged", async () => {
   }
 });
 
-test("without the mesh, a service is called only if it has no rules", async () => {
+test("without the mesh, the plain service is called, and ignored rules are named once", async () => {
   await using w = await world([], [v1], { connect: { enabled: false } });
   const api = w.api({ background: false });
-  assert.equal(await textOf(api.fetch("/")), "api-v1");
+  assert.deepEqual([await textOf(api.fetch("/")), api.warnings], ["api-v1", []]);
   await w.write(resolver());
   w.skippedMs += 3_600_000;
-  for (const _ of [1, 2]) await api.fetch("/");
-  assert.match(w.warnings.join("\n"), /^routing to api: keeping the old rules: it has a service-resolver.*$/);
-  await assert.rejects(w.api({ background: false }).fetch("/"), /has a service-resolver, which needs connect.enabled/);
+  for (const _ of [1, 2]) {
+    assert.equal(await textOf(api.fetch("/")), "api-v1");
+    w.skippedMs += 3_600_000;
+  }
+  assert.match(
+    api.warnings.join("\n"),
+    /^calling the plain service, because its service-resolver .*connect.enabled.*$/,
+  );
+  assert.deepEqual(w.warnings, [`routing to api: ${api.warnings[0]}`]);
+  for (const background of [true, false]) assert.equal(await textOf(w.api({ background }).fetch("/")), "api-v1");
 });
 
 test("the options of discover narrow every target", async () => {
@@ -253,7 +204,8 @@ test("a route's retries combine with the caller's options", async () => {
     ["none", 503, {}, 3],
     ["none", 503, { retries: 4 }, 5],
     ["none", 503, post, 1],
-    ["none", refusal(), post, 3],
+    ["none", refusal(), post, 5],
+    ["none", refusal(), { retries: 1 }, 2],
     ["number", 503, {}, 5],
     ["number", 503, post, 1],
     ["5xx", 500, post, 4],
@@ -348,7 +300,8 @@ test("a hash spreads keys, moves only those of a lost instance, and sets a missi
   }
 
   w.reply = (name) => (name === "api-v3" ? Promise.reject(refusal()) : new Response(name));
-  for (let at = 0; api.ejected.length === 0; at++) await api.fetch("/", { headers: { user: `user-${at}` } });
+  for (let at = 0; api.ejected.length === 0; at++, w.skippedMs += 500)
+    await api.fetch("/", { headers: { user: `user-${at}` } });
   w.calls.length = 0;
   const after = await homes(api);
   assert.ok(!w.calls.includes("api-v3") && before.every((name, at) => name === "api-v3" || name === after[at]));

@@ -1,5 +1,5 @@
 // A Worker that uses one client for all its requests. `worker.node.test.ts` drives it.
-import type { Client, ClientFetch, Lookup } from "../../../src/client/index.ts";
+import type { Client, ClientFetch, ClientStorage, Lookup } from "../../../src/client/index.ts";
 import { createClient, json } from "../../../src/client/index.ts";
 
 interface Env {
@@ -18,10 +18,24 @@ console.warn = (warning) => warnings.push(String(warning));
 
 const shown = ({ value, stale, error }: Lookup<unknown>): unknown => ({ value, stale, error: error && String(error) });
 
+const stored = new Map<string, string>();
+/** Like a real storage, it takes time, and its write is lost if the request ends first. */
+const storage: ClientStorage = {
+  get: async () => null,
+  async set(name, value) {
+    await new Promise((resolve) => setTimeout(resolve, 30));
+    stored.set(name, new TextDecoder().decode(value));
+  },
+};
+
 async function handle(request: Request, env: Env, context: Context): Promise<unknown> {
   const { pathname, searchParams } = new URL(request.url);
   skippedMs += Number(searchParams.get("skip"));
-  const consul = (client ??= createClient({ fetch: env.CONSUL, clock: { now: () => performance.now() + skippedMs } }));
+  const consul = (client ??= createClient({
+    fetch: env.CONSUL,
+    storage,
+    clock: { now: () => performance.now() + skippedMs },
+  }));
   const waitUntil = searchParams.has("later") ? context.waitUntil.bind(context) : undefined;
   const key = searchParams.get("key") ?? "";
   const flag = consul.kv.follow(key, json(), { waitUntil });
@@ -32,6 +46,14 @@ async function handle(request: Request, env: Env, context: Context): Promise<unk
       return shown(flag.lookup());
     case "/abandon":
       return void flag.ready();
+    case "/abort":
+      return flag.ready({ signal: AbortSignal.timeout(10) }).then(shown);
+    case "/abandon-write":
+      void flag.ready();
+      while (flag.lookup({ waitUntil() {} }).source === "none") await new Promise((resolve) => setTimeout(resolve, 1));
+      return null;
+    case "/stored":
+      return [...stored.values()].some((text) => text.includes(`"Key":"${key}"`));
     case "/register":
       return consul.register({ Name: "worker" });
     case "/register-url":

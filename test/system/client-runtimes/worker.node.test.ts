@@ -62,15 +62,38 @@ test("in workerd, concurrent requests that follow the same key share one read fr
   assert.deepEqual([await ask("/ready?key=shared"), readsOf("shared")], [good(1), 1]);
 });
 
-test("in workerd, a cancelled request's shared read does not block other requests forever", async () => {
-  await agent.client.kv.put("cut", "1");
-  const open = closeGate();
-  await ask("/abandon?key=cut");
-  const waiting = ask("/ready?key=cut");
-  await ask("/warnings");
-  open();
-  await ask("/warnings?skip=6000");
-  assert.deepEqual(await waiting, good(1));
+for (const end of ["abandon", "abort"])
+  for (const later of ["", "&later"])
+    for (const isBatch of [false, true]) {
+      const what = `${isBatch ? "batch" : "read"} ${later ? "with" : "without"} waitUntil`;
+      test(`in workerd, others do not wait for a ${what} that its request has to ${end}`, async () => {
+        const own = `${end}-${later.length}-${isBatch}`;
+        const key = isBatch ? `${own}-rider` : own;
+        // Feeds of earlier tests fall out of use.
+        await ask("/warnings?skip=200000");
+        if (isBatch) for (const each of [own, key]) await ask(`/ready?key=${each}`);
+        await agent.client.kv.put(key, "1");
+        const before = readsOf(key);
+        const open = closeGate();
+        await ask(`/${end}?key=${own}${later}&skip=61000`);
+        const start = performance.now();
+        const waiting = Promise.all(Array.from({ length: 10 }, () => ask(`/ready?key=${key}`)));
+        await ask("/warnings");
+        open();
+        assert.deepEqual(await waiting, Array(10).fill(good(1)));
+        const tookMs = performance.now() - start;
+        assert.ok(tookMs < 3_000, `${tookMs} ms`);
+        // With `waitUntil` the read goes on. Without, one of the others takes over.
+        assert.ok(readsOf(key) - before <= (later ? 1 : 2), `${readsOf(key) - before} reads`);
+        await eventually("it is stored", async () => (await ask(`/stored?key=${key}`)) === true);
+      });
+    }
+
+test("in workerd, a storage write that was dropped with its request is made again at the next refresh", async () => {
+  await agent.client.kv.put("write", "1");
+  await ask("/abandon-write?key=write&skip=200000");
+  assert.deepEqual(await ask("/ready?key=write&skip=6000"), good(1));
+  assert.equal(await ask("/stored?key=write"), true);
 });
 
 test("in workerd, lookup() refreshes through waitUntil, and reports an error at once without waitUntil", async () => {
