@@ -362,7 +362,9 @@ export class CheckScheduler {
       this.#critical(entry, now);
     }
     if (status === entry.status && output === entry.output) return;
-    const sync = !isNews && this.#updateIntervalMs > 0 ? "deferred" : "now";
+    // A check starts as critical without output. Only the output tells that its first result was a failure.
+    const isFirstFailure = status === "critical" && entry.output === "";
+    const sync = !isNews && !isFirstFailure && this.#updateIntervalMs > 0 ? "deferred" : "now";
     entry.status = status;
     entry.output = output;
     if (sync === "now") entry.deferredUntil = null;

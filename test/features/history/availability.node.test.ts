@@ -240,7 +240,8 @@ test("a large service is read in turns, and a write meanwhile does not change th
   const pause = t.mock.method(view, "pause", () => s.check("a", "", "critical"));
   const args = { service: "web", node: "", id: "" };
   const { availability } = await availabilityOf(view, args, s.agent.agent.server.state, ALL_RIGHTS, Infinity);
-  assert.deepEqual([pause.mock.callCount(), availability.Day.Milliseconds.Passing], [2, HOUR]);
+  // Twice among the present instances, and five times while their registrations are taken back.
+  assert.deepEqual([pause.mock.callCount(), availability.Day.Milliseconds.Passing], [7, HOUR]);
   s.clock.ms += HOUR;
   assert.equal((await s.read()).Day.Availability, 0.5);
 });
@@ -281,4 +282,166 @@ test("bad input, a blocked area and a journal that is off are refused", async ()
       JSON.stringify(settings) + rest,
     );
   }
+});
+
+const SECOND = 1000;
+type Result = [second: number, status: string, output?: string, instance?: string];
+const HTTP = { Type: "http", Interval: "10s", Timeout: "2s" };
+const TTL = { Type: "ttl" };
+
+// The rows are those that agents of every version write. Each story is read after 600 s.
+for (const [title, kind, story, expected] of [
+  [
+    "the wait for a first result does not count",
+    HTTP,
+    [
+      [0, "critical"],
+      [8, "passing", "200"],
+    ],
+    { Passing: 592 },
+  ],
+  [
+    "a first failure counts from its result",
+    HTTP,
+    [
+      [0, "critical"],
+      [8, "critical", "500"],
+    ],
+    { Down: 592 },
+  ],
+  ["a check that never gets an output counts as failed", HTTP, [[0, "critical"]], { Down: 600 }],
+  ["a check that still waits counts as nothing", HTTP, [[595, "critical"]], {}],
+  [
+    "a late first success followed failures",
+    HTTP,
+    [
+      [0, "critical"],
+      [60, "passing", "200"],
+    ],
+    { Down: 60, Passing: 540 },
+  ],
+  [
+    "the wait for a first heartbeat does not count",
+    TTL,
+    [
+      [0, "critical"],
+      [100, "passing"],
+    ],
+    { Passing: 500 },
+  ],
+  [
+    "a heartbeat that never comes counts from the TTL",
+    TTL,
+    [
+      [0, "critical"],
+      [30, "critical", "TTL expired"],
+    ],
+    { Down: 570 },
+  ],
+  [
+    "a TTL check may fail without a note",
+    TTL,
+    [
+      [0, "passing", "ok"],
+      [10, "critical"],
+      [15, "passing"],
+    ],
+    { Down: 5, Passing: 595 },
+  ],
+  [
+    "the wait after a restart does not count",
+    HTTP,
+    [
+      [0, "passing", "200"],
+      [10, "critical"],
+      [15, "passing", "200"],
+    ],
+    { Passing: 595 },
+  ],
+  [
+    "a restart does not interrupt an outage",
+    HTTP,
+    [
+      [0, "critical", "500"],
+      [10, "critical"],
+      [15, "critical", "500"],
+    ],
+    { Down: 600 },
+  ],
+  [
+    "a failure counts if outputs are discarded",
+    HTTP,
+    [
+      [0, "passing"],
+      [10, "critical"],
+      [15, "passing"],
+    ],
+    { Down: 5, Passing: 595 },
+  ],
+  [
+    "a status that was written to the catalog is a result",
+    {},
+    [
+      [0, "critical"],
+      [5, "passing"],
+    ],
+    { Down: 5, Passing: 595 },
+  ],
+  [
+    "a second instance degrades nothing while it waits",
+    HTTP,
+    [
+      [0, "passing", "200"],
+      [10, "critical", "", "w2"],
+      [15, "passing", "200", "w2"],
+    ],
+    { Passing: 600 },
+  ],
+  [
+    "a waiting instance does not hide another's outage",
+    HTTP,
+    [
+      [0, "critical", "500"],
+      [590, "critical", "", "w2"],
+    ],
+    { Down: 600 },
+  ],
+  [
+    "a second registration waits again",
+    HTTP,
+    [
+      [0, "passing", "200"],
+      [10, "removed"],
+      [20, "critical"],
+      [25, "passing", "200"],
+    ],
+    { Passing: 585 },
+  ],
+] as [string, object, Result[], StateTimes][])
+  test(title, async () => {
+    await using s = await start();
+    for (const [second, Status, Output = "", ID = "w1"] of story) {
+      s.clock.ms = second * SECOND;
+      const Check = { CheckID: ID, Name: "c", ServiceID: ID, Status, Output, ...kind };
+      const body = { Node: "a", Address: "127.0.0.1", Service: { ID, Service: "web" }, Check };
+      await (Status === "removed"
+        ? s.remove("a", { ServiceID: ID })
+        : manage(s.agent, "PUT", "catalog/register", body));
+    }
+    s.clock.ms = 600 * SECOND;
+    const { Unknown: _unknown, Unregistered: _unregistered, ...counted } = (await s.read()).Day.Milliseconds;
+    assert.deepEqual(Object.fromEntries(Object.entries(counted).map(([state, ms]) => [state, ms / SECOND])), expected);
+  });
+
+test("an agent's first failure reaches the catalog at once, and a first success leaves 100%", async () => {
+  await using s = await start({ config: { checkUpdateIntervalMs: 5 * MINUTE } });
+  for (const Name of ["web", "db"])
+    await manage(s.agent, "PUT", "agent/service/register", { Name, Check: { TTL: "1h" } });
+  s.clock.ms = 5 * SECOND;
+  await manage(s.agent, "PUT", "agent/check/pass/service:web");
+  await manage(s.agent, "PUT", "agent/check/fail/service:db?note=full");
+  await s.agent.settle();
+  s.clock.ms = 20 * SECOND;
+  assert.equal((await s.read()).Day.Availability, 1);
+  assert.equal((await s.read("db")).Day.Milliseconds.Down, 15 * SECOND);
 });

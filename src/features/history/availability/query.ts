@@ -11,6 +11,7 @@ import { record, text } from "../../../util/shape-check.ts";
 import { checkForm, onlySearches, type SearchEndpoint } from "../endpoints/journal-query.ts";
 import { timeOf } from "../endpoints/journal-rows.ts";
 import type { JournalEntry, JournalHead, JournalScan, JournalView } from "../journal/rows.ts";
+import { type Blank, FirstResults } from "./first-results.ts";
 import { partsOf, ServiceHealth } from "./service-health.ts";
 import { Strip } from "./strip.ts";
 
@@ -106,9 +107,16 @@ export async function availabilityOf(
     wants: ({ table, key }) => table === "services" && (only === null || key === only),
     take: ({ key, before, after }) => counts(key, before) || counts(key, after),
   });
+  // Only an older row tells whether a check was waiting for its first result. So the changes are applied after the scan.
+  const steps: (() => void)[] = [];
+  const firstResults = new FirstResults();
+  const takeBackCheck = (key: string, before: HealthCheck | null, after: HealthCheck | null, atMs: number): void => {
+    const blank = firstResults.takeBack(key, before, after, atMs);
+    steps.push(checkStep(health, key, before, blank));
+  };
   for (const name of nodes.keys()) {
     for (const check of catalog.checksOn(name)) {
-      if (check.Status !== "passing") health.setCheck(keyOf(name, check.CheckID), check);
+      if (check.Status !== "passing") takeBackCheck(keyOf(name, check.CheckID), check, null, nowMs);
       if (isDue()) await journal.pause();
     }
     if (isDue()) await journal.pause();
@@ -116,7 +124,14 @@ export async function availabilityOf(
 
   const strips = [new Strip(nowMs, DAY_MS, HOUR_MS / 4), new Strip(nowMs, WEEK_MS, 2 * HOUR_MS)] as const;
   const countBackTo = (atMs: number): void => {
-    for (const strip of strips) strip.extend(Math.ceil(atMs), health.state, health.failing);
+    steps.push(() => strips.forEach((strip) => strip.extend(Math.ceil(atMs), health.state, health.failing)));
+  };
+  const doubtCheck = (key: string, serviceId?: string): void => {
+    firstResults.lose(key);
+    steps.push(() => health.doubtCheck(key, serviceId));
+  };
+  const setInstance = (key: string, isRegistered: boolean, isUnknown: boolean): void => {
+    steps.push(() => health.setInstance(key, isRegistered, isUnknown));
   };
   const matters = ({ table, key }: Pick<JournalHead, "table" | "key">): boolean =>
     (table === "checks" || table === "services") && nodes.has(partsOf(key)[0]);
@@ -127,10 +142,9 @@ export async function availabilityOf(
     take({ table, key, index, atMs, before, after, isThinned }) {
       countBackTo(atMs);
       const isUnknown = isThinned === true && index > thinnedFrom.get(table + key)!;
-      if (table === "services")
-        health.setInstance(key, counts(key, before) || (isUnknown && counts(key, after)), isUnknown);
-      else if (isUnknown) health.doubtCheck(key, ((before ?? after) as HealthCheck).ServiceID);
-      else health.setCheck(key, before as HealthCheck | null);
+      if (table === "services") setInstance(key, counts(key, before) || (isUnknown && counts(key, after)), isUnknown);
+      else if (isUnknown) doubtCheck(key, ((before ?? after) as HealthCheck).ServiceID);
+      else takeBackCheck(key, before as HealthCheck | null, after as HealthCheck | null, atMs);
     },
     thinned(span, end) {
       if (!matters(span)) return;
@@ -138,11 +152,15 @@ export async function availabilityOf(
       if (span.last < end.index) return;
       // The span reaches the end of its file, so the row after the dropped ones may be missing too.
       countBackTo(Math.max(end.atMs, first.sinceMs));
-      if (span.table === "services") health.doubtInstance(span.key);
-      else health.doubtCheck(span.key);
+      if (span.table === "services") steps.push(() => health.doubtInstance(span.key));
+      else doubtCheck(span.key);
     },
   });
   countBackTo(second.sinceMs);
+  for (const step of steps) {
+    step();
+    if (isDue()) await journal.pause();
+  }
   const availability = {
     Now: timeOf(nowMs),
     KnownSince: timeOf(Math.min(nowMs, Math.ceil(second.sinceMs))),
@@ -151,6 +169,12 @@ export async function availabilityOf(
     Week: strips[1].finish(),
   };
   return { availability, nodes: [...nodes.values()], hasHidden };
+}
+
+/** The step keeps no record alive, because an output can be large. */
+function checkStep(health: ServiceHealth, key: string, check: HealthCheck | null, blank?: Blank): () => void {
+  const state = check && { CheckID: check.CheckID, Status: check.Status, ServiceID: check.ServiceID };
+  return () => health.setCheck(key, state, blank?.isWait);
 }
 
 type Pass = Pick<JournalScan, "wants" | "thinned"> & { take(entry: JournalEntry): unknown };
@@ -169,10 +193,10 @@ async function scanBack(
     until: journal.index,
     thinned: (span, end) => pass.thinned?.(span, end),
     wants(head) {
-      isCut = head.atMs > sinceMs && ++work > workMax;
+      isCut = head.atMs >= sinceMs && ++work > workMax;
       if (isCut) sinceMs = head.atMs;
-      // Only `take` can end a scan.
-      isOver = head.atMs <= sinceMs;
+      // Only `take` can end a scan. A row of the journal's first millisecond still tells how a check began.
+      isOver = isCut || head.atMs < sinceMs;
       return isOver || pass.wants(head);
     },
     take(entry) {

@@ -6,11 +6,11 @@ import type { AvailabilityState } from "../../../types/availability.ts";
 import type { HealthCheck } from "../../../types/records.ts";
 
 /** An instance has the highest level among its own checks and those of its node. */
-const [PASSING, WARNING, CRITICAL, MAINTENANCE, UNKNOWN] = [0, 1, 2, 3, 4] as const;
+const [PASSING, WARNING, WAITING, CRITICAL, MAINTENANCE, UNKNOWN] = [0, 1, 2, 3, 4, 5] as const;
 
 /** How many there are at each level. */
-type Counts = [number, number, number, number, number];
-const noCounts = (): Counts => [0, 0, 0, 0, 0];
+type Counts = [number, number, number, number, number, number];
+const noCounts = (): Counts => [0, 0, 0, 0, 0, 0];
 const highest = (counts: Counts): number => Math.max(PASSING, counts.findLastIndex(Boolean));
 
 /** A node or an instance. */
@@ -26,7 +26,10 @@ interface NodeHealth {
   readonly instances: Counts;
 }
 
-function levelOf({ CheckID, Status }: HealthCheck): number {
+/** What counts of a check. */
+export type CheckState = Pick<HealthCheck, "CheckID" | "Status" | "ServiceID">;
+
+function levelOf({ CheckID, Status }: CheckState): number {
   if (CheckID === nodeMaintenanceId || CheckID.startsWith("_service_maintenance:")) return MAINTENANCE;
   return Status === "passing" ? PASSING : Status === "warning" ? WARNING : CRITICAL;
 }
@@ -41,10 +44,11 @@ export class ServiceHealth {
   readonly #instances = noCounts();
 
   get state(): AvailabilityState {
-    const [passing, warning, critical, maintenance, unknown] = this.#instances;
+    const [passing, warning, waiting, critical, maintenance, unknown] = this.#instances;
     if (passing + warning > 0) return warning + critical + unknown > 0 ? "Degraded" : "Passing";
     if (unknown > 0) return "Unknown";
-    return critical > 0 ? "Down" : maintenance > 0 ? "Maintenance" : "Unregistered";
+    if (critical > 0) return "Down";
+    return waiting > 0 ? "Unknown" : maintenance > 0 ? "Maintenance" : "Unregistered";
   }
 
   /** The number of instances that warn or are critical. */
@@ -65,9 +69,12 @@ export class ServiceHealth {
     this.#setLevel(`${key}\0`, partsOf(key)[1], UNKNOWN);
   }
 
-  /** @param check null if it does not exist. */
-  setCheck(key: string, check: HealthCheck | null): void {
-    this.#setLevel(key, fold(check?.ServiceID ?? ""), check === null ? PASSING : levelOf(check));
+  /**
+   * @param check null if it does not exist.
+   * @param isWaiting it is critical only because it has no result yet.
+   */
+  setCheck(key: string, check: CheckState | null, isWaiting = false): void {
+    this.#setLevel(key, fold(check?.ServiceID ?? ""), check === null ? PASSING : isWaiting ? WAITING : levelOf(check));
   }
 
   /** Marks a check as unknown. Without its service ID, it counts for the whole node. */
