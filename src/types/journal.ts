@@ -45,6 +45,8 @@ export interface JournalRow {
   Incomplete?: true;
   /** The record changed so often that the journal dropped its changes just before or after this one. */
   Thinned?: true;
+  /** With `?fold`: the number of similar changes to this key, just before this one, that were left out. */
+  Folded?: number;
 }
 
 /** A check that does not pass. */

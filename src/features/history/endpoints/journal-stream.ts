@@ -1,5 +1,6 @@
 // The journal as the source of a stream, and how long checks have been failing.
 import type { Rights } from "../../../acl/rights.ts";
+import { RUN_KEPT, Runs } from "../../../causes/busy-keys.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { redactEach, seesCheck, withFields } from "../../../endpoint/acl-filter.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
@@ -9,7 +10,7 @@ import type { StateStore } from "../../../state/store.ts";
 import { checkStateTopic } from "../../../state/tables/checks.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { FailingCheck, JournalRow } from "../../../types/journal.ts";
-import type { HealthCheck } from "../../../types/records.ts";
+import type { HealthCheck, KVEntry } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import type { JournalPoint, JournalView } from "../journal/rows.ts";
 import { kindOf, RowCollector, rowOf, timeOf, visibleRow, withoutOldValues } from "./journal-rows.ts";
@@ -18,6 +19,16 @@ import { onlySearches, type SearchEndpoint } from "./journal-query.ts";
 const VALUE_BYTES_MAX = 4096;
 /** A page ends with the write that reaches this size. */
 const PAGE_BYTES = 512 * 1024;
+/** A folded page ends after this much work. A row counts as 1, and as 1 more for each KiB that is decoded. */
+const FOLD_WORK_MAX = 100_000;
+
+/** A range of indexes. Older servers ignore `fold`. */
+interface PageArgs {
+  readonly after: number;
+  readonly until: number;
+  /** Only counts the older changes of busy keys, and leaves out sessions, of which a busy lock makes as many. */
+  readonly fold?: boolean;
+}
 
 /** A row, and its position within the write that produced it. */
 export type PlacedRow = JournalRow & { readonly Position: number };
@@ -31,13 +42,15 @@ export interface JournalPage {
   readonly fromMs: number;
   readonly until: number;
   readonly rows: readonly PlacedRow[];
+  /** A folded page ended because of the work that it took. */
+  readonly isSpent?: boolean;
 }
 
 /**
  * The newest page within a range of indexes. It takes no filter, because the page boundaries would reveal that hidden
  * rows match.
  */
-export const journalPage: SearchEndpoint<{ after: number; until: number }, JournalPage> = {
+export const journalPage: SearchEndpoint<PageArgs, JournalPage> = {
   kind: "query",
   name: "journal.page",
   needs: anyToken,
@@ -55,22 +68,21 @@ export const journalPage: SearchEndpoint<{ after: number; until: number }, Journ
   },
 };
 
-async function readPage(
-  journal: JournalView,
-  args: { after: number; until: number },
-  state: StateStore,
-): Promise<JournalPage> {
+async function readPage(journal: JournalView, args: PageArgs, state: StateStore): Promise<JournalPage> {
   const record = state.federation().value;
   const until = Math.min(args.until, journal.index);
   const page = new RowCollector();
   let { start } = journal;
   let from = { index: Math.max(args.after, start.index), atMs: start.atMs };
+  const runs = args.fold === true ? new Runs<JournalRow>() : null;
+  let [work, lastIndex, isSpent] = [0, 0, false];
   await journal.scan({
     after: args.after,
     until,
     wants: ({ table, index }) => kindOf(table) !== undefined && table !== "forget" && !page.isCutShort(index),
     // A stream must not skip rows, so it does not reach into a file that has dropped some.
-    thinned(_span, end) {
+    thinned(span, end) {
+      if (runs !== null && span.table === "kv") return;
       if (end.index > start.index) from = start = { index: end.index, atMs: end.atMs };
     },
     take(entry, bytes) {
@@ -78,12 +90,27 @@ async function readPage(
       if (index <= start.index) return false;
       // A stream follows one store, so it does not reach past a restore.
       if (table === "restore") start = { index, atMs };
-      if (table === "restore" || (page.bytes >= PAGE_BYTES && page.startsWrite(index))) {
+      isSpent = runs !== null && work >= FOLD_WORK_MAX && index !== lastIndex;
+      if (table === "restore" || isSpent || (page.bytes >= PAGE_BYTES && index !== lastIndex)) {
         from = { index, atMs };
         return false;
       }
+      lastIndex = index;
+      work += 1 + bytes / 1024;
+      if (runs !== null && table === "sessions") return true;
+      const run =
+        table === "kv"
+          ? runs?.of(entry.key, entry.before as KVEntry | null, entry.after as KVEntry | null, atMs)
+          : undefined;
+      const oldestKept = run?.[RUN_KEPT - 1];
+      if (oldestKept !== undefined) {
+        oldestKept.Folded = (oldestKept.Folded ?? 0) + 1;
+        return true;
+      }
       const row = rowOf(entry, VALUE_BYTES_MAX);
-      if (row !== null) page.add(row, bytes);
+      if (row === null) return true;
+      page.add(row, bytes);
+      run?.push(row);
       return true;
     },
   });
@@ -99,6 +126,7 @@ async function readPage(
     fromMs: from.atMs,
     until,
     rows,
+    ...(isSpent && { isSpent }),
   };
 }
 

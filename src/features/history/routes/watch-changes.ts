@@ -14,6 +14,8 @@ import { isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 const LIMIT_DEFAULT = 1000;
 /** A stream reads back at most this many pages: about 10,000 small rows. */
 const PAGES_MAX = 17;
+/** A folded page may pass over many rows. A state reads one such page for this many rows of its limit. */
+const ROWS_PER_SPENT_PAGE = 400;
 const NEWEST = Number.MAX_SAFE_INTEGER;
 
 /** The journal, as one request follows it. */
@@ -22,6 +24,7 @@ export class FollowedJournal implements Followed {
   readonly #querier: Querier;
   readonly #isWanted: (row: JournalRow) => boolean;
   readonly #limit: number;
+  readonly #folds: boolean;
 
   /** @throws OperationalError for invalid parameters. */
   constructor(c: Context) {
@@ -29,6 +32,7 @@ export class FollowedJournal implements Followed {
     this.#querier = new Querier(c);
     this.#isWanted = selectionOf(c);
     this.#limit = limitOf(c, LIMIT_DEFAULT);
+    this.#folds = c.query.has("fold");
   }
 
   get lastContactMs(): number {
@@ -36,17 +40,25 @@ export class FollowedJournal implements Followed {
   }
 
   async state(signal: AbortSignal): Promise<FeedState> {
-    let answer = await this.#page(0, NEWEST, 0, signal);
+    const fold = this.#folds;
+    let answer = await this.#page(0, NEWEST, 0, signal, fold);
     if (answer.shared.read.value.identity === "" && (await ensureHistoryId(this.#context)))
-      answer = await this.#page(0, NEWEST, 0, signal);
-    const { rows, from, fromMs, place, isFiltered } = await this.#readBack(answer, 0, this.#limit, signal);
+      answer = await this.#page(0, NEWEST, 0, signal, fold);
+    const { rows, from, fromMs, place, isFiltered, isWhole } = await this.#readBack(
+      answer,
+      0,
+      this.#limit,
+      signal,
+      fold,
+    );
     const cut = rows.splice(0, Math.max(0, rows.length - this.#limit)).at(-1);
     const begins = { Index: cut?.Index ?? from, Time: cut?.Time ?? timeOf(fromMs) };
     const filtered = this.#context.filterHeaders({ isFiltered }).length > 0 ? `,"Filtered":true` : "";
+    const earlier = fold ? `,"Earlier":${cut !== undefined || !isWhole}` : "";
     return {
       place,
       batches: batches(this.#context, rows, rowText),
-      fields: `,"Begins":${stringifyJson(begins, false)}${filtered}`,
+      fields: `,"Begins":${stringifyJson(begins, false)}${filtered}${earlier}`,
     };
   }
 
@@ -69,18 +81,26 @@ export class FollowedJournal implements Followed {
   }
 
   /** Reads earlier pages until it reaches `after` or the journal's start, or has more than `limit` rows. */
-  async #readBack(newest: Answer<JournalPage>, after: number, limit: number, signal: AbortSignal): Promise<Collected> {
+  async #readBack(
+    newest: Answer<JournalPage>,
+    after: number,
+    limit: number,
+    signal: AbortSignal,
+    fold = false,
+  ): Promise<Collected> {
     let page = newest.shared.read.value;
     const place = { identity: page.identity, index: Math.max(1, page.until), fingerprint: newest.shared.fingerprint };
     let rows = page.rows.filter(this.#isWanted);
     let isFiltered = newest.shared.isFiltered === true;
     let { from } = page;
+    let spent = 0;
     for (
       let pages = 1;
       pages < PAGES_MAX && from > Math.max(after, page.start.index) && rows.length <= limit;
       pages++
     ) {
-      const answer = await this.#page(after, from, 0, signal);
+      if (page.isSpent && ++spent * ROWS_PER_SPENT_PAGE >= limit) break;
+      const answer = await this.#page(after, from, 0, signal, fold);
       page = answer.shared.read.value;
       // Another server may have answered, and it may be behind.
       if (!isSameHistory(answer, place) || page.until < from)
@@ -89,11 +109,17 @@ export class FollowedJournal implements Followed {
       isFiltered ||= answer.shared.isFiltered === true;
       from = Math.min(from, page.from);
     }
-    return { rows, from, fromMs: page.fromMs, place, isFiltered };
+    return { rows, from, fromMs: page.fromMs, place, isFiltered, isWhole: from <= page.start.index };
   }
 
-  #page(after: number, until: number, waitIndex: number, signal: AbortSignal): Promise<Answer<JournalPage>> {
-    return this.#querier.ask(journalPage, { after, until }, waitIndex, signal);
+  #page(
+    after: number,
+    until: number,
+    waitIndex: number,
+    signal: AbortSignal,
+    fold = false,
+  ): Promise<Answer<JournalPage>> {
+    return this.#querier.ask(journalPage, { after, until, ...(fold && { fold }) }, waitIndex, signal);
   }
 }
 
@@ -101,6 +127,8 @@ interface Collected extends Pick<JournalPage, "from" | "fromMs"> {
   readonly rows: PlacedRow[];
   readonly place: Place;
   readonly isFiltered: boolean;
+  /** It reaches the journal's start. */
+  readonly isWhole: boolean;
 }
 
 const isSameHistory = (answer: Answer<JournalPage>, place: Place): boolean =>

@@ -15,7 +15,7 @@ export const historyWatches: readonly Watch[] = [
   },
   {
     path: "/v1/watch/changes",
-    params: ["kind", "prefix", "limit", ...WATCH_PARAMS],
+    params: ["kind", "prefix", "limit", "fold", ...WATCH_PARAMS],
     summary: "Streams the journal of recent changes, followed by every change; not in Consul",
     follow: (c) => new FollowedJournal(c),
   },

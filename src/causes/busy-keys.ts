@@ -1,0 +1,25 @@
+// Groups the changes of a key that changes all the time, so that they do not bury all others. The server and the page
+// use the same rule.
+
+/** A longer pause ends a run. */
+const PAUSE_MS = 300_000;
+/** How many of a run's newest changes are kept when the others are only counted. */
+export const RUN_KEPT = 5;
+
+type Side = { readonly Session?: unknown } | null;
+
+/** Runs of changes, which must be given newest first. Locks, values, and creations or deletions run separately. */
+export class Runs<T> {
+  readonly #runs = new Map<string, { oldestMs: number; items: T[] }>();
+
+  /** The list that belongs to this change's run. It starts empty, and the caller fills it. */
+  of(key: string, before: Side, after: Side, atMs: number): T[] {
+    const sort = (before?.Session || "") !== (after?.Session || "") ? "lock" : before && after ? "value" : "life";
+    const name = `${sort}/${key}`;
+    let run = this.#runs.get(name);
+    if (run === undefined || run.oldestMs - atMs > PAUSE_MS)
+      this.#runs.set(name, (run = { oldestMs: atMs, items: [] }));
+    run.oldestMs = atMs;
+    return run.items;
+  }
+}
