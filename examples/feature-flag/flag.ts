@@ -11,9 +11,11 @@ interface Flag {
 const { process } = globalThis as { process?: { env: Record<string, string | undefined> } };
 const consul = createClient({ address: process?.env.CONSUL_HTTP_ADDR ?? "http://127.0.0.1:8500" });
 
+const NAME = "flags/new-checkout";
+
 /** The key could hold anything. If its value is invalid, the flag keeps its previous value. */
 const flag = consul.kv.follow(
-  "flags/new-checkout",
+  NAME,
   json((value): Flag => {
     const { on, percent } = value as Flag;
     if (typeof on !== "boolean") throw new TypeError('"on" must be true or false');
@@ -21,11 +23,10 @@ const flag = consul.kv.follow(
   }),
 );
 
-/** A given visitor always gets the same result. */
-function isOn({ on, percent = 100 }: Flag, visitor: string): boolean {
-  let hash = 0;
-  for (const letter of visitor) hash = (Math.imul(hash, 31) + (letter.codePointAt(0) ?? 0)) >>> 0;
-  return on && hash % 100 < percent;
+/** A visitor always gets the same result for a flag. The name is hashed too, so that each flag picks other visitors. */
+async function isOn(name: string, { on, percent = 100 }: Flag, visitor: string): Promise<boolean> {
+  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(`${name}\n${visitor}`));
+  return on && (new DataView(hash).getUint32(0) / 2 ** 32) * 100 < percent;
 }
 
 export default {
@@ -33,7 +34,7 @@ export default {
     // The flag is off until it has loaded, so the program can start while all servers are down.
     const { value, ageMs, stale } = await flag.ready().catch(() => flag.lookup());
     const visitor = new URL(request.url).searchParams.get("visitor") ?? "";
-    const checkout = value !== null && isOn(value, visitor) ? "new" : "old";
+    const checkout = value !== null && (await isOn(NAME, value, visitor)) ? "new" : "old";
     return Response.json({ checkout, stale, ageMs: Number.isFinite(ageMs) ? Math.round(ageMs) : null });
   },
 };

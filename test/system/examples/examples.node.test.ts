@@ -1,6 +1,6 @@
 // Each example does what its page says, against a real agent. next-child.ts runs the one for Next.js.
 import assert from "node:assert/strict";
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -8,6 +8,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { promisify } from "node:util";
 import { build } from "esbuild";
 import { convertV4MiniflareOptions, Miniflare } from "miniflare";
 import { createClient } from "../../../src/client/index.ts";
@@ -144,6 +145,31 @@ describe("examples", () => {
       return share > 5 && share < 35;
     });
     child.kill("SIGKILL");
+  });
+
+  test("two flags of the feature flag example pick different visitors", async () => {
+    const code = await bundle("feature-flag/flag.ts");
+    const picks = await Promise.all(
+      ["flags/first", "flags/other"].map(async (name) => {
+        await agent.send("PUT", `/v1/kv/${name}`, '{"on": true, "percent": 50}');
+        const file = join(dir, `${name.replace("/", "-")}.mjs`);
+        writeFileSync(file, code.replace("flags/new-checkout", name));
+        const script = `import example from ${JSON.stringify(pathToFileURL(file).href)};
+          let picked = "";
+          for (let at = 0; at < 1000; at++) {
+            const answer = await example.fetch(new Request("http://localhost/?visitor=visitor-" + at));
+            picked += (await answer.json()).checkout === "new" ? 1 : 0;
+          }
+          process.stdout.write(picked, () => process.exit());`;
+        return [...(await promisify(execFile)(process.execPath, ["--input-type=module", "-e", script])).stdout];
+      }),
+    );
+    // Independent halves put a quarter of the visitors in each of the four groups.
+    const groups = Object.groupBy(picks[0]!, (first, at) => first + picks[1]![at]!);
+    for (const group of ["00", "01", "10", "11"]) {
+      const size = groups[group]?.length ?? 0;
+      assert.ok(size > 200 && size < 300, `${size} visitors in the group ${group}`);
+    }
   });
 
   test("the leader election example fails over to another process with a higher fencing number", async () => {
