@@ -7,6 +7,8 @@ import { recall, remember } from "./settings.ts";
 /** The reply of /v1/internal/ui/self. */
 interface Self {
   Datacenter: string;
+  /** The agent's own node. Older agents do not say. */
+  Node?: string;
   Domain: string;
   ACLs: boolean;
   /** Why this visitor may not write, or empty. */
@@ -24,6 +26,9 @@ interface Self {
 export const agent = signal<Self | null>(null);
 export const token = recall("token");
 export let api: Transport;
+let address = "";
+/** Where the page found the API, without `/v1`. */
+export const apiAddress = (): string => address;
 
 const PASS_HEADER = "X-Proconsul-Pass";
 const TIMEOUT_MS = 30_000;
@@ -68,8 +73,9 @@ export async function connect(): Promise<void> {
   const prefix = root.endsWith(own) ? root.slice(0, -own.length) : root.replace(/\/[^/]*\/$|\/$/, "");
   let self: Self | null = null;
   for (const base of new Set([prefix, ""])) {
+    address = location.origin + base;
     api = new Transport({
-      address: location.origin + base,
+      address,
       token,
       headers,
       fetch: uncached,
@@ -88,7 +94,7 @@ export async function connect(): Promise<void> {
 }
 
 async function consulSelf(): Promise<Self> {
-  type Described = { Config: { Datacenter: string }; DebugConfig?: { DNSDomain?: string } };
+  type Described = { Config: { Datacenter: string; NodeName: string }; DebugConfig?: { DNSDomain?: string } };
   const [self, aclStatus] = await Promise.all([
     get<Described>("agent/self").catch(() => null),
     get("acl/token/self").then(() => 200, statusOf),
@@ -96,6 +102,7 @@ async function consulSelf(): Promise<Self> {
   return {
     // The list is sorted by distance, and needs no token.
     Datacenter: self?.Config.Datacenter ?? (await get<string[]>("catalog/datacenters"))[0] ?? "",
+    Node: self?.Config.NodeName,
     Domain: (self?.DebugConfig?.DNSDomain ?? "consul").replace(/\.$/, ""),
     ACLs: aclStatus !== 401,
     ReadOnly: "",
@@ -103,6 +110,12 @@ async function consulSelf(): Promise<Self> {
     isConsul: true,
   };
 }
+
+/** Whether a node is the Durable Object of a Worker. It is no machine, so its address and its Serf check mean nothing. */
+export const isObject = (node: string | undefined): boolean => !!agent.value?.Sleeps && node === agent.value.Node;
+
+/** " on app-04", or nothing for a Worker's own node. */
+export const onNode = (node: string): string => (isObject(node) ? "" : ` on ${node}`);
 
 export function dnsName(name: string, kind = "service"): string {
   const { Datacenter, Domain } = agent.value!;

@@ -1,5 +1,8 @@
 // Reads and writes configuration entries.
+import { isSameEntry } from "../model/config.ts";
+import { isJson } from "../model/json.ts";
 import { api, get, inTime } from "./agent.ts";
+import { notify } from "./notices.ts";
 import { datacenter } from "./place.ts";
 import { useRead, writes } from "./reads.ts";
 import { journal } from "./store.ts";
@@ -9,6 +12,8 @@ export interface ConfigEntry {
   Name?: string;
   ModifyIndex: number;
 }
+
+export const nameOf = ({ Kind, Name = Kind }: ConfigEntry): string => `${Kind}/${Name}`;
 
 const pathOf = (name: string): string => `config/${name.split("/").map(encodeURIComponent).join("/")}`;
 /** `name` is "kind/name". */
@@ -38,4 +43,26 @@ export async function writeEntry(name: string, text: string | null, cas: number)
   if ((await response.text()).trim() !== "false") return;
   writes.value++;
   throw changed;
+}
+
+/** Writes or deletes an entry, and offers to undo that. `base` is the version that was edited. */
+export async function saveEntry(
+  name: string,
+  text: string | null,
+  base: { text: string; index: number },
+): Promise<void> {
+  if (text !== null && (!isJson(text) || nameOf(JSON.parse(text) ?? {}) !== name))
+    throw new Error(`The entry must be valid JSON, with the Kind and Name of ${name}.`);
+  await writeEntry(name, text, base.index);
+  // The reply has no index. The one read afterwards is ours only if the content is ours too.
+  const stored = text === null ? null : await readEntry(name);
+  if (text !== null && !(stored && isSameEntry(stored, JSON.parse(text))))
+    return notify(
+      `Saved ${name}. You cannot undo this, because the server added defaults or someone else changed the entry.`,
+    );
+  const index = stored?.ModifyIndex ?? 0;
+  const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
+  notify(done, () =>
+    writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),
+  );
 }

@@ -20,6 +20,7 @@ export interface FeedSource<T> {
 /** What comes with a whole state. */
 export interface StateFields {
   Begins?: { Time: string };
+  Earlier?: boolean;
 }
 
 /** A deletion has no value. */

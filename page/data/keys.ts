@@ -92,6 +92,10 @@ export function useEntries(name: string, isWanted = true): FeedState<KeyEntry> {
 export const readEntries = async (name: string): Promise<KeyEntry[]> =>
   (await get<KeyEntry[]>(pathOf(name), { recurse: isFolder(name) }, [])).filter(({ Key }) => Key.startsWith(name));
 
+/** Reads exactly this key, even if its name ends with a slash. */
+export const readEntry = async (key: string): Promise<KeyEntry | undefined> =>
+  (await get<KeyEntry[]>(pathOf(key), {}, []))[0];
+
 /** Applies edits and offers to undo them. @throws Error that says how far it got. */
 export async function writeKeys(done: string, edits: readonly KeyEdit[], isUndo = false): Promise<void> {
   const reverse: KeyEdit[] = [];

@@ -1,6 +1,6 @@
 // Reads of data that has no watch, and of the token's permissions.
 import { computed, type Signal, signal } from "@preact/signals";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import { entry } from "../../src/causes/catalog.ts";
 import { agent, isRefusal, post, statusOf } from "./agent.ts";
 import { isSeen, lostSince, noLeaderSince } from "./connection.ts";
@@ -50,6 +50,24 @@ export function useRead<T>(
     };
   }, [name, version, writes.value, isSeen.value]);
   return state.name === name ? state : { isLoaded: false };
+}
+
+const CALM_MS = 10_000;
+const CALM_BURST = 5;
+
+/** Follows a value, but at most five times in ten seconds. As a `version`, it keeps a busy key from causing many reads. */
+export function useCalm<T>(value: T): T {
+  const [, redraw] = useState({});
+  const calm = useRef({ value, changes: 0 }).current;
+  if (value !== calm.value && calm.changes < CALM_BURST) {
+    calm.value = value;
+    if (calm.changes++ === 0)
+      setTimeout(() => {
+        calm.changes = 0;
+        redraw({});
+      }, CALM_MS);
+  }
+  return calm.value;
 }
 
 export const whyReadOnly = computed(() => (onlyLooks ? "its address contains “?look”" : (agent.value?.ReadOnly ?? "")));

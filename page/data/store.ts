@@ -11,10 +11,15 @@ import {
 import type { JournalRow } from "../../src/causes/changes.ts";
 import { problemsOf } from "../../src/causes/problems.ts";
 import { History } from "../model/journal.ts";
+import { agent, isObject } from "./agent.ts";
 import { Feed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
 
 type NodeDump = NodeRow & { Services: ServiceRow[] | null; Checks: CheckRow[] | null };
+
+/** A Worker registers itself as a node with the service "consul", at an address and a port where nothing listens. */
+const isObjectItself = (row?: Partial<ServiceRow & CheckRow> | null): boolean =>
+  isObject(row?.Node) && (row?.ID === "consul" || row?.CheckID === "serfHealth");
 
 const builder = new CatalogBuilder();
 const catalogFeed = new Feed<CatalogRow>({
@@ -26,17 +31,26 @@ const catalogFeed = new Feed<CatalogRow>({
         (row, at) => [`${at}/${node.Node}`, row],
       ),
   },
-  changed: (before, after) => builder.change(before, after),
+  changed(before, after) {
+    if (!isObjectItself(after ?? before)) builder.change(before, after);
+  },
 });
 export const catalog = computed(() => ({ ...catalogFeed.state.value, ...builder.read() }));
 export const services = computed(() => worstFirst(catalog.value.services.values()));
 export const nodes = computed(() => worstFirst(catalog.value.nodes.values()));
 
+/** False on a Worker without attached agents. Nobody there resolves DNS names, or runs an agent's commands. */
+export const hasMachines = computed(
+  () =>
+    !agent.value?.Sleeps ||
+    nodes.value.some(({ name, checks }) => !isObject(name) && checks.some(({ CheckID }) => CheckID === "serfHealth")),
+);
+
 /** How many rows of the journal to read. The first view takes few, because the network may be bad. */
 const DEPTHS = [400, 2000, 10_000];
 let depth = 0;
 let isCut = false;
-const journalPath = (): string => `changes?limit=${DEPTHS[depth]}`;
+const journalPath = (): string => `changes?limit=${DEPTHS[depth]}&fold`;
 
 const history = new History();
 const journalFeed = new Feed<JournalRow>({
@@ -44,9 +58,10 @@ const journalFeed = new Feed<JournalRow>({
   apply(changes, whole) {
     if (whole) {
       history.reset(Date.parse(whole.Begins?.Time ?? ""));
-      isCut = changes.length === DEPTHS[depth];
+      isCut = whole.Earlier ?? changes.length === DEPTHS[depth];
     }
-    for (const { Value } of changes) history.add(Value!);
+    for (const { Value: row } of changes)
+      if (!(row!.Kind === "node" ? isObject(row!.Key) : isObjectItself(row!.After ?? row!.Before))) history.add(row!);
   },
 });
 

@@ -1,9 +1,40 @@
 // The rows of the server's journal that the page has read. Answers "since when?".
+import { RUN_KEPT, Runs } from "../../src/causes/busy-keys.ts";
 import type { Catalog, CheckRow } from "../../src/causes/catalog.ts";
 import { type Change, changeBefore, changeOf, type JournalRow, timeOf } from "../../src/causes/changes.ts";
 import type { Problem } from "../../src/causes/problems.ts";
+import { compare } from "./words.ts";
 
 const ROWS_MAX = 10_000;
+
+/** One line of the list: a change, and the number of similar ones before it that it stands for. */
+export interface Line {
+  readonly change: Change;
+  readonly earlier: number;
+  /** Stays the same while a busy key goes on changing. */
+  readonly key: unknown;
+}
+
+/** The lines for these changes, newest first. A busy key has one line. */
+export function linesOf(oldestFirst: readonly Change[]): Line[] {
+  const runs = new Runs<Change>();
+  const placed = oldestFirst.toReversed().map((change) => {
+    const { Kind, Key, Before, After } = change.row;
+    const run = Kind === "kv" ? runs.of(Key, Before, After, change.atMs) : [];
+    run.push(change);
+    return { change, run };
+  });
+  const lines = placed.flatMap(({ change, run }): Line[] => {
+    if (run.length <= RUN_KEPT && !run.at(-1)!.row.Folded) return [{ change, earlier: 0, key: change }];
+    if (change !== run[0]) return [];
+    return [{ change, earlier: run.reduce((sum, { row }) => sum + 1 + (row.Folded ?? 0), -1), key: run.at(-1)!.row }];
+  });
+  // Busy keys stand first in their minute, by name. In the order of time they would swap places all the time.
+  const rank = ({ change, earlier }: Line): string => (earlier ? `0 ${change.name} ${change.kind}` : "1");
+  return lines.sort((a, b) => minuteOf(b.change) - minuteOf(a.change) || compare(rank(a), rank(b)));
+}
+
+export const minuteOf = (change?: Change): number => Math.floor((change?.atMs ?? 0) / 60_000);
 
 /** The rows received so far, oldest first. */
 export class History {
@@ -28,7 +59,23 @@ export class History {
       if (change.view === "services") this.#times.set(`instance/${Node}/${ServiceID ?? ID}`, atMs);
       if (change.kind === "locks") this.#times.set(`lock/${change.name}`, atMs);
     }
-    if (this.rows.length > 2 * ROWS_MAX) this.reset(timeOf(this.rows.at(-ROWS_MAX)!), this.rows.slice(-ROWS_MAX));
+    if (this.rows.length > 2 * ROWS_MAX) this.#shrink();
+  }
+
+  /** Folds busy keys as the server does, so that the oldest rows go only if that is not enough. */
+  #shrink(): void {
+    const runs = new Runs<JournalRow>();
+    const kept: JournalRow[] = [];
+    for (const row of this.rows.toReversed()) {
+      const run = row.Kind === "kv" ? runs.of(row.Key, row.Before, row.After, timeOf(row)) : [];
+      const oldest = run[RUN_KEPT - 1];
+      if (oldest) oldest.Folded = (oldest.Folded ?? 0) + 1 + (row.Folded ?? 0);
+      else if (row.Kind !== "session") {
+        run.push(row);
+        kept.push(row);
+      }
+    }
+    this.reset(kept.length > ROWS_MAX ? timeOf(kept[ROWS_MAX]!) : this.beginsMs, kept.slice(0, ROWS_MAX).reverse());
   }
 
   reset(beginsMs: number, rows: readonly JournalRow[] = []): void {

@@ -43,6 +43,16 @@ export function textOf(value: string | null): string | null {
   }
 }
 
+/** The opposite of `true` or `false`, with the same white space around it. Null for any other text. */
+export const flipped = (text: string): string | null =>
+  /^\s*(?:true|false)\s*$/.test(text) ? text.replace(/\w+/, (word) => String(word === "false")) : null;
+
+/** A lock's value, if it is one short line that may name the holder. Otherwise "". */
+export function holderText({ Key, Value }: KeyEntry): string {
+  const text = textOf(Value)?.trim() ?? "";
+  return /^\P{C}{1,80}$/u.test(text) && !isSecret(Key + text) ? text : "";
+}
+
 export const valueOf = (text: string): string => encodeBase64(new TextEncoder().encode(text));
 export const bytesIn = (value: string | null): number => Math.floor((value ?? "").replace(/=+$/, "").length * 0.75);
 

@@ -1,15 +1,18 @@
 // The journal, newest first.
 import { useMemo, useState } from "preact/hooks";
-import { agent } from "../data/agent.ts";
+import { agent, isObject } from "../data/agent.ts";
+import { notifyError } from "../data/notices.ts";
 import { href, parameter, setParameter } from "../data/place.ts";
 import { hasOlderChanges, journal, readOlderChanges } from "../data/store.ts";
 import { authorOf, type Change, type JournalRow } from "../../src/causes/changes.ts";
 import { entryText } from "../model/config.ts";
 import { type DiffLine, diffLines } from "../model/diff.ts";
+import { linesOf, minuteOf } from "../model/journal.ts";
 import { textOf } from "../model/keys.ts";
-import { clockTime, exactTime, firstLine } from "../model/words.ts";
+import { clockTime, count, exactTime, firstLine } from "../model/words.ts";
 import { release, useHeld } from "./held.ts";
 import { Icon } from "./marks.tsx";
+import { showOnDemand } from "./on-demand.tsx";
 import { Age, Bar, Button, Diff, Secret } from "./parts.tsx";
 import { Waiting } from "./table.tsx";
 
@@ -30,20 +33,19 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
   const [most, setMost] = useState(PAGE);
   const newest = useMemo(
     () =>
-      state.history.changes
-        .filter((change) => about?.(change) ?? (kind === "" || change.kind === kind))
-        .slice(-most)
-        .reverse(),
+      linesOf(state.history.changes.filter((change) => about?.(change) ?? (kind === "" || change.kind === kind))).slice(
+        0,
+        most,
+      ),
     [state, kind, most],
   );
-  const { rows, waiting, classOf } = useHeld(newest, (change) => change);
+  const { rows, waiting, classOf } = useHeld(newest, ({ key }) => key);
   if (!state.isLoaded) return null;
   const showEarlier = (): void => {
     release();
     if (rows.length < most) readOlderChanges();
     else setMost(most + 4 * PAGE);
   };
-  const minuteOf = (change?: Change): number => Math.floor((change?.atMs ?? 0) / 60_000);
   return (
     <section aria-label="Changes">
       <Bar title="Changes">
@@ -61,12 +63,13 @@ export function Changes({ about }: { about?: (change: Change) => boolean }) {
       </Bar>
       <div data-list>
         <Waiting amount={waiting} what="change" />
-        {rows.map((change, at) => (
+        {rows.map((line, at) => (
           <ChangeRow
-            key={change}
-            change={change}
-            isFresh={classOf(change) === "fresh"}
-            startsMinute={minuteOf(change) !== minuteOf(rows[at - 1])}
+            key={line.key}
+            change={line.change}
+            earlier={line.earlier}
+            isFresh={classOf(line) === "fresh"}
+            startsMinute={minuteOf(line.change) !== minuteOf(rows[at - 1]?.change)}
           />
         ))}
       </div>
@@ -86,7 +89,7 @@ function contentOf({ Kind }: JournalRow, side: JournalRow["After"]): string | nu
   return Kind === "kv" ? textOf(side.Value ?? null) : entryText(side);
 }
 
-function linesOf({ kind, row }: Change): DiffLine[] {
+function diffOf({ kind, row }: Change): DiffLine[] {
   if ((kind !== "keys" && kind !== "config") || !row.Before) return [];
   const [before, after] = [contentOf(row, row.Before), contentOf(row, row.After)];
   return before === null || after === null
@@ -94,10 +97,23 @@ function linesOf({ kind, row }: Change): DiffLine[] {
     : diffLines(before, after).map(({ sign, text }) => ({ sign, text: firstLine(text) }));
 }
 
-function ChangeRow({ change, isFresh, startsMinute }: { change: Change; isFresh: boolean; startsMinute: boolean }) {
-  const { mark, view, name, title, text, atMs, row } = change;
+interface RowProps {
+  change: Change;
+  /** The number of similar changes that are folded into this one. */
+  earlier?: number;
+  isFresh?: boolean;
+  startsMinute: boolean;
+}
+
+export function ChangeRow({ change, earlier = 0, isFresh, startsMinute }: RowProps) {
+  const { mark, view, name, title, atMs, row } = change;
+  const text = isObject(change.node)
+    ? change.text.replace(` on ${change.node}`, "").replace(` from ${change.node}`, "")
+    : change.text;
+  const unfold = () =>
+    showOnDemand(import("./key-changes.tsx").then(({ KeyChanges }) => <KeyChanges name={name} newest={row.Index} />));
   const body = useMemo(() => {
-    const lines = linesOf(change);
+    const lines = diffOf(change);
     const author = change.kind === "health" || change.kind === "catalog" ? "" : authorOf(row);
     const detail = change.detail || author;
     return (
@@ -135,7 +151,15 @@ function ChangeRow({ change, isFresh, startsMinute }: { change: Change; isFresh:
           {clockTime(atMs)} <Age ms={atMs} after=" ago" />
         </p>
       )}
-      <div class={isFresh ? "change fresh" : "change"}>{body}</div>
+      <div class={isFresh ? "change fresh" : "change"}>
+        {body}
+        {earlier > 0 && (
+          <button type="button" class="link" onClick={() => unfold().catch(notifyError)}>
+            Show {count(earlier, "earlier change")}
+            <span class="vh"> of {name}</span>
+          </button>
+        )}
+      </div>
     </>
   );
 }

@@ -1,5 +1,5 @@
 // The Cluster view, and its first part: servers, members, datacenters and replication.
-import { agent, get } from "../data/agent.ts";
+import { agent, get, isObject } from "../data/agent.ts";
 import { useDatacenters, useHealth } from "../data/cluster.ts";
 import { datacenter, href } from "../data/place.ts";
 import { type Reading, useRead } from "../data/reads.ts";
@@ -112,11 +112,15 @@ function Servers() {
 }
 
 function Members({ members }: { members: Reading<Member[]> }) {
-  const rows = (members.value ?? []).toSorted((a, b) => b.Status - a.Status || byName(a.Name, b.Name));
+  const rows = (members.value ?? [])
+    .filter(({ Name }) => !isObject(Name))
+    .toSorted((a, b) => b.Status - a.Status || byName(a.Name, b.Name));
   const rule = readRule("node_prefix");
+  const { Sleeps } = agent.value!;
+  if (Sleeps && rows.length === 0 && members.error === undefined) return null;
   return (
     <>
-      <Bar title="Members">
+      <Bar title={Sleeps ? "Attached agents" : "Members"}>
         <span class="dim">{rows.length || ""}</span>
       </Bar>
       {!members.isLoaded ? (

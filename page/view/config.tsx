@@ -1,26 +1,24 @@
 // Configuration entries, with the same viewer and editor as keys.
 import { agent, get, messageOf } from "../data/agent.ts";
-import { type ConfigEntry, lastConfigChange, readEntry, useIsPrimary, writeEntry } from "../data/config.ts";
-import { copy, notify } from "../data/notices.ts";
+import { type ConfigEntry, lastConfigChange, nameOf, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
+import { copy } from "../data/notices.ts";
 import { go, href, parameter, place } from "../data/place.ts";
 import { canWrite, isOnline, may, useRead } from "../data/reads.ts";
-import { entryText, isSameEntry } from "../model/config.ts";
-import { isJson } from "../model/json.ts";
+import { entryText } from "../model/config.ts";
 import { textFilter } from "../model/search.ts";
 import { count } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
 import { ask, closeDialog } from "./dialog.tsx";
-import { Editor, type Version, Viewer } from "./editor.tsx";
+import { Editor, Viewer } from "./editor.tsx";
 import { Bar, Button, Empty, Filter, Gone, Head, Shown, useLastKnown } from "./parts.tsx";
 import { Missing, readRule } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
+import { WeightsButton } from "./weights.tsx";
 
 /** The API lists one kind at a time. */
 const KINDS = `api-gateway exported-services file-system-certificate http-route ingress-gateway inline-certificate
   jwt-provider mesh proxy-defaults service-defaults service-intentions service-resolver service-router service-splitter
   tcp-route terminating-gateway`.split(/\s+/);
-
-const nameOf = ({ Kind, Name = Kind }: ConfigEntry): string => `${Kind}/${Name}`;
 
 async function readAll(): Promise<ConfigEntry[]> {
   const lists = KINDS.map((kind) =>
@@ -38,23 +36,6 @@ function mayWriteEntry(name: string): boolean {
   if (kind.startsWith("service-"))
     return may("write", kind === "service-intentions" ? "intention" : "service", service) === true;
   return may("write", agent.value?.isConsul ? "operator" : "mesh") === true;
-}
-
-async function saveEntry(name: string, text: string | null, base: Version): Promise<void> {
-  if (text !== null && (!isJson(text) || nameOf(JSON.parse(text) ?? {}) !== name))
-    throw new Error(`The entry must be valid JSON, with the Kind and Name of ${name}.`);
-  await writeEntry(name, text, base.index);
-  // The reply has no index. The one read afterwards is ours only if the content is ours too.
-  const stored = text === null ? null : await readEntry(name);
-  if (text !== null && !(stored && isSameEntry(stored, JSON.parse(text))))
-    return notify(
-      `Saved ${name}. You cannot undo this, because the server added defaults or someone else changed the entry.`,
-    );
-  const index = stored?.ModifyIndex ?? 0;
-  const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
-  notify(done, () =>
-    writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),
-  );
 }
 
 const askForEntry = (): void =>
@@ -131,6 +112,7 @@ function EntryView({ name }: { name: string }) {
     index: state.value?.ModifyIndex ?? 0,
   };
   const isWritable = isPrimary && mayWriteEntry(name);
+  const isSplitter = Kind === "service-splitter";
   const isEditing = isWritable && place.value.query.has("edit");
   return (
     <>
@@ -151,8 +133,13 @@ function EntryView({ name }: { name: string }) {
       >
         {!isEditing && state.value && (
           <>
+            {isSplitter && <WeightsButton service={Name!} kind="primary" />}
             {isWritable && isOnline.value && (
-              <Button kind="primary" shortcut="e" run={() => go(href("config", name, { edit: "" }))}>
+              <Button
+                kind={isSplitter ? "" : "primary"}
+                shortcut="e"
+                run={() => go(href("config", name, { edit: "" }))}
+              >
                 Edit
               </Button>
             )}

@@ -32,7 +32,9 @@ export function Dialog({ label, kind, children }: { label: string; kind?: string
 interface Question {
   title: string;
   text?: ComponentChildren;
-  /** A question without a field confirms something destructive, and starts with the focus on Cancel. */
+  /** Fields of the caller's own. */
+  children?: ComponentChildren;
+  /** A question without any field confirms something destructive, and starts with the focus on Cancel. */
   field?: { label: string; value: string };
   verb: string;
   /** An error keeps the dialog open. */
@@ -43,7 +45,8 @@ export function ask(question: Question): void {
   dialog.value = <Ask {...question} />;
 }
 
-function Ask({ title, text, field, verb, run }: Question) {
+export function Ask({ title, text, field, children, verb, run }: Question) {
+  const isForm = !!(field ?? children);
   const [value, setValue] = useState(field?.value ?? "");
   const [error, setError] = useState("");
   const [isBusy, setBusy] = useState(false);
@@ -78,6 +81,7 @@ function Ask({ title, text, field, verb, run }: Question) {
             />
           </label>
         )}
+        {children}
         {error && (
           <p class="note bad" role="alert">
             {error}
@@ -87,10 +91,10 @@ function Ask({ title, text, field, verb, run }: Question) {
           <span class="dim" role="status">
             {isBusy && (progress.value || "Saving…")}
           </span>
-          <button type="button" class="button" autofocus={!field} onClick={closeDialog}>
+          <button type="button" class="button" autofocus={!isForm} onClick={closeDialog}>
             {isBusy ? "Close" : "Cancel"}
           </button>
-          <button class={`button ${field ? "primary" : "danger"}`}>{verb}</button>
+          <button class={`button ${isForm ? "primary" : "danger"}`}>{verb}</button>
         </div>
       </form>
     </Dialog>

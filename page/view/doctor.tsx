@@ -10,11 +10,23 @@ import { Card, ClusterHead, Commands, useReport } from "./report-parts.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 
 const RULES = `operator = "read" ${readRule("agent_prefix")} ${readRule("node_prefix")}`;
+/** A Worker can neither pass nor miss these. A finding is still shown. */
+const MACHINE_CHECKS = ["ports", "disk", "heap", "open-files", "clocks", "certificates", "dns-token"];
 
 async function examine(): Promise<Report & { node?: string }> {
   const facts = await gather(api, AbortSignal.timeout(GATHER_MS), messageOf);
   if (facts instanceof Unknown) throw new Error(facts.why);
-  return { ...judge(facts), node: facts.agent instanceof Unknown ? undefined : facts.agent.Node };
+  const report = judge(facts);
+  const applies = (check: string): boolean => !agent.value?.Sleeps || !MACHINE_CHECKS.includes(check);
+  const Unchecked = report.Unchecked.filter(
+    ({ Check, Reason }) => applies(Check) && !(agent.value?.Sleeps && Reason.startsWith("Cloudflare keeps")),
+  );
+  return {
+    ...report,
+    Unchecked,
+    Passed: report.Passed.filter(applies),
+    node: facts.agent instanceof Unknown ? undefined : facts.agent.Node,
+  };
 }
 
 export function Doctor() {

@@ -1,12 +1,12 @@
 // One field that finds services, nodes, instances, keys, lock holders and commands.
 import { useMemo, useState } from "preact/hooks";
-import { dnsName } from "../data/agent.ts";
+import { dnsName, isObject, onNode } from "../data/agent.ts";
 import { useNames } from "../data/keys.ts";
 import { useFeed } from "../data/live.ts";
 import { copy } from "../data/notices.ts";
 import { go, href, place } from "../data/place.ts";
 import { theme, THEMES } from "../data/settings.ts";
-import { catalog, nodes, services, sessionFeed } from "../data/store.ts";
+import { catalog, hasMachines, nodes, services, sessionFeed } from "../data/store.ts";
 import { VIEW_TITLES } from "../model/address.ts";
 import { isFolder, parentOf } from "../model/keys.ts";
 import { bestMatches } from "../model/search.ts";
@@ -35,7 +35,7 @@ const result = (kind: string, title: string, run: () => void, icon?: Result["ico
 
 function commands(): Result[] {
   const { view, name } = place.value;
-  const hasDnsName = name !== "" && (view === "services" || view === "nodes");
+  const hasDnsName = hasMachines.value && name !== "" && (view === "services" || view === "nodes");
   return [
     ...(hasDnsName ? [result("command", "Copy DNS name", () => copy(dnsName(name, view.slice(0, -1))))] : []),
     ...Object.entries({ ...VIEW_TITLES, intentions: "Intentions" }).map(([target, title]) =>
@@ -52,9 +52,9 @@ function catalogResults(): Result[] {
     ...nodes
       .peek()
       .flatMap(({ name, status, address, instances }) => [
-        result("node", name, () => go(href("nodes", name)), status, ` ${address}`),
+        result("node", name, () => go(href("nodes", name)), status, isObject(name) ? "" : ` ${address}`),
         ...instances.map((each) =>
-          result(`${each.address} on ${name}`, each.id, () => go(instanceHref(each)), each.status, ` ${each.address}`),
+          result(each.address + onNode(name), each.id, () => go(instanceHref(each)), each.status, ` ${each.address}`),
         ),
       ]),
   ];
@@ -80,7 +80,7 @@ export function Find() {
       ...catalogResults(),
       ...keyResults(names.rows.keys()),
       ...[...sessions.rows.values()].map(({ ID, Name, Node }) =>
-        result(`session on ${Node}`, Name || ID, () => go(href("locks", "", { q: ID })), "lock"),
+        result(`session${onNode(Node)}`, Name || ID, () => go(href("locks", "", { q: ID })), "lock"),
       ),
       ...commands(),
     ],

@@ -1,12 +1,15 @@
 // The instances of a service or of a node.
 import { useMemo } from "preact/hooks";
+import { isObject } from "../data/agent.ts";
 import { href, parameter } from "../data/place.ts";
 import { catalog, journal, statusSinceMs } from "../data/store.ts";
 import {
+  addressOf,
   type Catalog,
   type CheckRow,
   type Group,
   type Instance,
+  isUrl,
   STATUSES,
   statusOfCheck,
   versionOf,
@@ -19,6 +22,7 @@ import { Maintenance } from "./maintenance.tsx";
 import { Icon } from "./marks.tsx";
 import { Age, Bar, Chip, Copy, Empty, Facts, Filter, Gone, NodeLink, Shown } from "./parts.tsx";
 import { Table } from "./table.tsx";
+import { RemoveUrlButton } from "./url-buttons.tsx";
 
 const VERSIONS_MAX = 6;
 
@@ -27,6 +31,17 @@ export const queryOf = ({ node, id }: Pick<Instance, "node" | "id">): string => 
 
 export const instanceHref = (instance: Instance, at?: string): string =>
   href("services", instance.service, { q: queryOf(instance), ...(at && { at }) });
+
+/** The metadata, without the two entries that a URL shows already. */
+export const metaOf = ({ meta, address }: Instance): [string, string][] =>
+  Object.entries(meta ?? {}).filter(([key]) => !(isUrl(address) && (key === "scheme" || key === "base_path")));
+
+const Actions = ({ of }: { of: Instance }) => (
+  <>
+    <Maintenance of={of} />
+    <RemoveUrlButton of={of} />
+  </>
+);
 
 /** `past` is the catalog of the moment in `?at=`. The list then has no times and no controls. */
 export function Instances({ of, onNode = false, past }: { of: Group; onNode?: boolean; past?: Catalog }) {
@@ -52,6 +67,8 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
           ({ row, name, node, title }) =>
             row.Kind === "service" && !row.After && name === of.name && query === `node:${node} ${title}`,
         );
+  const hasUrls = useMemo(() => sorted.some(({ address }) => isUrl(address)), [sorted]);
+  const hasNodes = onNode || sorted.some(({ node }) => !isObject(node));
   return (
     <>
       {left && <Departed change={left} />}
@@ -87,18 +104,22 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
               </>
             ),
           },
-          onNode
-            ? {
-                title: "Service",
-                class: "wide",
-                cell: ({ service }) => (
-                  <a class="dim" href={href("services", service)}>
-                    {service}
-                  </a>
-                ),
-              }
-            : { title: "Node", class: "wide", cell: ({ node }) => <NodeLink name={node} /> },
-          { title: "Address", cell: ({ address }) => <Copy text={address} /> },
+          ...(!hasNodes
+            ? []
+            : [
+                onNode
+                  ? {
+                      title: "Service",
+                      class: "wide",
+                      cell: ({ service }: Instance) => (
+                        <a class="dim" href={href("services", service)}>
+                          {service}
+                        </a>
+                      ),
+                    }
+                  : { title: "Node", class: "wide", cell: ({ node }: Instance) => <NodeLink name={node} /> },
+              ]),
+          { title: "Address", class: hasUrls ? "url" : "", cell: ({ address }) => <Copy text={address} /> },
           {
             title: "Tags",
             class: "wide tags",
@@ -107,7 +128,13 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
           { title: "Version", class: "s wide tags", cell: versionOf },
           ...(past
             ? []
-            : [{ title: "Actions", class: "m end wide controls", cell: (row: Instance) => <Maintenance of={row} /> }]),
+            : [
+                {
+                  title: "Actions",
+                  class: `${hasUrls ? "two" : "m"} end wide controls`,
+                  cell: (row: Instance) => <Actions of={row} />,
+                },
+              ]),
         ]}
       />
       {rows.length > 0 && !left && <InstanceDetail instance={rows.length === 1 ? rows[0] : named} past={past} />}
@@ -117,12 +144,16 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
 
 function Departed({ change: { row, title, node, atMs } }: { change: Change }) {
   const { Address, Port, Tags } = row.Before ?? {};
+  const URL = addressOf(row.Before ?? {});
+  const where = isUrl(URL) ? { URL } : { Address, Port };
   return (
     <>
-      <Gone what={`${title} was removed from ${node}`} ms={atMs} />
+      <Gone what={`${title} was removed${isObject(node) ? "" : ` from ${node}`}`} ms={atMs} />
       <Facts
         title={title}
-        facts={Object.entries({ Node: node, Address, Port, Tags: Tags?.join(" ") }).filter(([, value]) => value)}
+        facts={Object.entries({ Node: !isObject(node) && node, ...where, Tags: Tags?.join(" ") }).filter(
+          ([, value]) => value,
+        )}
       />
     </>
   );
@@ -134,16 +165,17 @@ function InstanceDetail({ instance, past }: { instance: Instance | undefined; pa
   return (
     <>
       <Bar title={`Checks of ${instance.id}`}>
-        <NodeLink name={instance.node} />
-        <span class="narrow">{!past && <Maintenance of={instance} />}</span>
+        {!isObject(instance.node) && <NodeLink name={instance.node} />}
+        <span class="narrow">{!past && <Actions of={instance} />}</span>
       </Bar>
       <Checks of={[...instance.checks, ...ofNode]} isPast={!!past} />
-      <Facts title={`Metadata of ${instance.id}`} facts={Object.entries(instance.meta ?? {})} />
+      <Facts title={`Metadata of ${instance.id}`} facts={metaOf(instance)} />
     </>
   );
 }
 
-export function Checks({ of, isPast }: { of: readonly CheckRow[]; isPast?: boolean }) {
+export function Checks({ of: all, isPast }: { of: readonly CheckRow[]; isPast?: boolean }) {
+  const of = all.filter(({ Node, CheckID }) => CheckID !== "serfHealth" || !isObject(Node));
   if (of.length === 0) return <Empty>There are no checks.</Empty>;
   const rank = (check: CheckRow): number => STATUSES.indexOf(statusOfCheck(check));
   return (

@@ -27,14 +27,20 @@ export const Invitations = () => (agent.value?.Managed ? <List /> : <NotSetUp />
 
 const NotSetUp = () => (
   <div class="pane report">
-    <ClusterHead tab="invitations" text="An invitation lets new machines join the datacenter." />
+    <ClusterHead
+      tab="invitations"
+      text={
+        agent.value?.Sleeps
+          ? "A Worker needs no machines, but their agents can attach to it."
+          : "An invitation lets new machines join the datacenter."
+      }
+    />
     <div class="empty">
       {agent.value?.Sleeps ? (
         <>
           <p>
-            Invitations need servers that were set up by <code>proconsul init</code>, so a datacenter on Cloudflare has
-            none. To add a machine, give its agent these settings, and the Worker's secret as <code>gateway_token</code>
-            :
+            Give the machine's agent these settings, and the Worker's secret, <code>PROCONSUL_TOKEN</code>, as{" "}
+            <code>gateway_token</code>:
           </p>
           <Commands
             of={[`datacenter = "${agent.value.Datacenter}"`, `retry_join = ["https://<the Worker's address>"]`]}

@@ -2,7 +2,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { messageOf, statusOf } from "../data/agent.ts";
 import { type EarlierValue, readEarlierValues, restoreValue } from "../data/key-history.ts";
-import { canWrite, useRead } from "../data/reads.ts";
+import { canWrite, useCalm, useRead } from "../data/reads.ts";
 import { journal } from "../data/store.ts";
 import { diffLines } from "../model/diff.ts";
 import { bytesIn, type KeyEntry, textOf } from "../model/keys.ts";
@@ -30,7 +30,7 @@ export function KeyHistory({ name, stored }: { name: string; stored: KeyEntry | 
       if (statusOf(error) === 501) return messageOf(error);
       throw error;
     });
-  const reading = useRead(name, read, `${stored?.ModifyIndex} ${lastForget} ${limit}`, REFRESH_MS);
+  const reading = useRead(name, read, `${useCalm(stored?.ModifyIndex)} ${lastForget} ${limit}`, REFRESH_MS);
   const { value } = reading;
   // A Consul has no such route.
   if (value === null) return null;

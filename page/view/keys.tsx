@@ -4,13 +4,15 @@ import { pause } from "../data/connection.ts";
 import { readEntries, useEntries, useNames, writeKeys } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { go, hasDraft, href, parameter, place, replace } from "../data/place.ts";
-import { canWrite, may, useRead } from "../data/reads.ts";
+import { canWrite, may, useCalm, useRead } from "../data/reads.ts";
 import { lastChangeMs } from "../data/store.ts";
 import {
   bytesIn,
   childrenOf,
+  flipped,
   hexOf,
   isFolder,
+  isSecret,
   type KeyEntry,
   parentOf,
   textOf,
@@ -23,6 +25,7 @@ import { Changes } from "./changes.tsx";
 import { Editor, Viewer } from "./editor.tsx";
 import { askForNewKey, KeyActions } from "./key-actions.tsx";
 import { KeyHistory } from "./key-history.tsx";
+import { KeySwitch } from "./key-switch.tsx";
 import { Holder } from "./locks.tsx";
 import { Icon } from "./marks.tsx";
 import { Age, Bar, Button, Empty, Filter, Gone, Head, Secret, useLastKnown } from "./parts.tsx";
@@ -174,7 +177,7 @@ function ReadPreview({ name }: { name: string }) {
   const read = () => pause(150).then(() => (element.current ? readEntries(name) : []));
   return (
     <div ref={element}>
-      <Preview of={useRead(name, read, lastChangeMs("kv", name), 60_000).value?.[0]} />
+      <Preview of={useRead(name, read, useCalm(lastChangeMs("kv", name)), 60_000).value?.[0]} />
     </div>
   );
 }
@@ -187,6 +190,7 @@ function Preview({ of }: { of: KeyEntry | undefined }) {
   return (
     <div class="preview">
       {of.Session && <Icon name="lock" />}
+      {!isSecret(of.Key) && <KeySwitch of={of} />}
       <code>
         {start === undefined ? <span class="dim">binary</span> : <Secret hint={of.Key + start}>{start}</Secret>}
       </code>
@@ -242,7 +246,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
       {stored?.Session && (
         <p class="holder">
           <Icon name="lock" />
-          Locked by <Holder id={stored.Session} />
+          Locked by <Holder id={stored.Session} entry={stored} />
           <Age ms={lastChangeMs("lock", name)} before=" for " />
         </p>
       )}
@@ -267,6 +271,12 @@ function KeyView({ name, names }: { name: string; names: Names }) {
             <Gone what="This key was deleted" ms={goneMs} />
             {known ? (
               <Secret hint={name}>
+                {stored && flipped(text ?? "") !== null && canWrite("key", name) && (
+                  <label class="holder">
+                    <KeySwitch of={stored} />
+                    {text?.trim() === "true" ? "On" : "Off"}
+                  </label>
+                )}
                 <Viewer text={text ?? hexOf(known.Value)} />
               </Secret>
             ) : may("read", "key", name) === false ? (

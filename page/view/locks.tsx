@@ -1,13 +1,14 @@
 // Locks with their holders, and sessions.
 import { useMemo } from "preact/hooks";
-import { put } from "../data/agent.ts";
+import { agent, isObject, onNode, put } from "../data/agent.ts";
+import { readEntry } from "../data/keys.ts";
 import { useFeed } from "../data/live.ts";
 import { type Lock, useLocks, useTimesLeft } from "../data/locks.ts";
 import { notify } from "../data/notices.ts";
 import { go, href, parameter } from "../data/place.ts";
-import { canWrite, may } from "../data/reads.ts";
-import { type Session, sessionFeed } from "../data/store.ts";
-import { isFolder } from "../model/keys.ts";
+import { canWrite, may, useCalm, useRead } from "../data/reads.ts";
+import { lastChangeMs, type Session, sessionFeed } from "../data/store.ts";
+import { holderText, isFolder, type KeyEntry } from "../model/keys.ts";
 import { textFilter } from "../model/search.ts";
 import { byName, count, countdown, ttlText } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
@@ -34,7 +35,7 @@ function timeColumns<T>(sessionOf: (row: T) => Session | undefined, left: TimesL
 function EndSession({ session: { ID, Name, Node, Behavior }, locks }: { session: Session; locks?: number }) {
   const end = (): void =>
     ask({
-      title: `End session ${Name || ID} on ${Node}`,
+      title: `End session ${Name || ID}${onNode(Node)}`,
       text: `This ${Behavior === "delete" ? "deletes" : "unlocks"} every key that the session holds${locks ? `, including the ${count(locks, "key")} listed here` : ""}. You cannot undo this.`,
       verb: "End session",
       run: () => put(`session/destroy/${ID}`).then(() => notify(`Ended session ${Name || ID}`)),
@@ -54,19 +55,30 @@ export const Sessions = ({ rows, left }: { rows: readonly Session[]; left?: Time
     columns={[
       { title: "Session", cell: ({ Name, ID }) => Name || ID.slice(0, 8) },
       { title: "ID", class: "wide", cell: ({ ID }) => <Copy text={ID} /> },
-      { title: "Node", cell: ({ Node }) => <NodeLink name={Node} /> },
+      ...(rows.every(({ Node }) => isObject(Node))
+        ? []
+        : [{ title: "Node", cell: ({ Node }: Session) => <NodeLink name={Node} /> }]),
       ...timeColumns((session: Session) => session, left),
       { title: "Actions", class: "m brief end controls", cell: (session) => <EndSession session={session} /> },
     ]}
   />
 );
 
-export function Holder({ id }: { id: string }) {
+/** The program that holds a lock: its session's name, then the key's value, then the node. */
+export function Holder({ id, entry }: { id: string; entry?: KeyEntry }) {
   const session = useFeed(sessionFeed).rows.get(id);
+  const name = session?.Name || `session ${id.slice(0, 8)}`;
+  const value = entry?.Session === id ? holderText(entry) : "";
   return (
-    <>
-      {session?.Name || `session ${id.slice(0, 8)}`}
-      {session && (
+    <span title={`${name} ${value}`}>
+      {name}
+      {value && value !== name && (
+        <>
+          {" "}
+          · <code>{value}</code>
+        </>
+      )}
+      {session && !isObject(session.Node) && (
         <span class="dim">
           {" "}
           on{" "}
@@ -75,8 +87,14 @@ export function Holder({ id }: { id: string }) {
           </a>
         </span>
       )}
-    </>
+    </span>
   );
+}
+
+/** The list of locks has no values, so each row on the screen reads its own. */
+function ReadHolder({ of: { Key, Session } }: { of: Lock }) {
+  const version = `${Session} ${useCalm(lastChangeMs("kv", Key))}`;
+  return <Holder id={Session!} entry={useRead(Key, () => readEntry(Key), version, 60_000).value} />;
 }
 
 export function Locks({ name: folder }: { name: string }) {
@@ -130,8 +148,15 @@ export function Locks({ name: folder }: { name: string }) {
           keyOf={({ Key }) => Key}
           empty={
             locks.length > 0 ? undefined : (
-              <Empty command="proconsul lock jobs/nightly ./run.sh">
-                No key that you can read is locked. This command holds a lock while it runs a script:
+              <Empty
+                command={
+                  agent.value?.Sleeps
+                    ? 'await consul.lead("jobs/leader", work)'
+                    : "proconsul lock jobs/nightly ./run.sh"
+                }
+              >
+                No key that you can read is locked. This holds a lock while it runs{" "}
+                {agent.value?.Sleeps ? "a function" : "a script"}:
               </Empty>
             )
           }
@@ -148,7 +173,7 @@ export function Locks({ name: folder }: { name: string }) {
                 </>
               ),
             },
-            { title: "Held by session", cell: (lock) => <Holder id={lock.Session!} /> },
+            { title: "Held by", class: "half", cell: (lock) => <ReadHolder of={lock} /> },
             ...timeColumns(holderOf, left, "wide"),
             {
               title: "Actions",

@@ -1,5 +1,5 @@
 // Starts and ends maintenance for a node or an instance, at the agent that owns it.
-import { agent, get, put, token } from "../data/agent.ts";
+import { agent, get, isObject, onNode, put, token } from "../data/agent.ts";
 import { notify } from "../data/notices.ts";
 import { datacenter } from "../data/place.ts";
 import { canWrite } from "../data/reads.ts";
@@ -14,9 +14,11 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
   const [name, node] = "id" in of ? [of.id, of.node] : [of.name, of.name];
   const current = of.checks.find((check) => statusOfCheck(check) === "maintenance");
   // Only a live agent can do it. External nodes have none, and no agent owns the service "consul".
-  const hasAgent = catalog.value.nodes
-    .get(node.toLowerCase())
-    ?.checks.some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === "passing");
+  const hasAgent =
+    isObject(node) ||
+    catalog.value.nodes
+      .get(node.toLowerCase())
+      ?.checks.some(({ CheckID, Status }) => CheckID === "serfHealth" && Status === "passing");
   if (
     !hasAgent ||
     instance?.service === "consul" ||
@@ -56,9 +58,9 @@ export function Maintenance({ of }: { of: Instance | CatalogNode }) {
       title: `Put ${name} into maintenance`,
       text:
         (instance
-          ? `It keeps running on ${node}, but gets no traffic.`
+          ? `It keeps running${onNode(node)}, but gets no traffic.`
           : "Its instances keep running, but get no traffic.") +
-        (agent.value?.ACLs || token
+        ((agent.value?.ACLs || token) && !isObject(node)
           ? ` The agent on ${node} receives your token, and keeps it until maintenance ends.`
           : ""),
       field: { label: "Reason", value: "" },

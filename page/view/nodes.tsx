@@ -1,6 +1,6 @@
 // The list of nodes, and one node.
 import { useMemo } from "preact/hooks";
-import { agent, dnsName, get, put } from "../data/agent.ts";
+import { agent, dnsName, get, isObject, put } from "../data/agent.ts";
 import { useFeed } from "../data/live.ts";
 import { copy, notify } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
@@ -64,7 +64,12 @@ export function Nodes() {
               },
               { title: "Instances", class: "l clip", cell: (row) => <Marks of={row} /> },
               { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
-              { title: "Address", class: "wide", cell: ({ address }) => <Copy text={address} /> },
+              {
+                title: "Address",
+                class: "wide",
+                cell: ({ name, address }) =>
+                  isObject(name) ? <span class="dim">This Worker</span> : <Copy text={address} />,
+              },
               {
                 title: "Metadata",
                 class: "wide tags",
@@ -82,8 +87,8 @@ export function Nodes() {
   );
 }
 
-const metaOf = ({ meta }: CatalogNode): [string, string][] =>
-  Object.entries(meta ?? {}).filter(([, value]) => value !== "");
+const metaOf = ({ name, meta }: CatalogNode): [string, string][] =>
+  Object.entries(meta ?? {}).filter(([key, value]) => value !== "" && !(isObject(name) && key.startsWith("consul-")));
 
 export function NodeView({ name }: { name: string }) {
   const { known: node, goneMs } = useLastKnown(catalog.value.nodes.get(name.toLowerCase()));
@@ -97,15 +102,18 @@ export function NodeView({ name }: { name: string }) {
     );
   const serf = node.checks.find(({ CheckID }) => CheckID === "serfHealth");
   const problem = problems.value.find(({ view, name }) => view === "nodes" && name === node.name);
+  const isMachine = !isObject(node.name);
   const side = (
     <>
-      <Facts
-        title="Addresses"
-        facts={[
-          ["IP address", <Copy text={node.address} />],
-          ["DNS name", <Copy text={dnsName(name, "node")} />],
-        ]}
-      />
+      {isMachine && (
+        <Facts
+          title="Addresses"
+          facts={[
+            ["IP address", <Copy text={node.address} />],
+            ["DNS name", <Copy text={dnsName(name, "node")} />],
+          ]}
+        />
+      )}
       <Facts title="Metadata" facts={metaOf(node).map(([key, value]) => [key, <Secret hint={key}>{value}</Secret>])} />
       {changes}
     </>
@@ -119,19 +127,21 @@ export function NodeView({ name }: { name: string }) {
             {node.name}
           </>
         }
-        text={`${problem ? `${problem.name} ${problem.summary}. ` : ""}${node.counts.passing} of ${count(node.instances.length, "instance")} ${node.instances.length === 1 ? "is" : "are"} passing.`}
+        text={`${isMachine ? "" : "This is the Worker itself. It holds what is registered with it. "}${problem ? `${problem.name} ${problem.summary}. ` : ""}${node.counts.passing} of ${count(node.instances.length, "instance")} ${node.instances.length === 1 ? "is" : "are"} passing.`}
       >
-        <Button shortcut="c" run={() => copy(node.address)}>
-          Copy address
-        </Button>
+        {isMachine && (
+          <Button shortcut="c" run={() => copy(node.address)}>
+            Copy address
+          </Button>
+        )}
         <Maintenance of={node} />
         {/* A live agent would register itself again at once. */}
-        {goneMs === undefined && serf?.Status !== "passing" && canWrite("node", name) && (
+        {isMachine && goneMs === undefined && serf?.Status !== "passing" && canWrite("node", name) && (
           <Button run={() => askToRemove(node, sessions.length)}>Remove node…</Button>
         )}
       </Head>
       <Gone what={`${name} was removed`} ms={goneMs} />
-      <Checks of={node.checks} />
+      {(isMachine || node.checks.length > 0) && <Checks of={node.checks} />}
       <Instances of={node} onNode />
       {sessions.length > 0 && (
         <>

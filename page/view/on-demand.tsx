@@ -1,7 +1,15 @@
 // Views whose code is fetched when they are first opened, so that the first load stays small.
 import { signal } from "@preact/signals";
-import type { ComponentType, FunctionComponent } from "preact";
+import type { ComponentChildren, ComponentType, FunctionComponent } from "preact";
+import { dialog } from "./dialog.tsx";
 import { Button } from "./parts.tsx";
+
+const NOT_LOADED = "This part of the page did not load. The agent is not answering, or it has been upgraded.";
+
+/** Opens a dialog once its code has been fetched. @throws Error */
+export async function showOnDemand(loading: Promise<ComponentChildren>): Promise<void> {
+  dialog.value = await loading.catch(() => Promise.reject(new Error(`${NOT_LOADED} Reload the page.`)));
+}
 
 /** A component that stands in for the one that `load` imports. */
 export function onDemand<P extends object>(load: () => Promise<ComponentType<P>>): FunctionComponent<P> {
@@ -18,7 +26,7 @@ export function onDemand<P extends object>(load: () => Promise<ComponentType<P>>
     // A browser remembers a failed import, so only a reload helps.
     return (
       <div class="empty" role="alert">
-        <p>This part of the page did not load. The agent is not answering, or it has been upgraded.</p>
+        <p>{NOT_LOADED}</p>
         <Button run={() => location.reload()}>Reload the page</Button>
       </div>
     );

@@ -1,5 +1,6 @@
 // The list of problems.
 import { useState } from "preact/hooks";
+import { isObject, onNode } from "../data/agent.ts";
 import { href } from "../data/place.ts";
 import { journal } from "../data/store.ts";
 import { leadOf } from "../../src/causes/changes.ts";
@@ -64,7 +65,7 @@ function ProblemRow({
         <a href={href(view, name)}>{name}</a> {problem.isOutage ? <strong>{summary}</strong> : summary}
         <span class="dim">
           {effect && `. ${effect}`}
-          {namesInstances && ` (${someOf(instances.map(({ id, node }) => `${id} on ${node}`))})`}
+          {namesInstances && ` (${someOf(instances.map(({ id, node }) => id + onNode(node)))})`}
         </span>
       </p>
       <Age ms={sinceMs} before="for " />
@@ -88,7 +89,11 @@ function ProblemRow({
             <li key={instance.key} data-row={instance.key}>
               <a href={instanceHref(instance)}>{instance.id}</a>
               <span class="dim">
-                on <NodeLink name={instance.node} />
+                {!isObject(instance.node) && (
+                  <>
+                    on <NodeLink name={instance.node} />
+                  </>
+                )}
               </span>
               <Copy text={instance.address} />
               <Maintenance of={instance} />

@@ -14,7 +14,9 @@ export const ClusterHead = (props: { tab: string; text?: ComponentChildren; chil
   <>
     <Head title="Cluster" />
     <Bar>
-      {Object.entries(agent.value?.Sleeps ? { ...TABS, usage: "Usage" } : TABS).map(([name, title]) => (
+      {Object.entries(
+        agent.value?.Sleeps ? { ...TABS, "": "Overview", invitations: "Add a machine", usage: "Usage" } : TABS,
+      ).map(([name, title]) => (
         <a class="chip" href={href("cluster", name)} aria-current={name === props.tab}>
           {title}
         </a>

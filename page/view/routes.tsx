@@ -14,6 +14,7 @@ import { HeldList } from "./held-list.tsx";
 import { Icon } from "./marks.tsx";
 import { Bar, Button, NodeLink } from "./parts.tsx";
 import { Missing, readRule, seesCatalog } from "./sign-in.tsx";
+import { WeightsButton } from "./weights.tsx";
 
 /** Each list starts with this many rows. */
 const PAGE = 10;
@@ -49,11 +50,15 @@ function Sections(props: InView & { name: string; value?: DiscoveryChain | null;
     chain === null
       ? ["router", "splitter", "resolver"].some((kind) => lastChangeMs("config", `service-${kind}/${name}`))
       : !chain?.Default;
+  const hasSplitter = Object.values(chain?.Nodes ?? {}).some(
+    (node) => node.Type === "splitter" && node.Name === `${name}.default.default`,
+  );
   if (!hasRules && !hasClients.current) return null;
   return (
     <>
       <section aria-label="Routes">
         <Bar title="Routes">
+          {hasSplitter && <WeightsButton service={name} />}
           {chain && !chain.Default && (
             <a class="link" href={href("config", "", { q: name })}>
               Open the entries

@@ -6,15 +6,15 @@ import { now } from "../data/connection.ts";
 import { useNames } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { datacenter, href, parameter } from "../data/place.ts";
-import { catalog, journal, lastChangeMs, problems, services } from "../data/store.ts";
+import { catalog, hasMachines, journal, lastChangeMs, problems, services } from "../data/store.ts";
 import { dashboardUrl } from "../model/address.ts";
-import { entry, type Group, tagsOf } from "../../src/causes/catalog.ts";
+import { entry, type Group, isUrl, tagsOf } from "../../src/causes/catalog.ts";
 import { mentions } from "../../src/causes/changes.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
 import { serviceFilter, termsOf } from "../model/search.ts";
 import { byName, clockTime, count, someOf } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
-import { Instances } from "./instances.tsx";
+import { Instances, metaOf } from "./instances.tsx";
 import { Icon, Legend, Marks, Passing } from "./marks.tsx";
 import { onDemand } from "./on-demand.tsx";
 import {
@@ -35,12 +35,16 @@ import {
 import { Problems } from "./problems.tsx";
 import { CATALOG_RULES, Denied, Missing, seesCatalog } from "./sign-in.tsx";
 import { Table } from "./table.tsx";
+import { AddUrlButton } from "./url-buttons.tsx";
 
 const ServiceHistory = onDemand(async () => (await import("./availability.tsx")).ServiceHistory);
 const InstanceHistory = onDemand(async () => (await import("./availability.tsx")).InstanceHistory);
 const Past = onDemand(async () => (await import("./availability.tsx")).Past);
 const ServiceIntentions = onDemand(async () => (await import("./intentions.tsx")).ServiceIntentions);
 const ServiceRoutes = onDemand(async () => (await import("./routes.tsx")).ServiceRoutes);
+const FirstService = onDemand(async () => (await import("./urls.tsx")).FirstService);
+
+const isEmpty = computed(() => services.value.every(({ name }) => name === "consul"));
 
 export const Services = () => (
   <div class="pane">
@@ -48,6 +52,7 @@ export const Services = () => (
       <a class="link" href={href("intentions")}>
         Intentions
       </a>
+      {!isEmpty.value && <AddUrlButton />}
     </Head>
     <ServiceTable />
   </div>
@@ -68,6 +73,13 @@ function remarkOn(service: Group): string {
   return remarks.get(service)!;
 }
 
+const addressCell = ({ instances }: Group) =>
+  instances.length === 1 ? (
+    <Copy text={instances[0]!.address} />
+  ) : (
+    <span class="dim">{count(instances.length, "address", "addresses")}</span>
+  );
+
 const TODAY = "changed:today";
 const midnightMs = computed(() => new Date(now.value).setHours(0, 0, 0, 0));
 const changedToday = computed(() =>
@@ -85,6 +97,7 @@ export function ServiceTable({ title }: { title?: string }) {
   );
   if (!catalog.value.isLoaded) return <Missing of={catalog.value} what="services" rule={CATALOG_RULES} />;
   if (all.length === 0 && !seesCatalog()) return <Denied what="services" rule={CATALOG_RULES} />;
+  if (all.length === 0) return <FirstService />;
   return (
     <>
       <Bar title={title}>
@@ -101,37 +114,34 @@ export function ServiceTable({ title }: { title?: string }) {
         <Filter what="services" hint="name or tag:NAME" />
       </Bar>
       {rows.length > 0 && <Legend />}
-      {all.length > 0 && (
-        <Table
-          isPure
-          label="Services"
-          rows={rows}
-          keyOf={({ name }) => name}
-          age={{ title: "Changed", kind: "services", instancesOf: ({ instances }) => instances }}
-          columns={[
-            {
-              title: "Service",
-              cell: ({ name, status }) => (
-                <>
-                  <Icon name={status} />
-                  <a class="name" href={href("services", name)}>
-                    {name}
-                  </a>
-                </>
-              ),
-            },
-            { title: "Instances", class: "l clip", cell: (row) => <Marks of={row} /> },
-            { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
-            { title: "Tags", class: "wide tags", cell: remarkOn },
-            { title: "DNS name", class: "wide dns", cell: ({ name }) => <Copy text={dnsName(name)} /> },
-          ]}
-        />
-      )}
-      {all.every(({ name }) => name === "consul") && (
-        <Empty command="proconsul services register -name=web -port=8080">
-          Your services appear here once they are registered. This command registers one:
-        </Empty>
-      )}
+      <Table
+        key={hasMachines.value}
+        isPure
+        label="Services"
+        rows={rows}
+        keyOf={({ name }) => name}
+        age={{ title: "Changed", kind: "services", instancesOf: ({ instances }) => instances }}
+        columns={[
+          {
+            title: "Service",
+            cell: ({ name, status }) => (
+              <>
+                <Icon name={status} />
+                <a class="name" href={href("services", name)}>
+                  {name}
+                </a>
+              </>
+            ),
+          },
+          { title: "Instances", class: "l clip", cell: (row) => <Marks of={row} /> },
+          { title: "Passing", class: "s end", cell: (row) => <Passing of={row} /> },
+          { title: "Tags", class: "wide tags", cell: remarkOn },
+          hasMachines.value
+            ? { title: "DNS name", class: "wide dns", cell: ({ name }) => <Copy text={dnsName(name)} /> }
+            : { title: "Address", class: "wide dns", cell: addressCell },
+        ]}
+      />
+      {isEmpty.value && <FirstService />}
     </>
   );
 }
@@ -179,9 +189,12 @@ export function Service({ name }: { name: string }) {
           text={`${service.counts.passing} of ${count(service.instances.length, "instance")} passing`}
         >
           {dashboard && <Button run={() => void open(dashboard, "_blank", "noreferrer")}>Open dashboard</Button>}
-          <Button shortcut="c" run={() => copy(dnsName(name))}>
-            Copy DNS name
-          </Button>
+          {service.instances.some(({ address }) => isUrl(address)) && <AddUrlButton service={name} />}
+          {hasMachines.value && (
+            <Button shortcut="c" run={() => copy(dnsName(name))}>
+              Copy DNS name
+            </Button>
+          )}
         </Head>
       )}
       {!at && service && (
@@ -226,7 +239,7 @@ function ServiceFacts({ service }: { service: Group }) {
   const { name, instances } = service;
   const meta = new Map<string, Set<string>>();
   for (const instance of instances)
-    for (const [key, value] of Object.entries(instance.meta ?? {})) entry(meta, key, () => new Set()).add(value);
+    for (const [key, value] of metaOf(instance)) entry(meta, key, () => new Set()).add(value);
   const tags = tagsOf(service)
     .filter((tag) => /^[\w.-]+$/.test(tag))
     .slice(0, 6);
@@ -237,7 +250,9 @@ function ServiceFacts({ service }: { service: Group }) {
   ] as const;
   return (
     <>
-      <Facts title="DNS names" facts={names.map(([kind, label]) => [kind, <Copy text={dnsName(label)} />])} />
+      {hasMachines.value && (
+        <Facts title="DNS names" facts={names.map(([kind, label]) => [kind, <Copy text={dnsName(label)} />])} />
+      )}
       <Facts
         title="Metadata"
         facts={[...meta].map(([key, values]) => [key, <Secret hint={key}>{someOf([...values].sort(byName))}</Secret>])}

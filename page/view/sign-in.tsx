@@ -4,7 +4,8 @@ import { may } from "../data/reads.ts";
 import { switchToken } from "../data/settings.ts";
 import { Button, Copy } from "./parts.tsx";
 
-export function SignIn() {
+/** `isSecret` is for a Worker that has refused to say anything about itself. */
+export function SignIn({ isSecret = agent.value?.Sleeps && !agent.value.ACLs }: { isSecret?: boolean }) {
   const submit = (form: HTMLFormElement): void => {
     const fields = new FormData(form);
     switchToken(String(fields.get("token")).trim(), fields.has("stay"));
@@ -18,7 +19,8 @@ export function SignIn() {
       }}
     >
       <label>
-        Token <input name="token" type="password" autocomplete="current-password" pattern="[ -~]+" required />
+        {isSecret ? "PROCONSUL_TOKEN" : agent.value?.Sleeps ? "Token or PROCONSUL_TOKEN" : "Token"}{" "}
+        <input name="token" type="password" autocomplete="current-password" pattern="[ -~]+" required />
       </label>
       <label>
         <input name="stay" type="checkbox" /> Stay signed in
@@ -51,6 +53,16 @@ export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }
   if (error === undefined) return <p class="dim asking">Loading from {location.host}…</p>;
   const message = messageOf(error);
   const needsToken = statusOf(error) === 403 && /permission|ACL|token|secret/i.test(message);
+  if (needsToken && /the secret of this datacenter/.test(message))
+    return (
+      <div class="empty">
+        <p>
+          {token ? "That is not the Worker's secret. " : ""}Enter the secret that you set with{" "}
+          <code>wrangler secret put PROCONSUL_TOKEN</code>.
+        </p>
+        <SignIn isSecret />
+      </div>
+    );
   if (needsToken && rule && agent.value?.ACLs && /permission/i.test(message)) return <Denied what={what} rule={rule} />;
   return (
     <div class="empty">

@@ -107,6 +107,8 @@ export interface DiscoveryChain {
 /** What the web page needs to know about its agent. */
 export interface PageSettings {
   Datacenter: string;
+  /** The agent's own node. */
+  Node: string;
   Domain: string;
   ACLs: boolean;
   /** Why the page may not write, or "" if it may. */

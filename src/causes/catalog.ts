@@ -43,6 +43,7 @@ export interface Instance {
   readonly id: string;
   readonly service: string;
   readonly node: string;
+  /** The host and port, or the URL. */
   readonly address: string;
   readonly tags: readonly string[];
   readonly meta: Meta;
@@ -174,13 +175,12 @@ function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
   const instances = services.map(({ ID, Service, Address, Port, Tags, Meta }): Instance => {
     const own = checks.get(ID) ?? [];
     const state = statusOnNode(statusOfChecks(own), status);
-    const host = Address || address;
     return {
       key: `${name}/${ID}`,
       id: ID,
       service: Service,
       node: name,
-      address: Port ? `${host.includes(":") ? `[${host}]` : host}:${Port}` : host,
+      address: addressOf({ Address: Address || address, Port, Meta }),
       tags: Tags ?? [],
       meta: Meta,
       checks: own,
@@ -198,6 +198,19 @@ function nodeOf(rows: Iterable<CatalogRow>): CatalogNode | null {
     checks: checks.get("") ?? [],
     counts: countsOf(instances),
   };
+}
+
+/** Whether an instance's address is a web address. */
+export const isUrl = (address: string): boolean => /^https?:\/\//.test(address);
+
+/** "10.0.0.1:8080", or the URL that `registerUrl` was given. Some people also register a URL as the address. */
+export function addressOf({ Address = "", Port, Meta }: Pick<ServiceRow, "Address" | "Port" | "Meta">): string {
+  if (isUrl(Address)) return Address;
+  const host = Address.includes(":") ? `[${Address}]` : Address;
+  const scheme = Meta?.scheme;
+  if (!Address || (scheme !== "http" && scheme !== "https")) return Port ? `${host}:${Port}` : Address;
+  const port = !Port || Port === (scheme === "https" ? 443 : 80) ? "" : `:${Port}`;
+  return `${scheme}://${host}${port}${(Meta?.base_path ?? "").replace(/^(?=[^/])/, "/")}`;
 }
 
 function countsOf(instances: readonly Instance[]): Counts {

@@ -1,7 +1,7 @@
 // Turns the server's journal into lines for people, and finds the change just before a failure.
 import type { JournalRow as ApiRow } from "../types/journal.ts";
 import type { Uint64 } from "../types/records.ts";
-import { type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
+import { addressOf, type CheckRow, type ServiceRow, type Status, statusOfCheck } from "./catalog.ts";
 import type { Problem } from "./problems.ts";
 import { duration, firstLine } from "./words.ts";
 
@@ -12,7 +12,14 @@ interface KeyRow {
   ModifyIndex: number;
   Session: string;
 }
-type Fields = Partial<KeyRow & CheckRow & ServiceRow & { ServiceName: string; Description: string; Withheld: string }>;
+interface OtherFields {
+  ServiceName: string;
+  Description: string;
+  Withheld: string;
+  Type: string;
+  CreateIndex: number;
+}
+type Fields = Partial<KeyRow & CheckRow & ServiceRow & OtherFields>;
 
 /** A row of /v1/watch/changes, with the fields that the page reads. */
 export interface JournalRow extends Omit<ApiRow, "Before" | "After"> {
@@ -85,6 +92,7 @@ export function changeOf(row: JournalRow): Change | null {
         node,
         name: Service,
         title: ID,
+        detail: (After ?? Before)?.Meta?.scheme && addressOf((After ?? Before)!),
         text: `${["was registered on", "was changed on", "was removed from"][step]} ${node}`,
       };
     case "token":
@@ -109,7 +117,11 @@ function healthChange(row: JournalRow): Change | null {
   const [from, to] = [statusIn(row.Before), statusIn(row.After)];
   if (from === to || (!row.After && from !== "maintenance")) return null;
   let text = row.Before ? `went from ${from} to ${to}` : `got a new check with the status ${to}`;
-  if (to === "passing") text = "is passing again";
+  // An agent registers a check as critical, until it has a result.
+  const isNew = (side: Fields | null): boolean =>
+    side?.Status === "critical" && !side.Output && !!side.Type && side.CreateIndex === side.ModifyIndex;
+  if (!row.Before && to === "critical" && isNew(row.After)) return null;
+  if (to === "passing") text = isNew(row.Before) ? "passed its first check" : "is passing again";
   if (to === "maintenance") text = "entered maintenance";
   else if (from === "maintenance") text = "left maintenance";
   else if (check.CheckID === "serfHealth") text = to === "passing" ? "answers again" : "stopped answering";

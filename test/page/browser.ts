@@ -111,6 +111,21 @@ export class Visitor {
     return this.page.evaluate(() => navigator.clipboard.readText());
   }
 
+  /** Takes pictures, wide and on a phone, light and dark, if PAGE_PICTURES names a folder for them. */
+  async picture(name: string): Promise<void> {
+    const folder = process.env.PAGE_PICTURES;
+    if (folder === undefined) return;
+    for (const width of [390, 1440]) {
+      await this.page.setViewportSize({ width, height: 900 });
+      for (const colorScheme of ["dark", "light"] as const) {
+        await this.page.emulateMedia({ colorScheme });
+        await this.page.screenshot({
+          path: `${folder}/${name}-${width === 390 ? "phone" : "wide"}-${colorScheme}.png`,
+        });
+      }
+    }
+  }
+
   /** Runs axe for WCAG 2.2 AA in both colour schemes. Only rules about colour can differ in the second. */
   async checkAccessibility(): Promise<void> {
     if (!(await this.page.evaluate("'axe' in window"))) await this.page.evaluate(axe.source);

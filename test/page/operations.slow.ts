@@ -256,14 +256,11 @@ test("on a Worker the reports are read once, so that the object can sleep", asyn
   page.on("request", (request) => /v1\/(operator|agent|alerts)/.test(request.url()) && reads.push(request.url()));
   for (const [path, text] of [
     ["alerts", /No open alerts.*tickets/],
-    ["cluster", /Datacenters.*primary.*Members.*alive/],
-    ["cluster/invitations", "a datacenter on Cloudflare has none"],
+    ["cluster", /Datacenters.*primary/],
+    ["cluster/invitations", "their agents can attach to it"],
     ["cluster/backups", "Give the Worker an archive"],
     ["cluster/usage", /Today, against the free plan.*Rows written.*A month on the paid plan: about \$5\.00/],
-    [
-      "cluster/doctor",
-      /WITNESS_TOKEN is short.*There is no continuous backup.*Could not be checked.*A Worker has no ports/,
-    ],
+    ["cluster/doctor", /WITNESS_TOKEN is short.*There is no continuous backup.*Passed/],
   ] as const) {
     reads.length = 0;
     await visitor.goTo(path);

@@ -19,6 +19,7 @@ export const ownRoutes: readonly RouteRow[] = [
     handle: async (c) =>
       c.reply({
         Datacenter: c.agent.datacenter,
+        Node: c.agent.config.nodeName,
         Domain: c.agent.config.domain.replace(/\.$/, ""),
         ACLs: c.agent.config.acl.enabled,
         ReadOnly: whyReadOnly(c),

@@ -1,0 +1,166 @@
+// Adds and removes the instances that are URLs, and helps with the first service.
+import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
+import type { Instance } from "../../src/causes/catalog.ts";
+import type { AgentArea } from "../../src/client/agent.ts";
+import { registerUrl } from "../../src/client/url-service.ts";
+import { agent, apiAddress, get, isObject, put, token } from "../data/agent.ts";
+import { copy, notify } from "../data/notices.ts";
+import { datacenter } from "../data/place.ts";
+import { canWrite, useRead } from "../data/reads.ts";
+import { recall } from "../data/settings.ts";
+import { catalog } from "../data/store.ts";
+import { registrationCode, urlFault } from "../model/urls.ts";
+import { shellWord } from "../model/words.ts";
+import { Ask, closeDialog, dialog, Dialog } from "./dialog.tsx";
+import { Bar, Button, Copy, Empty } from "./parts.tsx";
+import { Missing, readRule } from "./sign-in.tsx";
+
+const deregister = (id: string): Promise<unknown> => put(`agent/service/deregister/${encodeURIComponent(id)}`);
+
+async function add(name: string, url: string, checkPath: string): Promise<void> {
+  const fault = urlFault(name, url, checkPath);
+  if (fault) throw new Error(fault);
+  const registerService = async (service: { ID: string }): Promise<void> => {
+    // A registration would replace the tags and checks of an existing one.
+    if (await get(`agent/service/${encodeURIComponent(service.ID)}`, {}, null))
+      throw new Error(`${name} already has this URL. Nothing was changed.`);
+    await put("agent/service/register", {}, service);
+  };
+  const id = await registerUrl({ registerService } as unknown as AgentArea, name, url, { checkPath });
+  const done = `Added ${url} to ${name}`;
+  notify(done, () => deregister(id).then(() => notify(`Undone: ${done}`)));
+}
+
+export function AddUrl({ service = "" }: { service?: string }) {
+  const [fields, setFields] = useState({ name: service, url: "", path: "" });
+  const field = (key: keyof typeof fields, label: string, example: string) => (
+    <label class="stacked">
+      {label}
+      <input
+        autofocus={key === (service ? "url" : "name")}
+        autocapitalize="off"
+        spellcheck={false}
+        inputMode={key === "name" ? "text" : "url"}
+        placeholder={example}
+        value={fields[key]}
+        onInput={({ currentTarget: { value } }) => setFields((old) => ({ ...old, [key]: value }))}
+      />
+    </label>
+  );
+  const { Node, Sleeps } = agent.value!;
+  return (
+    <Ask
+      title="Add a URL"
+      text={`${Sleeps ? "The datacenter" : `The agent on ${Node ?? "this node"}`} requests it every 10 seconds. It gets traffic while it answers with a status from 200 to 299.`}
+      verb="Add URL"
+      run={() => add(fields.name.trim(), fields.url.trim(), fields.path.trim())}
+    >
+      {field("name", "Service name", "payments")}
+      {field("url", "URL", "https://api.example.com/v2")}
+      {field("path", "Path to check (optional)", "/health")}
+    </Ask>
+  );
+}
+
+/** The catalog only copies what an agent holds, so an instance with an agent must be removed there. */
+export function RemoveUrl({ of: { id, node, service, address } }: { of: Instance }) {
+  type Check = { Node: string; ServiceID: string; Type?: string };
+  const checks = useRead(service, () => get<Check[]>(`health/checks/${encodeURIComponent(service)}`));
+  const { Node, Datacenter, isConsul } = agent.value!;
+  const title = `Remove ${address} from ${service}`;
+  if (checks.value === undefined)
+    return (
+      <Cannot title={title}>
+        <Missing of={checks} what="its checks" rule={readRule("service", service)} />
+      </Cannot>
+    );
+  const isOwn = node === Node && datacenter.value === Datacenter;
+  const hasAgent =
+    isOwn || catalog.value.nodes.get(node.toLowerCase())?.checks.some(({ CheckID }) => CheckID === "serfHealth");
+  if (hasAgent && checks.value.some((check) => check.Node === node && check.ServiceID === id && check.Type === "ttl"))
+    return (
+      <Cannot title={title}>
+        <p>
+          A program sends heartbeats for this instance, and would register it again. Stop that program, or put the
+          instance into maintenance.
+        </p>
+      </Cannot>
+    );
+  if (!isOwn && hasAgent)
+    return (
+      <Cannot title={title}>
+        <p>
+          The agent on {node} holds this URL, and would register it again. Open that agent's page, or run this command
+          there:
+        </p>
+        <p>
+          <Copy text={`${isConsul ? "consul" : "proconsul"} services deregister -id=${shellWord(id)}`} />
+        </p>
+      </Cannot>
+    );
+  const remove = async (): Promise<void> => {
+    if (isOwn) await deregister(id);
+    else await put("catalog/deregister", {}, { Node: node, ServiceID: id, Datacenter: datacenter.value });
+    notify(`Removed ${address} from ${service}`);
+  };
+  const source = isObject(node) ? "your code or CONFIG" : "your code or a configuration file";
+  return (
+    <Ask
+      title={title}
+      text={`It stops getting traffic, and its checks are removed. You cannot undo this. If ${source} registers it, remove it there too, or it will come back.`}
+      verb="Remove URL"
+      run={remove}
+    />
+  );
+}
+
+const Cannot = ({ title, children }: { title: string; children: ComponentChildren }) => (
+  <Dialog label={title}>
+    <h2>{title}</h2>
+    {children}
+    <div class="actions">
+      <Button run={closeDialog}>Close</Button>
+    </div>
+  </Dialog>
+);
+
+const Code = ({ title, text }: { title: string; text: string }) => (
+  <section aria-label={title}>
+    <Bar title={title}>
+      <Button run={() => copy(text, "the code")}>Copy code</Button>
+    </Bar>
+    <pre class="output">{text}</pre>
+  </section>
+);
+
+/** What stands in place of the services while there are none. */
+export function FirstService() {
+  const { Sleeps, ACLs, Datacenter } = agent.value!;
+  const variable = Sleeps && token && !ACLs ? "PROCONSUL_TOKEN" : ACLs ? "CONSUL_HTTP_TOKEN" : "";
+  // `proconsul ui` serves only this browser, so a program cannot use its address.
+  const isProxied = recall("pass") !== "";
+  const code = registrationCode(isProxied ? "http://127.0.0.1:8500" : apiAddress(), variable);
+  if (datacenter.value !== Datacenter)
+    return <Empty>There are no services. To add one, open the page of an agent in {datacenter.value}.</Empty>;
+  return (
+    <div class="empty first">
+      <p>Your services appear here once they are registered. A service can be a URL, or a process that you run.</p>
+      {canWrite("service") && (
+        <Button kind="primary" run={() => (dialog.value = <AddUrl />)}>
+          Add a URL…
+        </Button>
+      )}
+      <div>
+        <Code title="Register a URL" text={code.url} />
+        <Code title="Register a running process" text={code.process} />
+      </div>
+      <p>
+        {isProxied && "Change the first address to your datacenter's. "}
+        {variable && `Set ${variable} in the program's environment. `}
+        Give a process the address at which its callers can reach it.
+      </p>
+      {!Sleeps && <Copy text="proconsul services register -name=web -port=8080" />}
+    </div>
+  );
+}
