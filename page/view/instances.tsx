@@ -36,6 +36,15 @@ export const instanceHref = (instance: Instance, at?: string): string =>
 export const metaOf = ({ meta, address }: Instance): [string, string][] =>
   Object.entries(meta ?? {}).filter(([key]) => !(isUrl(address) && (key === "scheme" || key === "base_path")));
 
+const LABELS = [
+  {
+    title: "Tags",
+    class: "wide tags",
+    cell: (row: Instance) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
+  },
+  { title: "Version", class: "s wide tags", cell: versionOf },
+];
+
 const Actions = ({ of }: { of: Instance }) => (
   <>
     <Maintenance of={of} />
@@ -86,6 +95,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
         <Filter what="instances" hint="ID or tag:NAME" />
       </Bar>
       <Table
+        key={`${hasUrls}${hasNodes}`}
         isPure
         label="Instances"
         rows={rows}
@@ -120,12 +130,8 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
                   : { title: "Node", class: "wide", cell: ({ node }: Instance) => <NodeLink name={node} /> },
               ]),
           { title: "Address", class: hasUrls ? "url" : "", cell: ({ address }) => <Copy text={address} /> },
-          {
-            title: "Tags",
-            class: "wide tags",
-            cell: (row) => row.tags.filter((tag) => tag !== versionOf(row)).join(" "),
-          },
-          { title: "Version", class: "s wide tags", cell: versionOf },
+          // URLs are long, and need the room of columns that would be empty.
+          ...(hasUrls && !sorted.some((each) => each.tags.length > 0 || versionOf(each)) ? [] : LABELS),
           ...(past
             ? []
             : [

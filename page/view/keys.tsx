@@ -5,7 +5,7 @@ import { readEntries, useEntries, useNames, writeKeys } from "../data/keys.ts";
 import { copy } from "../data/notices.ts";
 import { go, hasDraft, href, parameter, place, replace } from "../data/place.ts";
 import { canWrite, may, useCalm, useRead } from "../data/reads.ts";
-import { lastChangeMs } from "../data/store.ts";
+import { hasMachines, lastChangeMs } from "../data/store.ts";
 import {
   bytesIn,
   childrenOf,
@@ -107,12 +107,19 @@ function Folder({ name, names }: { name: string; names: Names }) {
   const isFollowed = names.isWhole && below.length <= FOLLOWED_KEYS_MAX;
   const entries = useEntries(name, isFollowed && rows.some((row) => !isFolder(row.name)));
   const rule = readRule("key_prefix", name);
+  const example = `${name || "app/"}color`;
   const empty =
     may("read", "key", name) === false ? (
       <Denied what="keys here" rule={rule} />
     ) : (
-      <Empty command={`proconsul kv put ${shellWord(`${name || "app/"}color`)} blue`}>
-        There are no keys here. This command creates one:
+      <Empty
+        command={
+          hasMachines.value
+            ? `proconsul kv put ${shellWord(example)} blue`
+            : `await consul.kv.put(${JSON.stringify(example)}, "blue")`
+        }
+      >
+        There are no keys here. This {hasMachines.value ? "command" : "call"} creates one:
       </Empty>
     );
   return (
@@ -189,8 +196,8 @@ function Preview({ of }: { of: KeyEntry | undefined }) {
   const start = text?.slice(0, 200).replace(/\s+/g, " ");
   return (
     <div class="preview">
-      {of.Session && <Icon name="lock" />}
       {!isSecret(of.Key) && <KeySwitch of={of} />}
+      {of.Session && <Icon name="lock" />}
       <code>
         {start === undefined ? <span class="dim">binary</span> : <Secret hint={of.Key + start}>{start}</Secret>}
       </code>

@@ -72,12 +72,7 @@ export function Holder({ id, entry }: { id: string; entry?: KeyEntry }) {
   return (
     <span title={`${name} ${value}`}>
       {name}
-      {value && value !== name && (
-        <>
-          {" "}
-          · <code>{value}</code>
-        </>
-      )}
+      {value && value !== name && <> · “{value}”</>}
       {session && !isObject(session.Node) && (
         <span class="dim">
           {" "}

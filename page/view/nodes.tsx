@@ -102,6 +102,7 @@ export function NodeView({ name }: { name: string }) {
     );
   const serf = node.checks.find(({ CheckID }) => CheckID === "serfHealth");
   const problem = problems.value.find(({ view, name }) => view === "nodes" && name === node.name);
+  const passing = `${node.counts.passing} of ${count(node.instances.length, "instance")} ${node.instances.length === 1 ? "is" : "are"} passing.`;
   const isMachine = !isObject(node.name);
   const side = (
     <>
@@ -127,7 +128,7 @@ export function NodeView({ name }: { name: string }) {
             {node.name}
           </>
         }
-        text={`${isMachine ? "" : "This is the Worker itself. It holds what is registered with it. "}${problem ? `${problem.name} ${problem.summary}. ` : ""}${node.counts.passing} of ${count(node.instances.length, "instance")} ${node.instances.length === 1 ? "is" : "are"} passing.`}
+        text={`${isMachine ? "" : "This is the Worker itself. "}${problem ? `${problem.name} ${problem.summary}. ` : ""}${isMachine || node.instances.length > 0 ? passing : ""}`}
       >
         {isMachine && (
           <Button shortcut="c" run={() => copy(node.address)}>

@@ -7,7 +7,7 @@ import { messageOf, token } from "../data/agent.ts";
 import { datacenter, href } from "../data/place.ts";
 import { may } from "../data/reads.ts";
 import { useChain, useHealth, useStatus } from "../data/routes.ts";
-import { catalog, lastChangeMs } from "../data/store.ts";
+import { catalog, hasMachines, lastChangeMs } from "../data/store.ts";
 import { type Client, proxiesOf, routesOf } from "../model/routes.ts";
 import { count, numbers, someOf } from "../model/words.ts";
 import { HeldList } from "./held-list.tsx";
@@ -73,7 +73,7 @@ function Sections(props: InView & { name: string; value?: DiscoveryChain | null;
           <Missing of={props} what={`the routes of ${name}`} rule={readRule("service", name)} />
         )}
       </section>
-      {(chain !== undefined || status) && (
+      {hasMachines.value && (chain !== undefined || status) && (
         <section aria-label="Sidecars and gRPC clients">
           <Bar title="Sidecars and gRPC clients" />
           {status ? (

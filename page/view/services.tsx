@@ -49,9 +49,11 @@ const isEmpty = computed(() => services.value.every(({ name }) => name === "cons
 export const Services = () => (
   <div class="pane">
     <Head title="Services" text={trafficSummary(catalog.value)}>
-      <a class="link" href={href("intentions")}>
-        Intentions
-      </a>
+      {hasMachines.value && (
+        <a class="link" href={href("intentions")}>
+          Intentions
+        </a>
+      )}
       {!isEmpty.value && <AddUrlButton />}
     </Head>
     <ServiceTable />
@@ -162,13 +164,18 @@ export function Service({ name }: { name: string }) {
       ) : (
         <>
           {service && <ServiceFacts service={service} />}
-          <Bar title="Intentions" />
-          <ServiceIntentions name={name} />
+          {/* Only sidecars enforce intentions, and they need machines. */}
+          {hasMachines.value && (
+            <>
+              <Bar title="Intentions" />
+              <ServiceIntentions name={name} />
+            </>
+          )}
           <ServiceKeys name={name} />
           <Changes about={(change) => change.view !== "nodes" && mentions(change.name, name)} />
         </>
       ),
-    [service, at],
+    [service, at, hasMachines.value],
   );
   const dashboard = dashboardUrl(agent.value?.DashboardURL ?? "", name, datacenter.value);
   const isShown = service !== undefined || (catalog.value.isLoaded && seesCatalog());

@@ -13,6 +13,8 @@ import { ROOT_TOKEN, send, startPageAgent } from "./scene.ts";
 
 type Place = { base: string };
 
+const FAR = { Address: "far.example", Port: 443, Meta: { scheme: "https" } };
+
 let browser: Browser;
 let url: string;
 const app = createServer((request, response) => response.writeHead(request.url === "/v2/health" ? 200 : 500).end());
@@ -51,7 +53,7 @@ async function addsAndRemovesUrl(visitor: Visitor, place: Place, where: string):
   await visitor.sees(url, "td");
   await visitor.sees("100%", ".strips");
   assert.equal((await read(place, "history/availability/pay")).Day.Availability, 1);
-  assert.equal(/Serf|DNS name/.test(await page.innerText("main")), where === "agent");
+  assert.equal(/Serf|DNS name|Intentions/.test(await page.innerText("main")), where === "agent");
   await visitor.picture(`${where}-service`);
   await visitor.click("button", "Add a URL…");
   await page.getByLabel("URL", { exact: true }).fill(url);
@@ -94,12 +96,12 @@ async function switchesLockedFlag(visitor: Visitor, place: Place, where: string)
   await send(place, "PUT", "kv/flags/color", "blue");
   await visitor.goTo("locks");
   await visitor.sees(
-    where === "agent" ? "jobs at 10.0.0.2:8080 · copy 2 on server-1" : /^jobs at 10.0.0.2:8080 · copy 2$/,
+    where === "agent" ? "jobs at 10.0.0.2:8080 · “copy 2” on server-1" : /^jobs at 10.0.0.2:8080 · “copy 2”$/,
     "td",
   );
   await visitor.picture(`${where}-locks`);
   await visitor.goTo("kv/jobs/leader");
-  await visitor.sees("Locked by jobs at 10.0.0.2:8080 · copy 2");
+  await visitor.sees("Locked by jobs at 10.0.0.2:8080 · “copy 2”");
 
   await visitor.goTo("kv/flags/");
   const flag = (checked: boolean) => visitor.page.getByRole("switch", { name: "flags/dark", checked });
@@ -184,32 +186,29 @@ test("on an agent, the page manages an app's URLs, flags and splits, as far as t
   await runsCopiedCode(t, visitor, agent, "CONSUL_HTTP_TOKEN");
   for (const task of [switchesLockedFlag, editsWeights, foldsBusyKeys]) await task(visitor, agent, "agent");
 
-  // One node has an agent that is not this one, and the other has none.
-  const Service = { Service: "far", Address: "far.example", Port: 443, Meta: { scheme: "https" } };
-  const Check = { CheckID: "serfHealth", Name: "Serf", Status: "passing" };
-  await send(agent, "PUT", "catalog/register", { Node: "bare", Address: "10.0.0.8", Service });
+  await send(agent, "PUT", "catalog/register", {
+    Node: "bare",
+    Address: "10.0.0.8",
+    Service: { Service: "far", ...FAR },
+  });
   await visitor.goTo("services/far");
   await visitor.click("button", "Remove…");
   await visitor.click("button", "Remove URL");
   await visitor.sees("The last instance of far was removed");
-  await send(agent, "PUT", "catalog/register", { Node: "other", Address: "10.0.0.9", Service, Check });
-  await visitor.click("button", "Remove…");
-  await visitor.sees(/The agent on other holds this URL.*services deregister -id=far/, "dialog");
 
-  const Rules = ["service", "node", "key"].map((kind) => `${kind}_prefix "" { policy = "read" }`).join("\n");
+  const Rules =
+    ["service", "node", "key"].map((kind) => `${kind}_prefix "" { policy = "read" }`).join("\n") +
+    `\nkey "flags/beta" { policy = "write" }`;
   await send(agent, "PUT", "acl/policy", { Name: "reader", Rules });
   const { SecretID } = JSON.parse(await send(agent, "PUT", "acl/token", { Policies: [{ Name: "reader" }] }));
   await using reader = await Visitor.open(browser, `${agent.base}/ui/dc1/now`);
   await reader.signIn(SecretID);
-  for (const [path, text] of [
-    ["services/web", "90%"],
-    ["kv/flags/", "blue"],
-  ] as const) {
-    await reader.goTo(path);
-    await reader.sees(text);
-    assert.doesNotMatch(await reader.page.innerText("main"), /Add a URL|Remove…|Edit weights/);
-    assert.equal(await reader.page.getByRole("switch").count(), 0);
-  }
+  await reader.goTo("kv/flags/");
+  await reader.page.getByRole("switch", { name: "flags/beta" }).waitFor();
+  assert.equal(await reader.page.getByRole("switch").count(), 1);
+  await reader.goTo("services/web");
+  await reader.sees("90%");
+  assert.doesNotMatch(await reader.page.innerText("main"), /Add a URL|Remove…|Edit weights/);
 });
 
 test("on a Worker, the page does the same, and shows nothing that only machines have", async (t) => {
@@ -241,4 +240,16 @@ test("on a Worker, the page does the same, and shows nothing that only machines 
   await addsAndRemovesUrl(visitor, worker, "worker");
   await runsCopiedCode(t, visitor, worker, "PROCONSUL_TOKEN");
   for (const task of [switchesLockedFlag, editsWeights, foldsBusyKeys]) await task(visitor, worker, "worker");
+
+  const config = { retry_join: [worker.base], gateway_token: ROOT_TOKEN };
+  const machine = await startPageAgent({ node: "app-04", role: "client", config });
+  t.after(() => machine.stop());
+  await send(machine, "PUT", "agent/service/register", { Name: "far", ...FAR });
+  await visitor.goTo("services/far");
+  await visitor.sees(/Serf.*DNS names/s);
+  await visitor.click("button", "Remove…");
+  await visitor.sees(/The agent on app-04 holds this URL.*services deregister -id=far/, "dialog");
+  await visitor.picture("worker-attached");
+  await visitor.goTo("cluster");
+  await visitor.sees(/Attached agents.*app-04/s);
 });
