@@ -142,7 +142,8 @@ export function clientWith<D extends Discovery>(
     lead(key, work, given = {}) {
       const closed = new AbortController();
       const signal = either(closed.signal, given.signal);
-      const done = lead(() => lock(key, { ...given, signal }), clock, key, work, signal, given.onError);
+      // If gossip could end the session, the next leader might begin while this one still trusts its TTL.
+      const done = lead(() => lock(key, { ...given, signal, nodeChecks: [] }), clock, key, work, signal, given.onError);
       const running = {
         close() {
           closed.abort();

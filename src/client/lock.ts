@@ -36,6 +36,8 @@ export interface LockOptions extends Partial<Timing> {
   sessionName?: string;
   /** The lock outlasts an outage until this long after its last renewal. Default: 15 s. */
   sessionTtlMs?: number;
+  /** The checks of the agent's node whose failure ends the lock. Default: `serfHealth`, as in Consul. */
+  nodeChecks?: string[];
   /** The value stored in the lock key, or in a semaphore's contender key. */
   value?: string | Uint8Array;
   /** How long to try before giving up. Default: forever. If the last attempt failed, its error is thrown. */
@@ -144,6 +146,7 @@ export async function acquire<E>(
   const { sessionName = name, sessionTtlMs = 15_000, tryForMs = Infinity, signal: stop, now, sleep } = options;
   // A server also ends a session whose node fails. A holder that is cut off must have given up before the next begins.
   const LockDelay = sessionTtlMs > LOCK_DELAY_MS ? `${Math.min(sessionTtlMs, LOCK_DELAY_MAX_MS)}ms` : undefined;
+  const request = { Name: sessionName, LockDelay, NodeChecks: options.nodeChecks };
   const endsAt = now() + tryForMs;
   const left = (mostMs: number): number => Math.min(mostMs, Math.max(1, Math.ceil(endsAt - now())));
   let session: HeldSession | undefined;
@@ -177,7 +180,7 @@ export async function acquire<E>(
         stop?.throwIfAborted();
         if (!session || session.lost.aborted) {
           key = undefined;
-          session = await holdSession(client.session, { Name: sessionName, LockDelay }, sessionTtlMs, options, stop);
+          session = await holdSession(client.session, request, sessionTtlMs, options, stop);
         }
         const lock = await contend(session);
         if (lock) session = undefined;
