@@ -1,5 +1,6 @@
 // While a simulation runs nothing may look at a real clock, wait for a real timer, reach a real network or draw real
 // randomness: the globals that do so throw.
+import { systemClock } from "../../src/client/clock.ts";
 
 type Owner = Record<PropertyKey, unknown>;
 
@@ -57,6 +58,8 @@ export function guardGlobals(hasStacks = false): () => void {
   };
   for (const { owner, name, what } of placesToGuard())
     if (typeof owner?.[name] === "function") put(owner, name, refuse(what));
+  // The client's JSON parser draws a marker from this. Any will do, and none shows in its result.
+  put(systemClock as unknown as Owner, "random", () => 0.7182818284);
   put(globalThis as unknown as Owner, "Date", GuardedDate);
   (GuardedDate as { now: unknown }).now = refuse("Date.now");
   return () => {

@@ -29,6 +29,7 @@ const USAGE = `npm run sim -- [options]
   --acl               ACLs are on, and tokens and policies keep changing
   --backup            the servers back up to a faulty storage, and are rebuilt from it
   --alerts            services fail, and the servers send alerts to faulty receivers
+  --apps              copies of an application register, lead and count, with the real client
   --wide              long lists are read during writes, in tiny turns and pages
   --read-replicas     one to three more servers are read replicas, and servers change their roles
   --setup             init and invitations set the machines up, and certificates are renewed
@@ -72,6 +73,7 @@ const { values: flags } = parseArgs({
     acl: { type: "boolean" },
     backup: { type: "boolean" },
     alerts: { type: "boolean" },
+    apps: { type: "boolean" },
     wide: { type: "boolean" },
     "read-replicas": { type: "boolean" },
     setup: { type: "boolean" },
@@ -213,6 +215,7 @@ function wishesOf(): ScenarioWishes {
   if (flags.acl === true) wishes.acl = true;
   if (flags.backup === true) wishes.backup = true;
   if (flags.alerts === true) wishes.alerts = true;
+  if (flags.apps === true) wishes.apps = true;
   if (flags.wide === true) wishes.wide = true;
   if (flags["read-replicas"] === true) wishes.readReplicas = true;
   if (flags.setup === true || flags.restores === true) wishes.setup = true;

@@ -1,6 +1,7 @@
 // A run's clients and checkers, from suite.ts, at the scenario's request rate. With several datacenters, each has its
 // own, and there are cross-datacenter ones too.
 import { createAlertsSuite } from "./alerts/suite.ts";
+import { createAppsSuite } from "./apps/suite.ts";
 import { Disasters } from "./backup/disasters.ts";
 import { createFederationSuite } from "./federation/suite.ts";
 import type { Scenario } from "./scenario.ts";
@@ -22,7 +23,7 @@ export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
 }
 
 function usualParties(
-  { opsPerSecond, workloads, faults, upgradeTo, acl, alerts, backup, turnRows }: Scenario,
+  { opsPerSecond, workloads, faults, upgradeTo, acl, alerts, apps, backup, turnRows }: Scenario,
   worlds: readonly World[],
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
@@ -30,6 +31,7 @@ function usualParties(
   const [first] = worlds as [World];
   if (first.setup !== null) return createSetupSuite(first, first.setup, options);
   if (alerts !== undefined) return createAlertsSuite(first, alerts, options);
+  if (apps === true) return createAppsSuite(first, options);
   const suite = createSuite(options);
   if (backup !== undefined) {
     const { difference, rebuild } = new Disasters(first, suite.reference);

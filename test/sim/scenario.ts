@@ -64,6 +64,8 @@ export interface Scenario {
   restores?: true;
   /** Absent: no alerts. */
   alerts?: AlertTimes;
+  /** Copies of an application use the real client. */
+  apps?: true;
   /** Absent: no backups. */
   backup?: BackupConfig;
   /** How many rows the agents handle in one turn. Absent: the usual number, which no answer of a run reaches. */
@@ -94,6 +96,8 @@ export interface ScenarioWishes {
   backup?: true;
   /** The servers send alerts to faulty receivers. */
   alerts?: true;
+  /** Copies of an application use the real client. */
+  apps?: true;
   /** Turns are tiny, and clients read long lists. */
   wide?: true;
   /** `init` and invitations set the machines up. */
@@ -127,6 +131,8 @@ export interface Rhythm {
   readonly isBackup?: boolean;
   /** It affects a receiver of alerts. */
   readonly isAlerts?: boolean;
+  /** It affects the copies of an application. */
+  readonly isApps?: boolean;
   /** It needs machines that `init` set up. */
   readonly isSetup?: boolean;
 }
@@ -190,6 +196,8 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     );
   if (wishes.alerts === true && (datacenters > 1 || (upgrade ?? acl ?? backup ?? wide ?? setup) === true))
     throw new Error("--alerts cannot be combined with --datacenters, --upgrade, --acl, --backup, --wide or --setup");
+  if (wishes.apps === true && (datacenters > 1 || (wishes.alerts ?? acl ?? backup ?? wide ?? setup) === true))
+    throw new Error("--apps cannot be combined with --datacenters, --alerts, --acl, --backup, --wide or --setup");
   const clients = (acl ?? wide ?? setup ?? readReplicas) === true ? SOME_CLIENTS : CLIENTS;
   const federation = datacenters === 1 ? null : makeFederation(streams.of("federation"), datacenters);
   const faults = rhythms.flatMap((rhythm): FaultInstance[] => {
@@ -199,6 +207,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     if (rhythm.isWitness === true && wishes.witness !== true) return [];
     if (rhythm.isBackup === true && wishes.backup !== true) return [];
     if (rhythm.isAlerts === true && wishes.alerts !== true) return [];
+    if (rhythm.isApps === true && wishes.apps !== true) return [];
     if (rhythm.isSetup === true && setup !== true) return [];
     if (rhythm.isReadReplica === true && readReplicas !== true) return [];
     const isUpgrade = wishes.upgrade === true && rhythm.name === UPGRADE.name;
@@ -207,7 +216,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
         own,
         (rhythm.isBackup ?? rhythm.isReadReplica) === true
           ? 0.5
-          : (rhythm.isSetup ?? rhythm.isAlerts) === true
+          : (rhythm.isSetup ?? rhythm.isAlerts ?? rhythm.isApps) === true
             ? 0.7
             : share,
       ) || isUpgrade;
@@ -227,6 +236,7 @@ export function makeScenario(seed: number, rhythms: readonly Rhythm[], wishes: S
     ...(wishes.acl === true ? { acl: makeAclSettings(streams.of("acl")) } : {}),
     ...(wishes.backup === true ? { backup: makeBackupConfig(streams.of("backup")) } : {}),
     ...(wishes.alerts === true ? { alerts: makeAlertTimes(streams.of("alerts")) } : {}),
+    ...(wishes.apps === true ? { apps: true } : {}),
     ...(setup === true ? { setup } : {}),
     ...(setup === true && wishes.restores === true ? { restores: true } : {}),
     ...(readReplicas === true ? { readReplicas: pick(streams.of("read replicas"), READ_REPLICAS) } : {}),

@@ -23,6 +23,8 @@ export interface Bug {
   readonly acl?: true;
   /** It shows only with alerts on. */
   readonly alerts?: true;
+  /** It shows only in the copies of an application. */
+  readonly apps?: true;
   /** It shows only with backups on. */
   readonly backup?: true;
   /** It shows only on machines that `init` set up. */

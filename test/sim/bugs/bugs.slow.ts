@@ -38,6 +38,8 @@ const QUICK: readonly [string, string, RegExp][] = [
   ["repeat-spends-a-use", "1", /no use is spent twice/],
   ["import-not-remembered", "1", /what was closed stays closed/],
   ["id-for-each-attempt", "1", /a repeat has the same id/],
+  ["update-without-cas", "1", /the counter is exact/],
+  ["failed-read-ends-lock", "2", /a lock holds until its TTL is over/],
   ["read-replica-promoted", "2", /a read replica never votes or leads/],
   ["vote-not-durable", "1", /before it is durable/],
   ["level-rises-without-asking", "35", /no server stops by itself|no bug reported/],

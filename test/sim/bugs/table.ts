@@ -4,6 +4,7 @@ import { AGENT_BUGS } from "./agent-bugs.ts";
 import { ALERT_BUGS } from "./alert-bugs.ts";
 import { BACKUP_BUGS } from "./backup-bugs.ts";
 import type { Bug } from "./bug.ts";
+import { CLIENT_BUGS } from "./client-bugs.ts";
 import { FEDERATION_BUGS } from "./federation-bugs.ts";
 import { JOURNAL_BUGS } from "./journal-bugs.ts";
 import { RAFT_BUGS } from "./raft-bugs.ts";
@@ -24,6 +25,7 @@ export const BUGS: readonly Bug[] = [
   ...SETUP_BUGS,
   ...READ_REPLICA_BUGS,
   ...ALERT_BUGS,
+  ...CLIENT_BUGS,
 ];
 
 export function bugNamed(name: string): Bug | undefined {

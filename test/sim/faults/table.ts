@@ -1,5 +1,6 @@
 // All kinds of fault.
 import { receiverFaults } from "../alerts/receivers.ts";
+import { appFaults } from "../apps/faults.ts";
 import { storageFaults } from "../backup/bucket.ts";
 import { setupFaults } from "../setup/faults.ts";
 import { diskFaults } from "./disk-faults.ts";
@@ -20,6 +21,7 @@ export const faultKinds: readonly FaultKind[] = [
   ...storageFaults,
   ...setupFaults,
   ...receiverFaults,
+  ...appFaults,
 ];
 
 /** The names under which they are counted. */
