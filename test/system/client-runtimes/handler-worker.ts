@@ -39,6 +39,7 @@ async function handle(request: Request, env: Env, context: Context): Promise<unk
   const waitUntil = searchParams.has("later") ? context.waitUntil.bind(context) : undefined;
   const key = searchParams.get("key") ?? "";
   const flag = consul.kv.follow(key, json(), { waitUntil });
+  const count = (): Promise<unknown> => consul.kv.entry(key, json<number>()).update((n) => (n ?? 0) + 1);
   switch (pathname) {
     case "/ready":
       return shown(await flag.ready());
@@ -54,6 +55,10 @@ async function handle(request: Request, env: Env, context: Context): Promise<unk
       return null;
     case "/stored":
       return [...stored.values()].some((text) => text.includes(`"Key":"${key}"`));
+    case "/count":
+      return count();
+    case "/abandon-count":
+      return void count();
     case "/register":
       return consul.register({ Name: "worker" });
     case "/register-url":

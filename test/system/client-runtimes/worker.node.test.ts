@@ -120,3 +120,14 @@ test("in workerd, the client refuses TTL registration, but registers a URL and c
   for (const path of ["/call", "/call", "/call?later&skip=6000"])
     assert.equal(await ask(path, "body"), "https://api.example.com/v2/orders body");
 });
+
+test("in workerd, fifty requests that update one key take turns, also after one was dropped in its turn", async () => {
+  const open = closeGate();
+  await ask("/abandon-count?key=counter");
+  const counts = Promise.all(Array.from({ length: 50 }, () => ask("/count?key=counter")));
+  await ask("/warnings?skip=3000");
+  open();
+  assert.deepEqual(new Set(await counts), new Set(Array.from({ length: 50 }, (_, at) => at + 1)));
+  // Without turns, it takes several times as many.
+  assert.ok(readsOf("counter") < 75, `${readsOf("counter")} reads`);
+});
