@@ -9,11 +9,13 @@ import {
   worstFirst,
 } from "../../src/causes/catalog.ts";
 import type { JournalRow } from "../../src/causes/changes.ts";
-import { problemsOf } from "../../src/causes/problems.ts";
+import { byUrgency, problemsOf } from "../../src/causes/problems.ts";
+import { marked, withRoutes } from "../../src/causes/routes.ts";
 import { History } from "../model/journal.ts";
 import { agent, isObject } from "./agent.ts";
 import { Feed } from "./feed.ts";
 import { retarget, use } from "./live.ts";
+import { followRoutes, routeProblems } from "./route-health.ts";
 
 type NodeDump = NodeRow & { Services: ServiceRow[] | null; Checks: CheckRow[] | null };
 
@@ -35,7 +37,11 @@ const catalogFeed = new Feed<CatalogRow>({
     if (!isObjectItself(after ?? before)) builder.change(before, after);
   },
 });
-export const catalog = computed(() => ({ ...catalogFeed.state.value, ...builder.read() }));
+const stored = computed(() => ({ ...catalogFeed.state.value, ...builder.read() }));
+export const catalog = computed(() => ({
+  ...stored.value,
+  services: marked(stored.value.services, routeProblems.value),
+}));
 export const services = computed(() => worstFirst(catalog.value.services.values()));
 export const nodes = computed(() => worstFirst(catalog.value.nodes.values()));
 
@@ -91,7 +97,9 @@ export function statusSinceMs({ Node, CheckID, Status }: CheckRow): number | und
   return row?.Since && row.Status === Status ? Date.parse(row.Since) : undefined;
 }
 
-export const problems = computed(() => problemsOf(catalog.value, statusSinceMs));
+export const problems = computed(() =>
+  withRoutes(problemsOf(stored.value, statusSinceMs), routeProblems.value).sort(byUrgency),
+);
 /** Maintenance is listed with the problems, but is not one. */
 export const openProblems = computed(() => problems.value.filter(({ status }) => status !== "maintenance"));
 
@@ -112,6 +120,7 @@ const RECENT_MS = 3_600_000;
 /** Starts the feeds that every view needs. */
 export function followDatacenter(): void {
   for (const feed of [catalogFeed, sinceFeed, journalFeed]) use(feed, 1);
+  followRoutes();
   // Read further back if a recent problem is older than the first rows, to find what changed before it.
   effect(() => {
     const { beginsMs } = journal.value.history;

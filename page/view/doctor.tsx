@@ -9,7 +9,7 @@ import { Bar, Empty } from "./parts.tsx";
 import { Card, ClusterHead, Commands, useReport } from "./report-parts.tsx";
 import { Denied, Missing, readRule } from "./sign-in.tsx";
 
-const RULES = `operator = "read" ${readRule("agent_prefix")} ${readRule("node_prefix")}`;
+const RULES = `operator = "read" ${readRule("agent_prefix")} ${readRule("node_prefix")} ${readRule("service_prefix")}`;
 /** A Worker can neither pass nor miss these. A finding is still shown. */
 const MACHINE_CHECKS = ["ports", "disk", "heap", "open-files", "clocks", "certificates", "dns-token"];
 

@@ -2,6 +2,7 @@
 import { computed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { now } from "../data/connection.ts";
+import { areRoutesChecked } from "../data/route-health.ts";
 import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
@@ -10,6 +11,7 @@ import { AlertNote } from "./alert-note.tsx";
 import { Changes } from "./changes.tsx";
 import { Head, Split } from "./parts.tsx";
 import { Problems } from "./problems.tsx";
+import { IgnoredRoutes, UncheckedRoutes } from "./route-notes.tsx";
 import { ServerSummary } from "./server-summary.tsx";
 import { ServiceTable } from "./services.tsx";
 import { seesCatalog } from "./sign-in.tsx";
@@ -18,7 +20,8 @@ export function Now() {
   const state = catalog.value;
   const open = openProblems.value.length;
   const isBlind = state.nodes.size === 0;
-  const title = !state.isLoaded || isBlind ? "Now" : open === 0 ? "No problems" : count(open, "problem");
+  const isWaiting = !state.isLoaded || (open === 0 && areRoutesChecked.value === undefined);
+  const title = isWaiting || isBlind ? "Now" : open === 0 ? "No problems" : count(open, "problem");
   return (
     <Split side={hasJournal.value && <Changes />}>
       <Head
@@ -30,12 +33,14 @@ export function Now() {
               !seesCatalog() &&
               "Your token cannot read all services and nodes, so some may be missing here."}{" "}
             <ServerSummary />
+            {state.isLoaded && <UncheckedRoutes />}
           </>
         }
       >
         <Spark />
       </Head>
       <AlertNote />
+      <IgnoredRoutes />
       <Problems of={problems.value} />
       <ServiceTable title="Services" />
       {shortcuts.value !== "off" && (

@@ -1,10 +1,10 @@
 // The list of problems.
 import { useState } from "preact/hooks";
 import { isObject, onNode } from "../data/agent.ts";
-import { href } from "../data/place.ts";
+import { href, place } from "../data/place.ts";
 import { journal } from "../data/store.ts";
 import { leadOf } from "../../src/causes/changes.ts";
-import type { Problem } from "../../src/causes/problems.ts";
+import { type Problem, routeText } from "../../src/causes/problems.ts";
 import { count, firstLine, someOf } from "../model/words.ts";
 import { useHeld } from "./held.ts";
 import { instanceHref } from "./instances.tsx";
@@ -16,6 +16,7 @@ import { Waiting } from "./table.tsx";
 const PAGE = 20;
 const INSTANCES_MAX = 4;
 const REASONS_MAX = 4;
+const LINKS_MAX = 3;
 
 /** `inFull` shows whole outputs and leaves the instances to the table below. */
 export function Problems({ of, inFull = false }: { of: readonly Problem[]; inFull?: boolean }) {
@@ -55,9 +56,9 @@ function ProblemRow({
   isOpen: boolean;
   inFull: boolean;
 }) {
-  const { view, name, status, summary, effect, reasons, output, instances, sinceMs } = problem;
+  const { view, name, status, summary, effect, reasons, output, instances, sinceMs, routes = [] } = problem;
   const hint = journal.value.history.hint(problem);
-  const namesInstances = view === "services" && !isOpen && reasons.length === 0;
+  const namesInstances = view === "services" && !isOpen && reasons.length === 0 && instances.length > 0;
   return (
     <article class={`problem is-${status} ${state}`} data-row={problem.key}>
       <Icon name={status} />
@@ -83,7 +84,7 @@ function ProblemRow({
           .
         </p>
       )}
-      {isOpen && (
+      {isOpen && instances.length > 0 && (
         <ul>
           {instances.slice(0, INSTANCES_MAX).map((instance) => (
             <li key={instance.key} data-row={instance.key}>
@@ -107,6 +108,22 @@ function ProblemRow({
             {count(instances.length - INSTANCES_MAX, "more instance")}
           </a>
         </p>
+      )}
+      {routes.slice(0, REASONS_MAX).map((route) => (
+        <p class="hint">
+          <b>{routeText(problem, route)}</b> {route.Remedy}
+          {route.Routed.filter((service) => !inFull || service !== place.value.name)
+            .slice(0, LINKS_MAX)
+            .map((service) => (
+              <>
+                {" "}
+                <a href={href("services", service)}>Routes of {service}</a>
+              </>
+            ))}
+        </p>
+      ))}
+      {routes.length > REASONS_MAX && (
+        <p class="hint">Routes lead to {count(routes.length - REASONS_MAX, "more empty target")}.</p>
       )}
       {hint && (
         <p class="hint">

@@ -62,6 +62,8 @@ export interface Group {
   readonly order: string;
   readonly instances: readonly Instance[];
   readonly counts: Counts;
+  /** For a service, what its routes lack: "a route leads nowhere". Its status then includes that. */
+  readonly routeNote?: string;
 }
 /** A node with its own checks and its instances. */
 export interface CatalogNode extends Group {
@@ -103,7 +105,9 @@ export const outOf = ({ counts }: Group): number => counts.critical + counts.hit
 /** Sorts by status, then by name. */
 export const worstFirst = <T extends Group | Instance>(items: Iterable<T>): T[] =>
   [...items].sort((a, b) => compare(a.order, b.order));
-const orderOf = (status: Status, name: string): string => sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);
+/** The `order` of a group or an instance. */
+export const orderOf = (status: Status, name: string): string =>
+  sortKeyOf(`${"abcde"[STATUSES.indexOf(status)]}${name}`);
 
 /** The tags of all instances, sorted. */
 export const tagsOf = ({ instances }: Group): string[] =>

@@ -1,6 +1,6 @@
 // Joins the routes that lead nowhere with the problems of the catalog, so that each cause still appears once.
 import type { RouteProblem } from "../types/route-health.ts";
-import { entry } from "./catalog.ts";
+import { type Catalog, entry, orderOf } from "./catalog.ts";
 import type { Problem } from "./problems.ts";
 
 /** Whether it counts as a problem. */
@@ -30,6 +30,28 @@ export function withRoutes(problems: readonly Problem[], routes: readonly RouteP
     return own === undefined ? problem : joined(problem, own);
   });
 }
+
+/** Gives each service whose requests fail, or fail over, the status of that problem. */
+export function marked(services: Catalog["services"], routes: readonly RouteProblem[]): Catalog["services"] {
+  const troubles = routes.filter(isTrouble);
+  if (troubles.length === 0) return services;
+  const all = new Map(services);
+  for (const { State, Service, Routed } of troubles)
+    for (const name of [Service, ...Routed]) {
+      const service = all.get(name);
+      const isFailing = State === "failing";
+      if (service === undefined || (service.routeNote && !isFailing)) continue;
+      const status = isFailing || service.status === "critical" ? "critical" : "warning";
+      const routeNote = isFailing ? "a route leads nowhere" : "a route fails over";
+      all.set(name, { ...service, status, order: orderOf(status, name), routeNote });
+    }
+  return all;
+}
+
+/** Whether a problem concerns a service's instances, or its requests. */
+export const concerns = ({ instances, routes = [] }: Problem, name: string): boolean =>
+  instances.some(({ service }) => service === name) ||
+  routes.some(({ Service, Routed }) => Service === name || Routed.includes(name));
 
 const problemOfRoute = ({ Service, Cause }: RouteProblem): Problem => ({
   key: `service/${Service}/routes`,
