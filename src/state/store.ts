@@ -281,6 +281,10 @@ export class StateStore extends AclReads {
   configEntry(kind: string, name: string): Read<ConfigEntry | null> {
     return this.read(this.tables.config.get(kind, name) ?? null, configEntryTopic(kind, name));
   }
+  /** Whether there is an entry of a kind. It does not load the table from storage. */
+  hasConfigEntries(kind: string): boolean {
+    return this.tables.hasConfigKind(kind);
+  }
   /** The entries of one kind, or of all kinds if `kind` is null. Sorted by kind and name. */
   configEntries(kind: string | null): Read<readonly ConfigEntry[]> {
     return this.read(this.tables.config.ofKind(kind), kind === null ? CONFIG_TOPIC : configKindTopic(kind));

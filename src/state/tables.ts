@@ -190,6 +190,13 @@ export class Tables {
     return cache === null ? this.checks.get(node, checkId) : cache.get(keyOf(node, checkId));
   }
 
+  hasConfigKind(kind: string): boolean {
+    if (this.#storage === null || this.#open[TABLE_BY_NAME.get("config")!.position] !== undefined)
+      return this.config.kinds.has(kind);
+    const first = under(kind);
+    return [...this.#storage.tables.table("config").rows(first, prefixEnd(first), false, 1)].length > 0;
+  }
+
   /** The instances on a node, by ID. */
   servicesOn(node: string): readonly NodeService[] {
     return this.rowCache("services")?.range(...onNode(node)) ?? this.services.onNode(node);

@@ -181,7 +181,7 @@ test("a token gets the same answer whether a target that it may not read is heal
     const gone = await health(agent, secret);
     assert.deepEqual(linesOf(gone), [
       "failover: db has no instance. All requests to db fail over to secret (not checked).",
-      "unchecked: secret has instances that this token may not read, or none. All requests on route 1 of web go to secret.",
+      "unchecked: secret is not fully visible to this token. All requests on route 1 of web go to secret.",
     ]);
     assert.equal(gone.Partial, true);
     for (const status of ["passing", "critical"]) {

@@ -34,3 +34,18 @@ test("a Worker that has just woken checks a subset whose filter has a pattern", 
     );
   }
 });
+
+test("without routing entries, the check of routes does not load the other entries", async (t) => {
+  const worker = await LocalWorker.start({ code: await bundle(HARNESS) });
+  t.after(() => worker.stop());
+  const rowsRead = async (): Promise<number> => {
+    await worker.letSleep();
+    await worker.fetch("/v1/kv/a");
+    await worker.resetUsage();
+    assert.equal((await worker.fetch("/v1/routes/health")).status, 200);
+    return (await worker.usage()).rowsRead;
+  };
+  for (let at = 0; at < 40; at++) await worker.put("/v1/config", { Kind: "service-defaults", Name: `s${at}` });
+  const rows = await rowsRead();
+  assert.ok(rows < 20, `${rows} rows`);
+});

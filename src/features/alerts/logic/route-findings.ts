@@ -60,6 +60,7 @@ export function* findRoutes(state: StateStore, question: RouteQuestion): Work<Ro
 
 /** Loads RE2 if a subset's filter needs it. Null if there is nothing to wait for. */
 export function loadRoutePatterns(state: StateStore): Promise<void> | null {
+  if (!state.hasConfigEntries("service-resolver")) return null;
   for (const { Subsets } of state.configEntries("service-resolver").value)
     for (const subset of Object.values((Subsets ?? {}) as Record<string, Subset | null>)) {
       const loading = loadPatternsFor(subset?.Filter);

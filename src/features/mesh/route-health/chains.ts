@@ -71,7 +71,9 @@ export class Chains {
     this.#state = state;
     this.#datacenter = datacenter;
     this.#stamp = stamp;
-    const entries = ROUTING_KINDS.flatMap((kind) => state.configEntries(kind).value);
+    const entries = ROUTING_KINDS.flatMap((kind) =>
+      state.hasConfigEntries(kind) ? state.configEntries(kind).value : [],
+    );
     this.routed = [...new Map(entries.map(({ Name }) => [fold(Name), Name])).values()].sort();
     this.named = new Set(entries.flatMap(servicesIn).map(fold));
   }

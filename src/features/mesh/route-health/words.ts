@@ -120,7 +120,7 @@ export function problemOf(cause: Cause, sees: (instances: Instances) => boolean)
     const isLocal = place.peer === "" && place.datacenter === datacenter;
     const why = {
       elsewhere: isLocal ? "is outside the catalog" : "is not in this datacenter",
-      hidden: "has instances that this token may not read, or none",
+      hidden: "is not fully visible to this token",
       absent: `has no instance in ${datacenter}, and may run in another datacenter`,
     };
     return { ...common, Cause: why[outcome], Effect: `${requests} go to ${nameOf(place, datacenter)}.` };
