@@ -40,7 +40,8 @@ function useReadInView<T>(
 /** The value is null if the agent has no chains, or they are off. */
 export function useChain(isInView: Signal<boolean>, service: string): Reading<DiscoveryChain | null> {
   const path = `discovery-chain/${encodeURIComponent(service)}`;
-  const read = () => get<{ Chain: DiscoveryChain } | null>(path, {}, null).then((to) => to && to.Chain, unlessOff);
+  const read = () =>
+    get<{ Chain: DiscoveryChain } | null>(path, { bounded: true }, null).then((to) => to && to.Chain, unlessOff);
   return useReadInView(isInView, path, read, `${JSON.stringify(lastConfigChange())}`);
 }
 

@@ -109,6 +109,7 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     "{name}": [STRING, "The entry's name."],
   },
   "/v1/connect/intentions/match": { name: [STRINGS, "The services.", "required"] },
+  "/v1/discovery-chain/": { bounded: [FLAG, "Refuses a chain with more than 5,000 failover targets in all."] },
   "/v1/event/": {
     "{name}": [STRING, "The event's name."],
     name: [STRING, "Only events with this name."],

@@ -233,6 +233,8 @@ test("1,000 routes with 1,000 failover targets each are checked while healthy, a
     const Routes = names.map((name) => route(`/${name}`, { ServiceSubset: name }));
     await during(agent, write(agent, "router", "big", { Routes }));
     assert.deepEqual(await lines(agent), []);
+    const chain = () => agent.fetch("GET", "/v1/discovery-chain/big?bounded", undefined, as(ROOT));
+    assert.match((await during(agent, chain())).text, /more than 5000 failover targets/);
     await forget(agent, "big-1");
     const startMs = performance.now();
     const steps = [...routeProblems(agent.agent.server.state, HERE, ALL_RIGHTS)];
@@ -241,6 +243,16 @@ test("1,000 routes with 1,000 failover targets each are checked while healthy, a
     assert.deepEqual(await lines(agent), [
       "unchecked: big has routing entries that are too large or too tangled to follow.",
     ]);
+  }));
+
+test("1,000 routes that share a resolver with 1,000 failover targets compile it once", () =>
+  withServer(async (agent) => {
+    const names = Array.from({ length: 1000 }, (_, at) => `s${at}`);
+    await speakHttp(agent);
+    await during(agent, write(agent, "resolver", "big", failover(...names.map((Service) => ({ Service })))));
+    await during(agent, write(agent, "router", "big", { Routes: names.map((name) => route(`/${name}`, {})) }));
+    const { Chain } = (await during(agent, manage(agent, "GET", "discovery-chain/big?bounded"))).json();
+    assert.deepEqual([Object.keys(Chain.Nodes).length, Object.keys(Chain.Targets).length], [2, 1001]);
   }));
 
 test("`config write`, `config delete` and `doctor` tell of requests that lead nowhere", () =>

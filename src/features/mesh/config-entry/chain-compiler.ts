@@ -35,6 +35,8 @@ export interface ChainRequest {
   datacenter: string;
   trustDomain: string;
   overrides: ChainOverrides;
+  /** Refuses a chain with more failover targets in all. They multiply with the subsets. */
+  failoversMax?: number;
 }
 
 /** A set of instances. It has either a datacenter or a peer. */
@@ -84,6 +86,7 @@ class Compiler {
   /** The overrides that changed something. */
   readonly #applied = new Set<string>();
   #splitCount = 0;
+  #failoverCount = 0;
 
   constructor(request: ChainRequest, view: EntryView) {
     this.#request = request;
@@ -170,8 +173,14 @@ class Compiler {
     const place = this.#redirected(wanted);
     const entry = this.#resolverEntry(place.service);
     const Target = this.#target(place);
+    // Many routes may share one resolver.
+    if (`resolver:${Target}` in this.#nodes) return `resolver:${Target}`;
     const failover = ownValue(entry.Failover, place.subset) ?? entry.Failover?.[WILDCARD];
-    const Targets = failoverOf(entry, place.subset)
+    const references = failoverOf(entry, place.subset);
+    const { failoversMax = Infinity } = this.#request;
+    if ((this.#failoverCount += references.length) > failoversMax)
+      throw this.#fault(`has more than ${failoversMax} failover targets: read its entries instead`, "invalid-request");
+    const Targets = references
       .map((each) => this.#target(this.#redirected(moved(place, each))))
       .filter((id) => id !== Target);
     const Policy = failover?.Policy ?? this.#view("proxy-defaults", "global")?.["FailoverPolicy"];
@@ -264,8 +273,8 @@ class Compiler {
     return override;
   }
 
-  #fault(what: string): OperationalError {
-    return new OperationalError("refused", `discovery chain ${quote(this.#request.service)} ${what}`);
+  #fault(what: string, code: "refused" | "invalid-request" = "refused"): OperationalError {
+    return new OperationalError(code, `discovery chain ${quote(this.#request.service)} ${what}`);
   }
 }
 

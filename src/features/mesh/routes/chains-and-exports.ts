@@ -17,7 +17,10 @@ import { discoveryChain, exportedServiceList } from "../endpoints/chains-and-exp
 import { virtualIpSet } from "../endpoints/virtual-ip.ts";
 import { withMesh } from "./settings.ts";
 
-const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", ...READ_PARAMS] };
+/** With `?bounded`, which the web page sends because it reads chains without being asked. */
+const FAILOVERS_MAX = 5000;
+
+const CHAIN = { path: "/v1/discovery-chain/*", tail: "service", params: ["compile-dc", "bounded", ...READ_PARAMS] };
 
 /** The routes of discovery chains, exported services and virtual IPs. */
 export const meshDataRoutes: readonly RouteRow[] = [
@@ -78,7 +81,8 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const service = c.requireTail("Missing chain name");
   const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
   const trustDomain = await trustDomainOf(c);
-  return c.readJson(discoveryChain, { service, datacenter, trustDomain, overrides });
+  const bound = c.query.has("bounded") && { failoversMax: FAILOVERS_MAX };
+  return c.readJson(discoveryChain, { service, datacenter, trustDomain, overrides, ...bound });
 }
 
 async function trustDomainOf(c: Context): Promise<string> {
