@@ -19,6 +19,8 @@ interface Self {
   Sleeps: boolean;
   /** `init` set this agent up. */
   Managed?: boolean;
+  /** It has /v1/routes/health. */
+  ChecksRoutes?: boolean;
   /** The agent has only Consul's routes. */
   isConsul?: boolean;
 }

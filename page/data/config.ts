@@ -1,7 +1,8 @@
 // Reads and writes configuration entries.
+import type { RouteHealth } from "../../src/types/route-health.ts";
 import { isSameEntry } from "../model/config.ts";
 import { isJson } from "../model/json.ts";
-import { api, get, inTime } from "./agent.ts";
+import { agent, api, get, inTime } from "./agent.ts";
 import { notify } from "./notices.ts";
 import { datacenter } from "./place.ts";
 import { useRead, writes } from "./reads.ts";
@@ -45,6 +46,17 @@ export async function writeEntry(name: string, text: string | null, cas: number)
   throw changed;
 }
 
+/** The first thing that is wrong with the requests that an entry steers, or "". The first view has the rest. */
+async function routeWarning(name: string, plain: boolean): Promise<string> {
+  const service = /^service-(?:router|splitter|resolver)\/(.+)/s.exec(name)?.[1];
+  if (service === undefined || !agent.value?.ChecksRoutes) return "";
+  return get<RouteHealth>("routes/health", { service, plain }).then(
+    ({ Problems: [first] }) =>
+      first && first.State !== "unchecked" ? `${first.Service} ${first.Cause}. ${first.Effect} ${first.Remedy}` : "",
+    () => "Its routes could not be checked.",
+  );
+}
+
 /** Writes or deletes an entry, and offers to undo that. `base` is the version that was edited. */
 export async function saveEntry(
   name: string,
@@ -54,15 +66,20 @@ export async function saveEntry(
   if (text !== null && (!isJson(text) || nameOf(JSON.parse(text) ?? {}) !== name))
     throw new Error(`The entry must be valid JSON, with the Kind and Name of ${name}.`);
   await writeEntry(name, text, base.index);
+  const warning = await routeWarning(name, text === null);
   // The reply has no index. The one read afterwards is ours only if the content is ours too.
   const stored = text === null ? null : await readEntry(name);
   if (text !== null && !(stored && isSameEntry(stored, JSON.parse(text))))
     return notify(
       `Saved ${name}. You cannot undo this, because the server added defaults or someone else changed the entry.`,
+      undefined,
+      warning,
     );
   const index = stored?.ModifyIndex ?? 0;
   const done = `${text === null ? "Deleted" : "Saved"} ${name}`;
-  notify(done, () =>
-    writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),
+  notify(
+    done,
+    () => writeEntry(name, base.index === 0 ? null : base.text, index).then(() => notify(`Undone: ${done}`)),
+    warning,
   );
 }

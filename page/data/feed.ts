@@ -8,7 +8,7 @@ import { pause, report } from "./connection.ts";
 export interface FeedSource<T> {
   /** The path below /v1/watch/, with its query. Absent if there is no such watch. */
   of?: string;
-  /** The blocking query to use without a stream, and how to key the items of its answer. */
+  /** The blocking query to use without a stream, and how to key its items. An object is one item. */
   readonly poll?: { readonly path: string; readonly query?: Query; rows(item: never): [string, T][] };
   /** Applies changes in place of the default, which keeps them in `rows`. */
   apply?(changes: readonly FeedChange<T>[], whole?: StateFields): void;
@@ -118,7 +118,10 @@ export class Feed<T> {
         );
         if (read.index !== index)
           this.receive(
-            (read.value ?? []).flatMap(poll.rows).map(([Key, Value]) => ({ Key, Value })),
+            [read.value ?? []]
+              .flat()
+              .flatMap(poll.rows)
+              .map(([Key, Value]) => ({ Key, Value })),
             {},
           );
         index = read.index || 1;

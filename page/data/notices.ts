@@ -25,10 +25,11 @@ function show(notice: Notice): void {
   setTimeout(() => dismiss(notice), notice.undo || notice.isError ? UNDO_MS : BRIEF_MS);
 }
 
-/** Reports a write. */
-export function notify(text: string, undo?: Notice["undo"]): void {
+/** Reports a write, and what is wrong with its result. */
+export function notify(text: string, undo?: Notice["undo"], warning = ""): void {
   writes.value++;
   show({ text, undo });
+  if (warning) show({ text: warning, isError: true });
 }
 
 export const notifyError = (error: unknown): void => show({ text: messageOf(error), isError: true });

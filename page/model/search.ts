@@ -52,10 +52,11 @@ export function instanceFilter(query: string): (instance: Instance) => boolean {
   return (instance) => test(subjectOf(instance));
 }
 
-/** A service matches if one of its instances matches all terms. */
+/** A service matches if one of its instances matches all terms. Trouble with its routes counts for each of them. */
 export function serviceFilter(query: string): (service: Group) => boolean {
   const test = instanceFilter(query);
-  return ({ instances }) => instances.some(test);
+  return ({ instances, routeNote, status }) =>
+    instances.some((instance) => test(instance) || (routeNote !== undefined && test({ ...instance, status })));
 }
 
 export function nodeFilter(query: string): (node: CatalogNode) => boolean {

@@ -11,6 +11,7 @@ import { dashboardUrl } from "../model/address.ts";
 import { entry, type Group, isUrl, tagsOf } from "../../src/causes/catalog.ts";
 import { mentions } from "../../src/causes/changes.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
+import { concerns } from "../../src/causes/routes.ts";
 import { serviceFilter, termsOf } from "../model/search.ts";
 import { byName, clockTime, count, someOf } from "../model/words.ts";
 import { Changes } from "./changes.tsx";
@@ -63,6 +64,7 @@ export const Services = () => (
 /** Cached by service, which stays the same object until one of its nodes changes. */
 const remarks = new WeakMap<Group, string>();
 function remarkOn(service: Group): string {
+  if (service.routeNote) return service.routeNote;
   if (!remarks.has(service)) {
     const lost = new Set(service.instances.filter(({ status }) => status === "hit").map(({ node }) => node));
     remarks.set(
@@ -107,7 +109,10 @@ export function ServiceTable({ title }: { title?: string }) {
         <Chip term="status:not-passing" amount={all.filter(({ status }) => status !== "passing").length}>
           Not passing
         </Chip>
-        <Chip term="status:critical" amount={all.filter(({ counts }) => counts.critical + counts.hit > 0).length}>
+        <Chip
+          term="status:critical"
+          amount={all.filter(({ counts, status }) => status === "critical" || counts.hit > 0).length}
+        >
           Critical
         </Chip>
         <Chip term={TODAY} amount={changedToday.value.length}>
@@ -152,10 +157,7 @@ const mayNameInstance = computed(() => parameter("q").startsWith("node:"));
 
 export function Service({ name }: { name: string }) {
   const { known: service, goneMs } = useLastKnown(catalog.value.services.get(name));
-  const own = useMemo(
-    () => problems.value.filter(({ instances }) => instances.some((each) => each.service === name)),
-    [problems.value],
-  );
+  const own = useMemo(() => problems.value.filter((problem) => concerns(problem, name)), [problems.value]);
   const at = parameter("at");
   const side = useMemo(
     () =>
@@ -204,7 +206,7 @@ export function Service({ name }: { name: string }) {
           )}
         </Head>
       )}
-      {!at && service && (
+      {!at && (
         <>
           <Gone what={`The last instance of ${name} was removed`} ms={goneMs} />
           <Problems of={own} inFull />

@@ -26,6 +26,7 @@ export const ownRoutes: readonly RouteRow[] = [
         DashboardURL: c.agent.config.uiConfig.dashboardUrlTemplates.service ?? "",
         Sleeps: c.agent.platform.anchor !== undefined,
         Managed: c.agent.config.tls.isManaged,
+        ChecksRoutes: true,
         // Only on request, because the first request must succeed without a server or a valid token.
         ...(c.query.has("rights") ? { TokenWrites: await tokenWrites(c) } : {}),
       }),
