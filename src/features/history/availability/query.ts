@@ -107,7 +107,7 @@ export async function availabilityOf(
     wants: ({ table, key }) => table === "services" && (only === null || key === only),
     take: ({ key, before, after }) => counts(key, before) || counts(key, after),
   });
-  // Only an older row tells whether a check was waiting for its first result. So the changes are applied after the scan.
+  // Only an older row tells whether a check was waiting for its first result, so changes are applied after the scan.
   const steps: (() => void)[] = [];
   const firstResults = new FirstResults();
   const takeBackCheck = (key: string, before: HealthCheck | null, after: HealthCheck | null, atMs: number): void => {
