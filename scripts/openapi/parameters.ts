@@ -33,6 +33,7 @@ const QUERY: Record<string, Parameter> = {
   filter: [STRING, "Only rows that match this filter expression."],
   flags: [UINT64, "A number to store with the value."],
   flat: [FLAG, "Sends one row for each node, instance and check."],
+  fold: [FLAG, "In the state, counts the older changes of busy keys instead of sending them, and leaves out sessions."],
   global: [FLAG, "Counts in all datacenters."],
   hash: [STRING, "Blocks while the service has this ContentHash."],
   index: [UINT64, "Blocks until the answer changes. Pass the X-Consul-Index of the previous answer."],
