@@ -25,8 +25,15 @@ const ORIGIN = "http://127.0.0.1:8500";
 const READY_MS_MAX = 60_000;
 const READY_POLL_MS = 2;
 
-/** @param stop stops the agent and frees what it holds */
-export function inProcess(running: RunningAgent, stop: () => Promise<void>): InProcessAgent {
+/**
+ * @param stop stops the agent and frees what it holds
+ * @param onRequest sees the options of each request, also those of `client`
+ */
+export function inProcess(
+  running: RunningAgent,
+  stop: () => Promise<void>,
+  onRequest?: (init?: RequestInit) => void,
+): InProcessAgent {
   /** Ends each request in flight. */
   const open = new Set<(reason: unknown) => void>();
   let isStopped = false;
@@ -34,6 +41,7 @@ export function inProcess(running: RunningAgent, stop: () => Promise<void>): InP
 
   const fetch: InProcessAgent["fetch"] = async (input, init) => {
     if (isStopped) throw closed();
+    onRequest?.(init);
     const given = new Request(typeof input === "string" ? new URL(input, ORIGIN) : input, init);
     // Node drops the link from a request's signal to the caller's when the request is collected.
     const signal = init?.signal ?? (input instanceof Request ? input : given).signal;

@@ -10,8 +10,19 @@ import { assert } from "../../src/util/assert.ts";
 import { uuid } from "../../src/util/bytes.ts";
 import { BrowserPlatform } from "../browser/platform.ts";
 import { inProcess, type InProcessAgent, untilLeading } from "../in-process.ts";
+import { type SettledOptions, Settler } from "./settled.ts";
 
-export type { InProcessAgent as TestAgent } from "../in-process.ts";
+export type { SettledOptions } from "./settled.ts";
+
+/** An agent for tests. */
+export interface TestAgent extends InProcessAgent {
+  /**
+   * Waits until new checks have run once, the catalog has all registrations, and every replica that reads from this
+   * agent has the changes made so far.
+   * @throws TimeoutError that says what is unfinished
+   */
+  settled(options?: SettledOptions): Promise<void>;
+}
 
 /** Options for `startTestAgent`. */
 export interface TestAgentOptions {
@@ -40,7 +51,7 @@ class LonePlatform extends BrowserPlatform {
  * Starts a datacenter of one server, with no data. It is ready for any request when the promise resolves.
  * @throws OperationalError that names the setting, if `config` is invalid
  */
-export async function startTestAgent(options: TestAgentOptions = {}): Promise<InProcessAgent> {
+export async function startTestAgent(options: TestAgentOptions = {}): Promise<TestAgent> {
   const flags = parseAgentFlags(["-dev"]);
   assert(!("error" in flags), "-dev is a flag");
   const own = { ...DEFAULTS, node_id: uuid(crypto.getRandomValues(new Uint8Array(16))) };
@@ -59,6 +70,7 @@ export async function startTestAgent(options: TestAgentOptions = {}): Promise<In
 
   let running: RunningAgent | undefined;
   let agent: InProcessAgent | undefined;
+  let settler: Settler | undefined;
   const platform = new LonePlatform({
     blobs: new MemoryBlobs(),
     peerUrl: () => "",
@@ -68,6 +80,7 @@ export async function startTestAgent(options: TestAgentOptions = {}): Promise<In
   const { fetch: send } = options;
   if (send !== undefined) platform.fetch = async (request) => send(request);
   const stop = async (): Promise<void> => {
+    if (settler !== undefined) settler.isClosed = true;
     try {
       await running?.stop();
     } finally {
@@ -89,5 +102,7 @@ export async function startTestAgent(options: TestAgentOptions = {}): Promise<In
     await stop();
     throw error;
   }
-  return (agent = inProcess(running, stop));
+  const made = (settler = new Settler(running.agent.local));
+  agent = inProcess(running, stop, (init) => made.note(init));
+  return { ...agent, settled: (given) => made.settled(given) };
 }

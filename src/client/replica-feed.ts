@@ -69,7 +69,7 @@ export interface Feed<W> extends Rider {
   renew(options: LookupOptions, ageMs: number): Promise<unknown>;
   /** Keeps a value that is rarely needed in memory. It rides along in batches, and starts a read only when old. */
   standBy(signal?: AbortSignal): Promise<unknown> | undefined;
-  /** Waits for a read that begins now. Never rejects. */
+  /** Waits for a read that begins now. @throws TimeoutError if a watch stays silent */
   reload(): Promise<unknown>;
   /** Closes all its replicas. */
   close(): Promise<void>;
@@ -438,7 +438,7 @@ export function openFeed<W>(
       if (isClosed) return;
       if (!background) return ride();
       void follow();
-      return hurry(() => ended === seen).catch(() => {});
+      return hurry(() => ended === seen);
     },
     close,
   };

@@ -76,6 +76,8 @@ export class CheckRunner {
   readonly #running = new Map<string, AbortController>();
   /** Targets of the alias checks that point at this node, by check id. */
   readonly #localAliases = new Map<string, AliasTarget>();
+  /** The checks with an interval that have had no result since they were registered. */
+  readonly #unrun = new Set<string>();
   readonly #unsubscribe: () => void;
   /** Checks delegated to remote checkers. Null if this agent runs all checks itself. */
   readonly #remote: RemoteChecks | null;
@@ -137,6 +139,17 @@ export class CheckRunner {
     return this.#remote?.report(region, reports) ?? { gone: reports.map(({ id }) => id) };
   }
 
+  /** Starts the first runs now, instead of at a random time in the interval. Returns the checks that await a result. */
+  runNewChecks(): string[] {
+    for (const id of this.#unrun) {
+      if (this.#running.has(id)) continue;
+      // Adding an unchanged check would keep its schedule.
+      this.#host.dispatch({ type: "remove", id });
+      this.#add(this.#options.local.requireCheck(id), true);
+    }
+    return [...this.#unrun];
+  }
+
   /** Aborts all probes and stops updating checks. */
   stop(): void {
     this.#unsubscribe();
@@ -176,6 +189,8 @@ export class CheckRunner {
     const kept = this.#resumed.get(id);
     const output = kept?.output ?? check.Output;
     const isElsewhere = this.#remote?.runs(spec) === true;
+    if (isElsewhere || spec.kind === "ttl" || spec.kind === "alias") this.#unrun.delete(id);
+    else this.#unrun.add(id);
     this.#host.dispatch({ type: "add", id, serviceId, spec, status, output, kept, isDue, isElsewhere });
     if (isElsewhere) this.#remote?.set(id, spec);
     else this.#remote?.remove(id);
@@ -191,6 +206,7 @@ export class CheckRunner {
         this.#host.dispatch({ type: "remove", id: change.id });
         this.#remote?.remove(change.id);
         this.#kept?.delete(change.id);
+        this.#unrun.delete(change.id);
         this.#aliasesOf(change.serviceId);
         break;
       case "check-status":
@@ -260,6 +276,7 @@ export class CheckRunner {
     void this.#probes.run(id, spec, isSlow === true, controller.signal).then((outcome) => {
       if (outcome === null || controller.signal.aborted) return;
       this.#running.delete(id);
+      this.#unrun.delete(id);
       this.#host.dispatch({ type: "result", id, run, ...outcome });
       this.#kept?.unfinished.ended(id);
     });

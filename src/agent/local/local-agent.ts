@@ -214,7 +214,7 @@ export class LocalAgent {
   }
 
   /** The check runner. `updateTtl` throws `not-found`, or `refused` for a check that has no TTL. */
-  get checks(): Pick<CheckRunner, "updateTtl" | "report"> {
+  get checks(): Pick<CheckRunner, "updateTtl" | "report" | "runNewChecks"> {
     if (this.#runner === null) throw notLoaded();
     return this.#runner;
   }

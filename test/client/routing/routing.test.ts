@@ -307,6 +307,16 @@ test("a hash spreads keys, moves only those of a lost instance, and sets a missi
   assert.ok(!w.calls.includes("api-v3") && before.every((name, at) => name === "api-v3" || name === after[at]));
 });
 
+test("after the test agent has settled, a routing client obeys new rules", async () => {
+  await using w = await world([resolver(), to("v1")], [v1, v2]);
+  const apis = [w.api(), w.api({ background: false })];
+  for (const version of ["v1", "v2", "v1"]) {
+    await w.write(to(version));
+    await w.agent.settled();
+    for (const api of apis) assert.equal(await textOf(api.fetch("/")), `api-${version}`);
+  }
+});
+
 test("round robin takes turns", async () => {
   await using w = await world([anyVersion({ Policy: "round_robin" })], [v1, v2, v3]);
   const api = w.api();

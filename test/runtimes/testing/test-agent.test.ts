@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { startTestAgent } from "../../../runtimes/testing/index.ts";
-import { createClient, text } from "../../../src/client/index.ts";
+import { createClient, longPolls, text } from "../../../src/client/index.ts";
 
 test("the test agent supports locks, keys and services without setup", async () => {
   await using agent = await startTestAgent();
@@ -84,6 +84,39 @@ test("test agent: HTTP checks use the given fetch", async () => {
     if (checks.value[0]?.Status === "warning") return assert.match(checks.value[0].Output, /web\.invalid\/up/);
     index = checks.index;
   }
+});
+
+test("after settled(), every client's replicas have a new flag and a new or removed URL", async () => {
+  await using agent = await startTestAgent({ fetch: () => new Response("ok") });
+  await using bound = createClient({ fetch: agent });
+  await using polling = createClient({ fetch: agent.fetch, watchSource: longPolls });
+  await using wrapped = createClient({ fetch: (url, init) => agent.fetch(url, { ...init }) });
+  const apps = [agent.client, bound, polling, wrapped].flatMap((client) =>
+    [true, false].map((background) => {
+      const options = { background, waitUntil() {} };
+      return [client.kv.followTree("flags/", text, options), client.discover("api", options)] as const;
+    }),
+  );
+  await Promise.all(apps.flat().map((replica) => replica.ready()));
+  const seen = () => apps.map(([flags, api]) => [flags.lookup().value.get("a"), api.lookup().value.length]);
+  for (const round of ["1", "2", "3"]) {
+    await agent.client.kv.put("flags/a", round);
+    const id = await agent.client.registerUrl("api", "https://api.invalid", { Check: { Interval: "1h" } });
+    await agent.settled();
+    assert.deepEqual(seen(), Array(8).fill([round, 1]));
+    await agent.client.agent.deregisterService(id);
+    await agent.client.kv.delete("flags/a");
+    await agent.settled();
+    assert.deepEqual(seen(), Array(8).fill([undefined, 0]));
+  }
+});
+
+test("settled() names a check that does not end, and rejects once the agent is closed", async () => {
+  const agent = await startTestAgent({ fetch: () => new Promise(() => {}) });
+  await agent.client.registerUrl("api", "https://api.invalid", { ID: "slow" });
+  await assert.rejects(agent.settled({ timeoutMs: 200 }), /not settled: the first run of check "service:slow"/);
+  await agent.close();
+  await assert.rejects(agent.settled(), /the agent is closed/);
 });
 
 test("the test agent's error for an invalid setting names the setting", async () => {

@@ -1,0 +1,75 @@
+// Waits until a test's changes have reached the application: through the agent's checks and its sync with the catalog,
+// and then through the replicas of every client that has read from this agent.
+import { pendingKeys } from "../../src/agent/local/catalog-diff.ts";
+import type { LocalAgent } from "../../src/agent/local/local-agent.ts";
+import { systemClock, TimeoutError, within } from "../../src/client/clock.ts";
+import { RELOAD } from "../../src/client/transport.ts";
+
+/** Options for `settled`. */
+export interface SettledOptions {
+  /** Default: 15 s, which is longer than a check's default timeout. */
+  timeoutMs?: number;
+}
+
+/** Makes a replica read again. */
+type Reload = () => Promise<unknown>;
+
+const POLL_MS = 1;
+/** An error names at most this many things that it has waited for. */
+const NAMED_MAX = 5;
+
+/** Learns of replicas from their requests, and brings them up to date. */
+export class Settler {
+  readonly #local: LocalAgent;
+  readonly #reloads = new Set<Reload>();
+  /** Set when the agent closes. */
+  isClosed = false;
+
+  constructor(local: LocalAgent) {
+    this.#local = local;
+  }
+
+  /** Sees the options of each request to the agent. */
+  note(init: RequestInit | undefined): void {
+    const reload = (init as { [RELOAD]?: Reload } | undefined)?.[RELOAD];
+    if (reload !== undefined) this.#reloads.add(reload);
+  }
+
+  /** @throws TimeoutError that says what is unfinished, or TypeError if the agent is closed */
+  async settled({ timeoutMs = 15_000 }: SettledOptions = {}): Promise<void> {
+    let unfinished: string[] = [];
+    const settle = async (signal: AbortSignal): Promise<void> => {
+      // A reloaded route may open more replicas, so go on until no new one has come.
+      for (const done = new Set<Reload>(); !signal.aborted;) {
+        await systemClock.sleep(POLL_MS);
+        if (this.isClosed) throw new TypeError("the agent is closed");
+        unfinished = this.#agentsWork();
+        if (unfinished.length > 0) continue;
+        const reloads = [...this.#reloads].filter((reload) => !done.has(reload));
+        if (reloads.length === 0) return;
+        for (const reload of reloads) done.add(reload);
+        unfinished = ["a client's replica has not read the change"];
+        await Promise.all(reloads.map((reload) => reload()));
+      }
+    };
+    try {
+      await within(systemClock.sleep, timeoutMs, null, settle);
+    } catch (error) {
+      if (!(error instanceof TimeoutError)) throw error;
+      throw new TimeoutError(
+        `the agent has not settled: ${unfinished.slice(0, NAMED_MAX).join("; ") || error.message}`,
+      );
+    }
+  }
+
+  #agentsWork(): string[] {
+    const { state, checks } = this.#local;
+    const unsynced = pendingKeys(state, true).flatMap((key) => {
+      if (key.kind === "node") return [];
+      const record = (key.kind === "service" ? state.services : state.checks).get(key.id);
+      const refusal = record && this.#local.refusalOf(record);
+      return `the catalog lags behind ${key.kind} "${key.id}"${refusal ? ` (${refusal})` : ""}`;
+    });
+    return [...checks.runNewChecks().map((id) => `the first run of check "${id}" has not ended`), ...unsynced];
+  }
+}
