@@ -83,13 +83,14 @@ export async function sendToPool(
     }
     visit.tried.add(placeOf(instance));
     const waitMs = Math.min(attemptMs, end - now());
-    const [done, reached, url] = [pool.loads.begin(instance), pool.begin(instance), instance.url + path];
+    const done = pool.loads.begin(instance);
+    const reached = pool.begin(instance);
     let response: Response | undefined;
     let error: unknown;
     try {
       // Pass the caller's signal too, so that it can still abort the body after `within` has returned.
       response = await within(sleep, waitMs, signal, (late) =>
-        callFetch(fetch, url, { ...init, signal: signal ? either(late, signal) : late }),
+        callFetch(fetch, instance.url + path, { ...init, signal: signal ? either(late, signal) : late }),
       );
     } catch (cause) {
       error = cause;
@@ -121,13 +122,12 @@ export async function sendToPool(
       next = choose();
       // The budget is against overload. A killed instance breaks all its connections at once, and that is none.
       const isFree = failure === "not-sent" || (!response && !isLate && !pool.loads.isFailing(next));
-      if (!isFree && pool.budget < 1) next = undefined;
-      else if (!isFree) pool.budget--;
+      if (!isFree) {
+        if (pool.budget < 1) next = undefined;
+        else pool.budget--;
+      }
     }
-    if (!next) {
-      if (response) return response;
-      throw error;
-    }
+    if (!next) return response ?? Promise.reject(error as Error);
     response?.body?.cancel().catch(() => {});
     instance = next;
   }

@@ -1,7 +1,6 @@
 // Tells a tree that ACLs hide from one that is empty. An agent answers both with no keys, and says that it has hidden
 // some only to a client with a token. But it refuses anybody a single key that they may not read, whether that exists
 // or not. So this asks for one, which reveals nothing but the asker's own rights.
-import type { WireKeyValue } from "./kv-entry.ts";
 import type { Hiding } from "./replica-feed.ts";
 import { RIGHTS_MS } from "./retries-and-timeouts.ts";
 import type { ClientError, ReadOptions, Transport } from "./transport.ts";
@@ -12,7 +11,7 @@ export function treeHiding(
   transport: Transport,
   prefix: string,
   { datacenter, token, consistency = "stale" }: ReadOptions = {},
-): Hiding<WireKeyValue[]> {
+): Hiding<{ Key: string }[]> {
   const message = `ACLs hide keys: the token needs key_prefix ${JSON.stringify(prefix)} { policy = "read" }`;
   let isHidden = false;
   /** When the agent was asked about this empty tree, and what the answer's header said then. */

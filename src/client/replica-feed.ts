@@ -289,7 +289,7 @@ export function openFeed<W>(
   /** Waits for the watch, and cuts its long pauses short. @throws TimeoutError, or the signal's reason */
   const hurry = (mustWait: () => boolean, signal?: AbortSignal): Promise<void> =>
     inTime(async (inner) => {
-      while (mustWait() && !isClosed && !inner.aborted) {
+      while (mustWait() && !inner.aborted) {
         // The first pauses are short, and a stream that is refused must get as far as long polling.
         if (failures >= REFUSALS_MAX && isAway() && isPausing() && now() - endedAt >= ASK_AGAIN_MS) void follow();
         await within(sleep, ASK_AGAIN_MS, inner, change).catch(() => {});
@@ -434,11 +434,11 @@ export function openFeed<W>(
       return isOld() ? recall().then(() => isOld() && refresh({ signal })) : undefined;
     },
     async reload() {
-      const seen = ended;
       if (isClosed) return;
+      const seen = ended;
       if (!background) return ride();
       void follow();
-      return hurry(() => ended === seen);
+      return hurry(() => ended === seen && !isClosed);
     },
     close,
   };

@@ -21,7 +21,10 @@ export function sharedRead(now: () => number, timeoutMs: number): SharedRead {
   const isRunning = (): boolean =>
     !!current && now() - current.startedAt <= timeoutMs && realNow() - current.pulseAt < PULSE_LOST_MS;
   const pulse = async (own: { pulseAt: number }): Promise<void> => {
-    for (const end = realNow() + timeoutMs; current === own && (own.pulseAt = realNow()) < end;) await sleep(PULSE_MS);
+    for (const end = realNow() + timeoutMs; realNow() < end; await sleep(PULSE_MS)) {
+      if (current !== own) return;
+      own.pulseAt = realNow();
+    }
   };
   return {
     isRunning,
@@ -34,10 +37,11 @@ export function sharedRead(now: () => number, timeoutMs: number): SharedRead {
     },
     async after(mustWait, next) {
       // A busy thread delays the polls as much as the pulse, so counting them is safe sooner than reading the clock.
-      for (let polls = 0, seenAt = 0; current && isRunning() && mustWait(); await sleep(JOIN_MS)) {
-        polls = current.pulseAt === seenAt ? polls + 1 : 0;
-        seenAt = current.pulseAt;
-        if (polls > PULSE_LOST_POLLS && seenAt < Infinity) current.pulseAt = -Infinity;
+      for (let polls = 0, seenAt = 0; isRunning() && mustWait(); await sleep(JOIN_MS)) {
+        const other = current as { pulseAt: number };
+        polls = other.pulseAt === seenAt ? polls + 1 : 0;
+        seenAt = other.pulseAt;
+        if (polls > PULSE_LOST_POLLS && seenAt < Infinity) other.pulseAt = -Infinity;
       }
       return next();
     },

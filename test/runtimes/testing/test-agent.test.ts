@@ -103,11 +103,17 @@ test("after settled(), every client's replicas have a new flag and a new or remo
     await agent.client.kv.put("flags/a", round);
     const id = await agent.client.registerUrl("api", "https://api.invalid", { Check: { Interval: "1h" } });
     await agent.settled();
-    assert.deepEqual(seen(), Array(8).fill([round, 1]));
+    assert.deepEqual(
+      seen(),
+      apps.map(() => [round, 1]),
+    );
     await agent.client.agent.deregisterService(id);
     await agent.client.kv.delete("flags/a");
     await agent.settled();
-    assert.deepEqual(seen(), Array(8).fill([undefined, 0]));
+    assert.deepEqual(
+      seen(),
+      apps.map(() => [undefined, 0]),
+    );
   }
 });
 

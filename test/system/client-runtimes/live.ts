@@ -87,7 +87,8 @@ export const live: [string, (base: string) => Promise<void>][] = [
       await consul.kv.delete(`${prefix}b`);
       await eventually("the deletion is seen", () => tree.lookup().value.size === 2);
       assert.deepEqual([...tree.lookup().value.keys()], ["a", "c"]);
-      assert.deepEqual(asked, [`/v1/watch/kv/${prefix}`]);
+      // The one read asks whether the tree was empty for lack of a right.
+      assert.deepEqual(asked, [`/v1/watch/kv/${prefix}`, `/v1/kv/${prefix}`]);
     },
   ],
   [
