@@ -4,7 +4,7 @@ import { type Catalog, entry, orderOf } from "./catalog.ts";
 import type { Problem } from "./problems.ts";
 
 /** Whether it counts as a problem. */
-export const isTrouble = ({ State }: RouteProblem): boolean => State === "failing" || State === "failover";
+const isTrouble = ({ State }: RouteProblem): boolean => State === "failing" || State === "failover";
 
 /** A route's problem belongs to the failing node or instances that explain it. Otherwise it is a problem of its own. */
 export function withRoutes(problems: readonly Problem[], routes: readonly RouteProblem[]): Problem[] {
