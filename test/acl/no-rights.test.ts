@@ -239,6 +239,7 @@ test("no route lets a token without permissions read protected data or change an
     await dc.must("PUT catalog/register", { ...NODE, Check: { Name: "hush-failing", Status: "critical" } });
     const { ID: holder } = (await dc.must("PUT session/create", { Node: "hush", NodeChecks: [], TTL: "1h" })).json();
     await dc.must(`PUT kv/hush?acquire=${holder}`, "hush");
+    await dc.must("PUT config", { Kind: "service-resolver", Name: "hush-old", Redirect: { Service: "hush-gone" } });
     const { running } = dc.agent;
     running.reload({ ...running.agent.config, alerts: alertsBlock([HOOK], { after: "0s" }) });
     await dc.agent.advance(100);
