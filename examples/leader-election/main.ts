@@ -5,27 +5,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 const name = process.argv[2] ?? `copy-${process.pid}`;
 const consul = createClient({ address: process.env.CONSUL_HTTP_ADDR ?? "http://127.0.0.1:8500" });
-const stop = new AbortController();
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => stop.abort());
+// Closing the client hands the lead to another copy.
+for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => void consul.close());
 
-while (!stop.signal.aborted) {
-  try {
-    console.log(`${name} is ready to lead`);
-    // Waits for the lock. Returns null if the program is stopping.
-    await using lock = await consul.lock("example/leader", { value: name, signal: stop.signal, monitorRetries: 3 });
-    if (lock === null) break;
-    console.log(`${name} leads with fence ${lock.fence}`);
-    while (!lock.lost.aborted && !stop.signal.aborted) {
-      // The guard makes the whole transaction fail unless we still hold the lock.
-      const write = { KV: { Verb: "set", Key: "example/work", Value: `${name} at fence ${lock.fence}` } };
-      const { ok } = await consul.txn([lock.guard, write]);
-      if (!ok) break;
-      await sleep(1_000, undefined, { signal: AbortSignal.any([lock.lost, stop.signal]) }).catch(() => {});
-    }
-    console.log(`${name} no longer leads`);
-  } catch (error) {
-    console.error(`${name}: ${String(error)}`);
-    await sleep(1_000);
+console.log(`${name} is ready to lead`);
+await consul.lead("example/leader", async ({ signal, fence, guard }) => {
+  console.log(`${name} leads with fence ${fence}`);
+  while (!signal.aborted) {
+    // The guard makes the whole transaction fail unless we still hold the lock.
+    const write = { KV: { Verb: "set", Key: "example/work", Value: `${name} at fence ${fence}` } };
+    // To throw would give up the lead, and a short outage is no reason for that.
+    await consul.txn([guard, write], { signal }).catch((error) => console.error(`${name}: ${String(error)}`));
+    await sleep(1_000, undefined, { signal }).catch(() => {});
   }
-}
-await consul.close();
+  console.log(`${name} no longer leads`);
+});

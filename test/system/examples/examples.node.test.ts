@@ -1,4 +1,5 @@
-// Each example does what its page says, against a real agent. next-child.ts runs the one for Next.js.
+// Each example does what its page says, against a real agent. next-child.ts runs the one for Next.js, and
+// shop.slow.ts the shop.
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
@@ -59,7 +60,7 @@ describe("examples", () => {
   test("examples: the docs page lists every example, and names only files that exist", () => {
     const page = readFileSync(join(root, "examples/README.md"), "utf8");
     const folders = readdirSync(join(root, "examples"), { withFileTypes: true }).filter((entry) => entry.isDirectory());
-    assert.equal(folders.length, 4);
+    assert.equal(folders.length, 5);
     for (const { name } of folders) assert.ok(page.includes(`](${name}/`), name);
     for (const [, path = ""] of page.matchAll(/\]\(([^)]+)\)/g))
       assert.ok(existsSync(join(root, "examples", path)), path);
