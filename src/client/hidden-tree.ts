@@ -4,7 +4,8 @@
 import type { Hiding } from "./replica-feed.ts";
 import { RIGHTS_MS } from "./retries-and-timeouts.ts";
 import type { ClientError, ReadOptions, Transport } from "./transport.ts";
-import { isOutage, segments } from "./transport.ts";
+import { isRefusal } from "./outage.ts";
+import { segments } from "./transport.ts";
 
 /** @param prefix as the agent sees it */
 export function treeHiding(
@@ -20,7 +21,7 @@ export function treeHiding(
     transport.read(`kv/${segments(key)}`, { datacenter, token, consistency, signal }, {}, null).then(
       () => false,
       (error: ClientError) => {
-        if (isOutage(error)) throw error;
+        if (!isRefusal(error)) throw error;
         return error.status === 403;
       },
     );

@@ -1,6 +1,12 @@
 // Tells an outage, which background work waits out, from a refusal, which it must not hide.
 import type { ClientError } from "./transport.ts";
 
+/** True if the agent was reached and turned the request down. Asking again at once would not help. */
+export function isRefusal(error: unknown): boolean {
+  const { status = 0 } = Object(error) as Partial<ClientError>;
+  return status >= 400 && status < 500;
+}
+
 /** True if the same request may succeed later. */
 export function isOutage(error: unknown): boolean {
   const { name, status, cause, body } = Object(error) as Partial<ClientError>;

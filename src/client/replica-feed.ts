@@ -8,6 +8,7 @@ import type { Uint64 } from "../types/records.ts";
 import type { Clock } from "./clock.ts";
 import { asyncDispose, backoffMs, isEdgeRuntime, within } from "./clock.ts";
 import { stringifyJson } from "./json.ts";
+import { isRefusal } from "./outage.ts";
 import {
   ASK_AGAIN_MS,
   INTERVAL_MS,
@@ -24,7 +25,7 @@ import type { Kept } from "./replica-storage.ts";
 import { LEFT_OUT, type Rider } from "./refresh-together.ts";
 import { sharedRead } from "./shared-read.ts";
 import type { Read, RideOptions, Via } from "./transport.ts";
-import { ClientError, isOutage } from "./transport.ts";
+import { ClientError } from "./transport.ts";
 import type { Watched, WatchSource, WatchTarget } from "./blocking-watch.ts";
 
 /** How a feed of a list reports the rows that ACLs hide. */
@@ -135,7 +136,7 @@ export function openFeed<W>(
     return values.get(key) as T;
   };
   const age = (): number => now() - answeredAt;
-  const isAway = (): boolean => !!error && isOutage(error);
+  const isAway = (): boolean => !!error && !isRefusal(error);
   const isPausing = (): boolean => now() < retryAt;
   /** Without a value there is nothing to serve during a long pause. */
   const isDue = (ageMs = freshMs): boolean =>

@@ -102,12 +102,6 @@ export type RideOptions = ReadOptions & { via?: Via; reload?: () => Promise<unkn
 /** The key under which `fetch` gets that `reload`. A test agent looks for it, and any other `fetch` ignores it. */
 export const RELOAD: unique symbol = /* @__PURE__ */ Symbol.for("proconsul.reload");
 
-/** True unless the agent has refused the request itself, which asking again would not change. */
-export function isOutage(error: unknown): boolean {
-  const { status = 0 } = Object(error) as { status?: number };
-  return status < 400 || status >= 500;
-}
-
 /** A request. `path` is relative to "/v1/" and already encoded. */
 export interface ClientRequest {
   method: Method;
