@@ -209,8 +209,13 @@ export class LocalPersistence {
   #rememberState({ check, spec, source }: LocalCheck): void {
     // The state of a TTL check is persisted by `renewed`, with an expiry. An agent that sleeps has all states in
     // kept-checks.ts, and saves them here for a rollback to a version without that.
-    if (spec === null || source === "local" || (spec.kind === "ttl" && this.#platform.tables === undefined)) return;
     const { CheckID, Status, Output } = check;
+    if (spec?.kind === "ttl" && this.#platform.tables === undefined) {
+      // If the wall clock is set back, the last renewal would seem fresh, and a dead instance would pass again.
+      if (Status === "critical" && Output.startsWith("TTL expired")) this.#forget("checks/state/", CheckID);
+      return;
+    }
+    if (spec === null || source === "local") return;
     const state = { CheckID, Kind: spec.kind, Status, Output, Expires: 0 };
     this.#put(blobName("checks/state/", CheckID), encodeState(state));
   }

@@ -29,11 +29,18 @@ export function createAppsSuite(world: World, options: SuiteOptions): Parties {
     return listed.sort().join() === live.sort().join() ? null : `${listed.join()} pass, but ${live.join()} run`;
   };
   const notLed = (): string | null => (rules.leaders.length === 1 ? null : `${rules.leaders.length} copies lead`);
+  let closed: string[] = [];
   const left = (): string | null => {
     if (copies.closing.size > 0) return `${copies.closing.size} copies are still closing`;
-    return reference.state.kvGet(LEADER).value?.Session === undefined ? misListed() : "the lock is held";
+    // The catalog may lag, because an agent pauses after a failed sync. A later check compares the two.
+    for (const { name, running } of world.nodes)
+      for (const { check } of running?.agent.local.state.checks.values() ?? [])
+        if (check.Status === "passing" && closed.includes(check.Notes.split(" ")[2]!))
+          return `${name} still has ${check.CheckID}`;
+    return reference.state.kvGet(LEADER).value?.Session === undefined ? null : "the lock is held";
   };
   const closeAll = (): void => {
+    closed = copies.running.map(({ address }) => `${address}:80`);
     while (copies.running.length > 0) copies.close(copies.running[0]!);
   };
   const repairing = (): string | null => (world.operator.isIdle ? null : "the operator is at work");
