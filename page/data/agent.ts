@@ -7,7 +7,7 @@ import { recall, remember } from "./settings.ts";
 /** The reply of /v1/internal/ui/self. */
 interface Self {
   Datacenter: string;
-  /** The agent's own node. Older agents do not say. */
+  /** The agent's own node. Older agents do not say, and those with ACLs only with `?rights`. */
   Node?: string;
   Domain: string;
   ACLs: boolean;
@@ -114,7 +114,8 @@ async function consulSelf(): Promise<Self> {
 }
 
 /** Whether a node is the Durable Object of a Worker. It is no machine, so its address and its Serf check mean nothing. */
-export const isObject = (node: string | undefined): boolean => !!agent.value?.Sleeps && node === agent.value.Node;
+export const isObject = (node: string | undefined): boolean =>
+  !!agent.value?.Sleeps && node === (agent.value.Node ?? `${agent.value.Datacenter}-object`);
 
 /** " on app-04", or nothing for a Worker's own node. */
 export const onNode = (node: string): string => (isObject(node) ? "" : ` on ${node}`);

@@ -66,19 +66,23 @@ export function AddUrl({ service = "" }: { service?: string }) {
 /** The catalog only copies what an agent holds, so an instance with an agent must be removed there. */
 export function RemoveUrl({ of: { id, node, service, address } }: { of: Instance }) {
   type Check = { Node: string; ServiceID: string; Type?: string };
-  const checks = useRead(service, () => get<Check[]>(`health/checks/${encodeURIComponent(service)}`));
-  const { Node, Datacenter, isConsul } = agent.value!;
+  const { Node: known, Datacenter, isConsul } = agent.value!;
+  const read = useRead(service, async () => ({
+    checks: await get<Check[]>(`health/checks/${encodeURIComponent(service)}`),
+    Node: known ?? (isConsul ? undefined : (await get<{ Node?: string }>("internal/ui/self", { rights: true })).Node),
+  }));
   const title = `Remove ${address} from ${service}`;
-  if (checks.value === undefined)
+  if (read.value === undefined)
     return (
       <Cannot title={title}>
-        <Missing of={checks} what="its checks" rule={readRule("service", service)} />
+        <Missing of={read} what="its checks" rule={readRule("service", service)} />
       </Cannot>
     );
+  const { checks, Node } = read.value;
   const isOwn = node === Node && datacenter.value === Datacenter;
   const hasAgent =
     isOwn || catalog.value.nodes.get(node.toLowerCase())?.checks.some(({ CheckID }) => CheckID === "serfHealth");
-  if (hasAgent && checks.value.some((check) => check.Node === node && check.ServiceID === id && check.Type === "ttl"))
+  if (hasAgent && checks.some((check) => check.Node === node && check.ServiceID === id && check.Type === "ttl"))
     return (
       <Cannot title={title}>
         <p>

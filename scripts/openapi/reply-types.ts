@@ -107,8 +107,8 @@ export interface DiscoveryChain {
 /** What the web page needs to know about its agent. */
 export interface PageSettings {
   Datacenter: string;
-  /** The agent's own node. */
-  Node: string;
+  /** The agent's own node. With ACLs it needs `?rights`, and the right to read the node. */
+  Node?: string;
   Domain: string;
   ACLs: boolean;
   /** Why the page may not write, or "" if it may. */

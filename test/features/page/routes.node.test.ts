@@ -64,6 +64,14 @@ test("the web page's API reports which setting makes the page read-only", async 
   }
 });
 
+test("with ACLs, the web page's API names the agent's node only to a token that may read it", async (t) => {
+  const acl = { enabled: true, default_policy: "deny", tokens: { initial_management: "root" } };
+  const fetch = await start(t, { settings: { acl } });
+  const nodeFor = async (token: string) =>
+    (await fetch("GET", "/v1/internal/ui/self?rights", undefined, { "X-Consul-Token": token })).json().Node;
+  assert.deepEqual([await nodeFor("root"), await nodeFor("")], ["n1", undefined]);
+});
+
 test("`proconsul ui` accepts its login code once, and forwards only logged-in requests to the agent", async () => {
   const fetch = async (url: string, init: RequestInit) =>
     new Response(`${url} ${new Headers(init.headers).get("x-consul-token")}`);

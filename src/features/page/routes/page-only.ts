@@ -1,6 +1,6 @@
 // The routes below /v1/internal/ui that only this page uses. Consul lacks them.
 import { hasNames, RESOURCES } from "../../../acl/policy.ts";
-import { type Need, toWrite } from "../../../acl/rights.ts";
+import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { rightsCheck } from "../../../agent/actions/token-permissions.ts";
 import type { Context } from "../../../http/handler-context.ts";
 import { mayWriteFrom } from "../../../http/access-guard.ts";
@@ -19,7 +19,7 @@ export const ownRoutes: readonly RouteRow[] = [
     handle: async (c) =>
       c.reply({
         Datacenter: c.agent.datacenter,
-        Node: c.agent.config.nodeName,
+        ...((await seesNode(c)) ? { Node: c.agent.config.nodeName } : {}),
         Domain: c.agent.config.domain.replace(/\.$/, ""),
         ACLs: c.agent.config.acl.enabled,
         ReadOnly: whyReadOnly(c),
@@ -59,6 +59,13 @@ async function tokenWrites(c: Context): Promise<boolean> {
   if (!c.agent.config.acl.enabled) return true;
   const needs = RESOURCES.map((each): Need => (hasNames(each) ? { ...toWrite(each), scope: "any" } : toWrite(each)));
   return (await c.act(rightsCheck, needs)).includes(true);
+}
+
+/** Whether the reply may name the agent's node. Without `?rights`, the token is not looked up. */
+async function seesNode(c: Context): Promise<boolean> {
+  const { acl, nodeName } = c.agent.config;
+  if (!acl.enabled) return true;
+  return c.query.has("rights") && (await c.act(rightsCheck, [toRead("node", nodeName)])).includes(true);
 }
 
 function whyReadOnly({ agent: { config }, request }: Context): string {
