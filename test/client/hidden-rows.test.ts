@@ -43,8 +43,12 @@ async function world(mode: string, isAnonymous = false) {
       };
       const client = createClient(mode === "long polls" ? { ...options, watchSource: longPolls } : options);
       clients.push(client);
-      // A second replica in use makes the refreshes a batch.
-      if (mode === "batches") void client.kv.follow("other/x", text, self.options).ready();
+      // A second replica in use makes the refreshes a batch. Some tests take its right away.
+      if (mode === "batches")
+        client.kv
+          .follow("other/x", text, self.options)
+          .ready()
+          .catch(() => {});
       return client;
     },
     /** Waits until the replica shows this. */

@@ -113,6 +113,8 @@ test("Worker: a checker's round writes nothing but its alarm, and an early alarm
     return woken().alarm({ scheduledTime });
   };
   await ring();
+  // New checks run at once, and skip the next round if it follows closely.
+  await ring();
   const [written, first] = [storage.written, asked];
   await ring();
   assert.ok(asked - first >= 20, `${asked - first} runs`);
