@@ -66,7 +66,7 @@ export interface Client extends AsyncDisposable {
   lock(key: string, options?: LockOptions): Promise<Lock | null>;
   /**
    * Runs `work` whenever this process holds the lock at `key`. If the lead is lost or `work` throws, it waits for the
-   * lock again. Resolves when `work` returns as the leader, the signal aborts or the client closes.
+   * lock again. Resolves when `work` returns as the leader, the signal aborts or the client is closed.
    * @throws LockConflict, or ClientError for a refusal such as a missing right
    */
   lead(key: string, work: (leadership: Leadership) => unknown, options?: LeadOptions): Promise<void>;
@@ -80,7 +80,7 @@ export interface Client extends AsyncDisposable {
    * `agent.deregisterService` removes it. Returns its id. @throws ClientError
    */
   registerUrl(name: string, url: string, options?: UrlServiceOptions): Promise<string>;
-  /** Stops background watches, registrations and `lead`. Locks must be released separately. */
+  /** Stops background watches, registrations and `lead`. A lock needs its own `release` or `signal`. */
   close(): Promise<void>;
   /** Keys and values. */
   readonly kv: KvArea;
@@ -129,7 +129,9 @@ export function clientWith<D extends Discovery>(
     const sessionName = given?.sessionName ?? [...registrations.values()][0] ?? programName();
     return acquireLock(client, key, { ...clock, ...given, sessionName });
   };
+  let isClosed = false;
   const close = async (): Promise<void> => {
+    isClosed = true;
     const open = [...feeds.values()];
     await Promise.all([
       ...open.map((feed) => closing?.(feed)),
@@ -139,7 +141,9 @@ export function clientWith<D extends Discovery>(
   const client: ReturnType<typeof clientWith<D>> = {
     discover: (name, given) => find(feedOf, clock, waitUntil, name, given),
     lock: lock as Client["lock"],
-    lead(key, work, given = {}) {
+    async lead(key, work, given = {}) {
+      // A signal to shut down may have come while the program was starting.
+      if (isClosed) return;
       const closed = new AbortController();
       const signal = either(closed.signal, given.signal);
       // If gossip could end the session, the next leader might begin while this one still trusts its TTL.

@@ -1,6 +1,7 @@
 // Keeps a session alive by renewing it at half its TTL, as Consul's own clients do.
 import type { Clock } from "./clock.ts";
 import { within } from "./clock.ts";
+import { abortedBecause } from "./outage.ts";
 import { ANSWER_MS, RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
 import type { SessionArea } from "./session.ts";
 import type { ClientError } from "./transport.ts";
@@ -34,28 +35,29 @@ export async function holdSession(
     sessions.create({ ...request, TTL: `${ttlMs / 1000}s` }, { signal }),
   );
   const over = new AbortController();
-  /** Returns when the session is lost or ended. */
-  const keep = async (): Promise<void> => {
+  /** Returns when the session is lost or ended, and says why. */
+  const keep = async (): Promise<string> => {
     let waitMs = ttlMs / 2;
     for (;;) {
       await sleep(Math.min(waitMs, Math.max(0, endsAt - now())), over.signal);
       const sentAt = now();
-      if (over.signal.aborted || sentAt >= endsAt) return;
+      if (over.signal.aborted || sentAt >= endsAt) return "the session could not be renewed within its TTL";
       try {
         // Leave time for a second attempt, but stop when the TTL expires. Another client may then hold our locks.
         const leftMs = endsAt - sentAt;
         const limitMs = Math.min(leftMs, Math.max(ANSWER_MS, leftMs / 2));
-        if (!(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, { signal })))) return;
+        if (!(await within(sleep, limitMs, over.signal, (signal) => sessions.renew(id, { signal }))))
+          return "the session has ended";
         endsAt = sentAt + ttlMs;
         waitMs = ttlMs / 2;
       } catch (error) {
         // A 403 is final. Other errors may be transient.
-        if ((error as ClientError).status === 403) return;
+        if ((error as ClientError).status === 403) return String(error);
         waitMs = Math.min(RENEW_RETRY_MS, ttlMs / 2);
       }
     }
   };
-  void keep().then(() => over.abort());
+  void keep().then((why) => over.abort(abortedBecause(why)));
   return {
     id,
     lost: over.signal,

@@ -29,10 +29,14 @@ export interface KvEntry<T> {
   delete(options?: DeleteOptions): Promise<boolean>;
   /**
    * Reads the value, applies `change`, and writes the result with check-and-set. Updates of one key take turns, and a
-   * conflict is retried. If `change` returns null, the key is deleted or stays absent. Returns the stored value.
-   * @throws Error after 100 conflicts; ClientError, after which the write may or may not have happened
+   * conflict is retried. If `change` returns null, the key is deleted or stays absent. If it returns undefined, nothing
+   * is written. Returns the stored value.
+   * @throws Error after 100 conflicts; ClientError, or TimeoutError after 30 s: the write may then have happened
    */
-  update(change: (value: T | null) => T | null | Promise<T | null>, options?: RequestOptions): Promise<T | null>;
+  update(
+    change: (value: T | null) => T | null | undefined | Promise<T | null | undefined>,
+    options?: RequestOptions,
+  ): Promise<T | null>;
   /** Yields the current value and then each change. Retries failed reads, and throws if decoding fails. */
   watch(options?: WatchOptions): AsyncGenerator<KvValue<T>, void, undefined>;
 }
@@ -70,13 +74,16 @@ export function kvEntry<T>(
     delete: (options) => kv.delete(key, options),
     async update(change, options = {}) {
       let next: T | null = null;
-      await retry(key, options, async () => {
-        const { value, modifyIndex, flags } = await get(options);
-        next = await change(value);
-        const cas = { ...options, cas: modifyIndex };
-        if (next !== null) return kv.put(key, codec.encode(next), { flags, ...cas });
+      await retry(key, options, async (timed) => {
+        const { value, modifyIndex, flags } = await timed((signal) => get({ ...options, signal }));
+        const changed = await change(value);
+        next = changed === undefined ? value : changed;
         // A cas of 0 means "must not exist" only for puts.
-        return modifyIndex === 0 || kv.delete(key, cas);
+        if (changed === undefined || (changed === null && modifyIndex === 0)) return true;
+        return timed((signal) => {
+          const cas = { ...options, signal, cas: modifyIndex };
+          return changed === null ? kv.delete(key, cas) : kv.put(key, codec.encode(changed), { flags, ...cas });
+        });
       });
       return next;
     },

@@ -2,11 +2,17 @@
 // separates those of different clients. Check-and-set keeps the value right either way, so a turn may safely run out.
 import type { Clock } from "./clock.ts";
 import { isEdgeRuntime, systemClock, within } from "./clock.ts";
-import { JOIN_MS, UPDATE_ATTEMPTS, UPDATE_PAUSE_MAX_MS, UPDATE_TURN_MS } from "./retries-and-timeouts.ts";
+import { CALL_MS, JOIN_MS, UPDATE_ATTEMPTS, UPDATE_PAUSE_MAX_MS, UPDATE_TURN_MS } from "./retries-and-timeouts.ts";
 import type { RequestOptions } from "./transport.ts";
 
+/** Sends a request with a time limit. */
+type Timed = <T>(request: (signal: AbortSignal) => Promise<T>) => Promise<T>;
 /** Calls `attempt` until it returns true. @throws Error if it never does, its errors, or the signal's reason */
-export type Updater = (key: string, options: RequestOptions, attempt: () => Promise<boolean>) => Promise<void>;
+export type Updater = (
+  key: string,
+  options: RequestOptions,
+  attempt: (timed: Timed) => Promise<boolean>,
+) => Promise<void>;
 
 /** Returns the updater of one client. */
 export function updater({ now, sleep, random }: Clock): Updater {
@@ -46,7 +52,7 @@ export function updater({ now, sleep, random }: Clock): Updater {
     (isEdgeRuntime() ? atEdge : inOrder)(`${datacenter}/${key}`, signal, async () => {
       for (let count = 1; ; count++) {
         const since = now();
-        if (await attempt()) return;
+        if (await attempt((request) => within(sleep, CALL_MS, signal, request))) return;
         if (count === UPDATE_ATTEMPTS)
           throw new Error(`${key}: update conflicted ${count} times: spread the writes over more keys`);
         // Attempts collide for as long as one takes, so that is the unit of the pause.

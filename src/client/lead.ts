@@ -1,6 +1,6 @@
 // Runs a function in one process at a time, among all copies of a program.
 import type { Clock } from "./clock.ts";
-import { backoffMs } from "./clock.ts";
+import { backoffMs, onAbort } from "./clock.ts";
 import type { Lock, LockOptions } from "./lock.ts";
 import { isOutage, report } from "./outage.ts";
 import { RENEW_RETRY_MS } from "./retries-and-timeouts.ts";
@@ -15,7 +15,7 @@ export interface Leadership extends Pick<Lock, "fence" | "guard" | "session"> {
 export interface LeadOptions extends Pick<LockOptions, "sessionName" | "sessionTtlMs" | "value"> {
   /** Ends the lead, or the wait for it. The lock is released when the function has ended. */
   signal?: AbortSignal;
-  /** Called for each error that `lead` outlasts: the function's, and an outage. Default: a warning on the console. */
+  /** Called for each error that `lead` outlasts: the function's, an outage, a lost lead. Default: a warning. */
   onError?(error: unknown): void;
 }
 
@@ -38,6 +38,8 @@ export async function lead(
     const { lost, fence, guard, session } = held;
     const since = now();
     let pauseMs = 0;
+    const ended = new AbortController();
+    onAbort(lost, () => stop.aborted || report(onError, `the lead of ${key}`, lost.reason, true), ended.signal);
     try {
       if (!lost.aborted) await work({ signal: lost, fence, guard, session });
       if (!lost.aborted) return;
@@ -50,6 +52,7 @@ export async function lead(
         report(onError, `the leader's work for ${key}`, error, true);
       }
     } finally {
+      ended.abort();
       // A datacenter that restarts gives the old session a whole new TTL. Nobody would lead for that long.
       while ((await held.release().catch(isOutage)) && !stop.aborted) await sleep(RENEW_RETRY_MS, stop);
     }

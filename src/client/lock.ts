@@ -6,7 +6,7 @@ import type { Uint64 } from "../types/records.ts";
 import { asyncDispose, either, systemClock, within } from "./clock.ts";
 import type { HeldSession, Timing } from "./held-session.ts";
 import { holdSession } from "./held-session.ts";
-import { isOutage, report } from "./outage.ts";
+import { abortedBecause, isOutage, report } from "./outage.ts";
 import {
   ANSWER_MS,
   LET_GO_MS,
@@ -65,7 +65,7 @@ export interface Lock extends AsyncDisposable {
   readonly fence: Uint64;
   /** Put this first in a `txn`. The whole transaction then fails unless the session still holds the key. */
   readonly guard: TxnOperation;
-  /** Aborted when the lock is no longer ours. Its session is then ended, so that others can have the lock. */
+  /** Aborted when the lock is no longer ours, with a `reason`. Its session is then ended. */
   readonly lost: AbortSignal;
   /** Releases the lock and destroys the session. @throws ClientError after 3 s of outage. You may call it again. */
   release(): Promise<void>;
@@ -217,19 +217,22 @@ async function hold<E>(
   const { monitorRetries = Infinity, monitorRetryMs = 2_000, sessionTtlMs, now, sleep } = options;
   const over = new AbortController();
   const lost = either(either(ended, over.signal), options.signal);
+  // No lock delay covers such a TTL, so the holder must hear from the servers more often than it renews.
+  const isLong = sessionTtlMs > LOCK_DELAY_MAX_MS;
+  const waitMs = isLong ? LOCK_DELAY_MAX_MS / 3 : MONITOR_WAIT_MS;
 
   /** Runs a blocking read after `index`. An outage ends the lock only through its session's TTL. @throws ClientError */
   const patientRead = async (index?: Uint64): Promise<Read<E>> => {
-    let givesUpAt = Infinity;
+    const givesUpAt = isLong ? now() + LOCK_DELAY_MAX_MS / 2 : Infinity;
     for (let failures = 0; ; failures++) {
       try {
-        return await within(sleep, longest(index ? MONITOR_WAIT_MS : 0), lost, (signal) =>
-          recipe.read({ index, wait: `${MONITOR_WAIT_MS / 60_000}m`, consistency: "consistent", signal }),
+        return await within(sleep, longest(index ? waitMs : 0), lost, (signal) =>
+          recipe.read({ index, wait: `${waitMs / 1000}s`, consistency: "consistent", signal }),
         );
       } catch (error) {
-        // No lock delay covers a longer TTL.
-        if (!failures && sessionTtlMs > LOCK_DELAY_MAX_MS) givesUpAt = now() + LOCK_DELAY_MAX_MS / 2;
-        if (lost.aborted || !isOutage(error) || failures >= monitorRetries || now() > givesUpAt) throw error;
+        // One timeout may only mean that this process was busy.
+        const isTooLong = failures > 0 && now() > givesUpAt;
+        if (lost.aborted || !isOutage(error) || failures >= monitorRetries || isTooLong) throw error;
         await sleep(monitorRetryMs, lost);
         index = undefined;
       }
@@ -264,13 +267,14 @@ async function hold<E>(
   let read = await patientRead();
   const fence = recipe.fence(read.value, id);
   if (!fence) return;
-  const monitor = async (): Promise<void> => {
+  const monitor = async (): Promise<string> => {
     while (recipe.fence(read.value, id)) read = await patientRead(read.index);
+    return "the lock was taken away";
   };
   void monitor()
-    .catch(() => {})
-    .then(async () => {
-      over.abort();
+    .catch(String)
+    .then(async (why) => {
+      over.abort(abortedBecause(why));
       // The caller has only stopped the monitoring, and may still be at work.
       if (options.signal?.aborted) return;
       await sleep(LET_GO_MS, released.signal);

@@ -18,6 +18,11 @@ export function isOutage(error: unknown): boolean {
   return status === 408 || status === 429 || (status >= 500 && !body?.includes("Invalid Session TTL"));
 }
 
+/** The reason for a signal. It keeps the usual name, which callers of `fetch` test for. */
+export function abortedBecause(message: string): Error {
+  return Object.assign(new Error(message), { name: "AbortError" });
+}
+
 /** Passes a failure to the caller's `onError`. Without one, it logs the first of a row. */
 export function report(
   onError: ((error: unknown) => void) | undefined,

@@ -56,7 +56,8 @@ export function atAgent(transport: Transport, service: RegisteredService, mark: 
     }
     for (const { Service, Checks } of parseJson(text) as { Service: AgentService; Checks: HealthCheck[] | null }[]) {
       const found = Checks?.find(({ CheckID }) => CheckID === `service:${Service.ID}`);
-      const isDead = found?.Output.startsWith("TTL expired");
+      // A successor at another address must not inherit its maintenance mode, or its other checks.
+      const isDead = Checks?.length === 1 && found?.Output.startsWith("TTL expired");
       holders.set(Service.ID, { address: addressOf(Service), notes: found?.Notes, isDead });
     }
     return holders;
@@ -78,7 +79,7 @@ export function atAgent(transport: Transport, service: RegisteredService, mark: 
       const holder = holders.get(each);
       return !!holder && (holder.notes === notes || (!isRegistered && holder.address === address));
     };
-    const isFree = (each: string): boolean => holders.get(each)?.isDead ?? !holders.has(each);
+    const isFree = (each: string): boolean => !holders.has(each) || !!holders.get(each)?.isDead;
     let refusal: unknown = new ClientError(409, `other instances have the IDs ${ids.join(", ")}: set ID`);
     for (id of new Set([...ids.filter(isOurs), ...[id, ...ids].filter(isFree)]))
       try {

@@ -103,12 +103,12 @@ export async function register(
   // A request that hangs must not use up the TTL.
   const limitMs = Math.max(ttlMs / 3, Math.min(ttlMs, ANSWER_MS));
   const first = beat(startAnyway ? limitMs : ttlMs);
-  await within(sleep, startAnyway ? START_MS : Infinity, null, () => first).catch((failure: unknown) => {
-    if (!startAnyway || !isOutage(failure)) throw failure;
+  const started = within(sleep, startAnyway ? START_MS : Infinity, null, () => first).catch((failure: unknown) => {
+    if (!over.signal.aborted && !(startAnyway && isOutage(failure))) throw failure;
     failed(failure);
   });
   const beats = async (): Promise<void> => {
-    await first.catch(nothing);
+    await Promise.allSettled([started, first]);
     if (background === false) return;
     while (!over.signal.aborted) {
       await sleep(Math.min(error ? RENEW_RETRY_MS : Infinity, ttlMs / 3), over.signal);
@@ -136,6 +136,11 @@ export async function register(
   const address = addressOf(service);
   open.set(registration, address ? `${service.Name} at ${address}` : service.Name);
   onAbort(signal, close, over.signal);
+  await started.catch((failure: unknown) => {
+    over.abort();
+    open.delete(registration);
+    throw failure;
+  });
   await closing;
   return registration;
 }

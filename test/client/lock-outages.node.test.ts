@@ -59,6 +59,7 @@ test("a lock that is taken away stops renewing, and ends its session", async (t)
   const lock = await it.copy().client.lock("k");
   await it.agent.fetch("DELETE", "/v1/kv/k");
   await it.until(() => lock.lost.aborted, 0);
+  assert.equal(String(lock.lost.reason), "AbortError: the lock was taken away");
   await it.until(async () => (await sessions(it)).length === 0, 1_000);
   assert.equal(it.clock.sleeps.size, 0);
 });
@@ -115,13 +116,16 @@ test("a release during a short outage frees the lock without a lock delay", asyn
   await it.whilst(it.copy().client.lock("k"), 0);
 });
 
-for (const sessionTtlMs of [40_000, 600_000])
-  test(`with a TTL of ${sessionTtlMs / 1000} s, a holder that is cut off with its node gives up before the next one begins`, async (t) => {
+for (const [sessionTtlMs, fault] of [40_000, 120_000].flatMap((ms) => [
+  [ms, "refuse"] as const,
+  [ms, "silent"] as const,
+]))
+  test(`with a TTL of ${sessionTtlMs / 1000} s, a holder that is cut off (${fault}) with its node gives up before the next one begins`, async (t) => {
     const it = await copies(t);
     const copy = it.copy();
     const first = await copy.client.lock("k", { sessionTtlMs });
     await it.pass(250);
-    copy.link("refuse");
+    copy.link(fault);
     // The servers do this when the session's node fails.
     await it.agent.fetch("PUT", `/v1/session/destroy/${first.session}`);
     assert.equal(
@@ -283,4 +287,40 @@ test("an update whose reply is lost throws, and is not applied twice", async (t)
   await assert.rejects(count(copy), ClientError);
   copy.link("up");
   assert.equal(await count(copy), 2);
+});
+
+test("an update whose function returns nothing writes nothing, and gives the stored value", async (t) => {
+  const it = await copies(t);
+  const copy = it.copy();
+  const entry = copy.client.kv.entry("n", json<number>());
+  assert.equal(await entry.update(() => undefined), null);
+  await count(copy);
+  const before = await entry.get();
+  assert.equal(await entry.update(() => undefined), 1);
+  assert.deepEqual(await entry.get(), before);
+});
+
+test("an update times out if the agent is silent", async (t) => {
+  const it = await copies(t);
+  const copy = it.copy();
+  copy.link("silent");
+  await assert.rejects(it.whilst(count(copy), 30_000), /TimeoutError/);
+});
+
+test("a lead that is lost in silence is reported with its reason, and a closed client leads no more", async (t) => {
+  const it = await copies(t);
+  const { client, link } = it.copy();
+  const errors: unknown[] = [];
+  let terms = 0;
+  const work = ({ signal }: Leadership) => it.clock.sleep(++terms * Infinity, signal);
+  void client.lead("k", work, { onError: (error) => errors.push(error) });
+  await it.until(() => terms === 1, 0);
+  link("silent");
+  await it.pass(15_000);
+  assert.deepEqual(errors.map(String), ["AbortError: the session could not be renewed within its TTL"]);
+  link("up");
+  await it.until(() => terms === 2, 10_000);
+  await client.close();
+  await client.lead("k", work);
+  assert.deepEqual([terms, errors.length], [2, 1]);
 });

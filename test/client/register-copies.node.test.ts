@@ -115,7 +115,7 @@ test("a copy does not replace a live one that reports itself as critical, or an 
   const it = await copies(t);
   await it.copy().client.register(web(1), { ...quiet, check: () => "critical" });
   assert.equal((await it.copy().client.register(web(2), quiet)).id, "web-10.0.0.2-80");
-  await it.agent.fetch("PUT", "/v1/agent/service/register", { Name: "other", ID: "api", Check: { TTL: "1m" } });
+  await it.agent.fetch("PUT", "/v1/agent/service/register", { Name: "other", ID: "api" });
   assert.equal((await it.copy().client.register({ ...web(3), Name: "api" }, quiet)).id, "api-10.0.0.3-80");
 });
 
@@ -211,4 +211,29 @@ test("if-notes refuses a registration or a heartbeat for a check with other note
   assert.equal((await update("if-notes=a")).header("X-Proconsul-If-Notes"), "true");
   assert.equal((await update("")).header("X-Proconsul-If-Notes"), null);
   assert.equal((await register(2, "b", "if-notes=a")).status, 200);
+});
+
+test("a copy at another address does not inherit the maintenance of a dead one", async (t) => {
+  const it = await copies(t);
+  const old = it.copy();
+  await old.client.register(web(1), quiet);
+  await old.client.agent.serviceMaintenance("web", true);
+  old.link("silent");
+  await it.pass(18_000);
+  await it.copy().client.register(web(2), quiet);
+  await it.pass(500);
+  assert.deepEqual(await addresses(it), ["10.0.0.2"]);
+});
+
+test("a client that closes at any moment of a registration leaves no instance and no heartbeat", async (t) => {
+  const it = await copies(t);
+  for (const requestsBefore of [0, 1, 2, 3]) {
+    const { client, requests } = it.copy();
+    const registering = client.register(web(1), quiet);
+    while (requests.length < requestsBefore) await new Promise((resolve) => process.nextTick(resolve));
+    await client.close();
+    await registering;
+    await it.pass(500);
+    assert.deepEqual([await passing(it), it.clock.sleeps.size], [[], 0], `after ${requestsBefore} requests`);
+  }
 });

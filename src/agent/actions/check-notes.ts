@@ -2,6 +2,7 @@
 // their checks in that way, so that none renews or replaces another's.
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
+import type { ServiceDefinition } from "../../config/definitions/service-definition.ts";
 import type { Agent } from "../agent.ts";
 
 /** @throws OperationalError `conflict` if notes are expected, and the check exists with others. */
@@ -12,4 +13,12 @@ export function requireNotes({ local }: Agent, checkId: string, expected: string
       "conflict",
       `check ${quote(checkId)} has other notes: another process has registered it`,
     );
+}
+
+/** @throws OperationalError `conflict` if notes are expected, and the ID is another process's or another service's. */
+export function requireOwnId(agent: Agent, { id, name }: ServiceDefinition, expected: string | undefined): void {
+  if (expected === undefined) return;
+  requireNotes(agent, `service:${id || name}`, expected);
+  if ((agent.local.state.services.get(id || name)?.service.Service ?? name) !== name)
+    throw new OperationalError("conflict", `another service has the ID ${quote(id || name)}`);
 }

@@ -12,7 +12,7 @@ import {
   serviceHealthByName,
 } from "../local/local-api-replies.ts";
 import { type AgentAction, type Keyed, loadLocal, LOCAL_READ, LOCAL_WRITE, visibleById } from "./action.ts";
-import { requireNotes } from "./check-notes.ts";
+import { requireOwnId } from "./check-notes.ts";
 import { definitionNeeds, sidecarNeeds, tokenToStore } from "./registration-permissions.ts";
 import { readLocalService } from "./service-read.ts";
 import { loadIfItFits, removeUnloaded } from "./unloaded-removal.ts";
@@ -92,7 +92,7 @@ export const localServiceRegister: AgentAction<Registering, void> = {
     ...(sidecarToken(definition) === "" ? sidecarNeeds(agent, definition) : []),
   ],
   run(agent, { definition: given, replaceChecks, ifNotes }, { asker }) {
-    requireNotes(agent, `service:${given.id || given.name}`, ifNotes);
+    requireOwnId(agent, given, ifNotes);
     const definition = { ...given, token: tokenToStore(agent, asker) || given.token };
     if (sidecarToken(given) === "") return agent.local.registerService(definition, replaceChecks);
     return agent.route.act(

@@ -1,5 +1,5 @@
 // Copies of one application. Each registers itself, contends for the lead and increments a counter, with the real client.
-import { ClientError, type Leadership, text } from "../../../src/client/index.ts";
+import { ClientError, type Leadership, text, TimeoutError } from "../../../src/client/index.ts";
 import type { Random } from "../../../src/util/random.ts";
 import { between, chance, pick } from "../streams.ts";
 import type { Sim, Workload } from "../types.ts";
@@ -151,7 +151,7 @@ export class Copies implements Workload {
       const next = (value: string | null): string => `${Number.parseInt(value ?? "0") + 1} ${id}`;
       this.#rules.updated(id, await counter.update(next, { signal: patience.signal }));
     } catch (error) {
-      if (!(error instanceof ClientError) && !patience.signal.aborted) throw error;
+      if (!(error instanceof ClientError || error instanceof TimeoutError) && !patience.signal.aborted) throw error;
     } finally {
       done.abort();
     }
