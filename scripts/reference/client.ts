@@ -6,8 +6,12 @@ import { code, page, plain, table } from "./markdown.ts";
 /** The name, source and introduction of each entry point. */
 const ENTRIES: readonly (readonly [string, string, string])[] = [
   ["proconsul/client", "src/client/index.ts", "The client for applications."],
-  ["proconsul/client/admin", "src/client/admin.ts", "The same client, with the operator APIs and semaphores."],
-  ["proconsul/client/routing", "src/client/routing/index.ts", "The same client, which also obeys routes and splits."],
+  ["proconsul/client/admin", "src/client/admin.ts", "All of the above, with the operator APIs and semaphores."],
+  [
+    "proconsul/client/routing",
+    "src/client/routing/index.ts",
+    "All of `proconsul/client`, but it obeys routes and splits.",
+  ],
   ["proconsul/hono", "runtimes/hono/index.ts", "Middleware that sets `c.var.consul`, and a proxy to a service."],
   ["proconsul/testing", "runtimes/testing/index.ts", "A real agent for an application's tests."],
 ];
@@ -114,8 +118,13 @@ function unexported(exported: ReadonlySet<ts.Node>): Declared[] {
 
 /** Renders the page. In each entry point, functions and constants come before types. */
 export function clientPage(): string {
-  const entries = ENTRIES.map(([title, path, summary]) => ({ title, summary, all: exportsOf(path) }));
-  const exported = new Set(entries.flatMap(({ all }) => all.flatMap(({ nodes }) => nodes)));
+  const exported = new Set<ts.Node>();
+  const entries = ENTRIES.map(([title, path, summary]) => {
+    // What an entry point exports again is described once.
+    const all = exportsOf(path).filter(({ nodes }) => !nodes.some((node) => exported.has(node)));
+    for (const node of all.flatMap(({ nodes }) => nodes)) exported.add(node);
+    return { title, summary, all };
+  });
   entries.push({
     title: "Other types",
     summary: "These appear above, but are not exported.",

@@ -1,7 +1,7 @@
 // Locates the agent: flags first, then the environment, then http://127.0.0.1:8500. Variable names follow
 // https://developer.hashicorp.com/consul/commands#environment-variables
-import type { Client } from "../client/client.ts";
-import { createClient } from "../client/client.ts";
+import type { Client } from "../client/command-client.ts";
+import { createClient } from "../client/command-client.ts";
 import type { ClientOptions } from "../client/app-client.ts";
 import { asciiFileText } from "../config/file-text.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";

@@ -1,6 +1,6 @@
 // The command interface and the context that a command runs in. command-table.ts lists the commands; run.ts has the
 // argument parsing, help and error handling that they share.
-import type { Client } from "../client/client.ts";
+import type { Client } from "../client/command-client.ts";
 import type { ReadOptions } from "../client/transport.ts";
 import type { FlagSpec, FlagValues } from "../config/flag-parser.ts";
 import type { Feature } from "../http/feature.ts";

@@ -1,5 +1,5 @@
 // What the commands that restore say about tokens.
-import type { Client } from "../client/client.ts";
+import type { Client } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import { FrameWriter } from "../codec/snapshot-frame.ts";
 import { packSnapshotFile } from "../server/snapshots/pack-snapshot-file.ts";

@@ -1,6 +1,6 @@
 // What replication will do to a restore. A restore replaces the state of one datacenter, and must not overwrite what
 // the others hold: one that is rebuilt from a backup needs their newer data. So replicated data comes back from them.
-import type { Client } from "../client/client.ts";
+import type { Client } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import type { ReplicationLinkStatus } from "../client/types.ts";
 import type { Invocation } from "./command.ts";

@@ -1,6 +1,6 @@
 // Reads the files that `snapshot save` writes. Each is a gzipped tar (util/snapshot-tar.ts) of the store's
 // records, framed as in server/snapshots/snapshot-store.ts.
-import type { Client } from "../client/client.ts";
+import type { Client } from "../client/command-client.ts";
 import { ClientError } from "../client/transport.ts";
 import { FrameReader, startsAsFrames } from "../codec/snapshot-frame.ts";
 import { decode } from "../codec/value.ts";

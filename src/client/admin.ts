@@ -2,6 +2,7 @@
 export * from "./index.ts";
 export type { AclArea, AclRecords } from "./acl.ts";
 export type * from "./acl-types.ts";
+export type { AdminAreas } from "./admin-areas.ts";
 export type { AgentAdminArea } from "./agent-admin.ts";
 export type { CaArea } from "./ca.ts";
 export type { CaConfiguration, CaRoot, CaRoots, LeafCertificate } from "../types/ca.ts";

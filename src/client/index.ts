@@ -11,7 +11,8 @@ export type { Discovery, DiscoverOptions, ServiceRequest } from "./discovery.ts"
 export { NoInstanceError } from "./discovery.ts";
 export type { HealthArea } from "./health.ts";
 export type { Instance } from "./instance.ts";
-export type { DeleteOptions, FollowOptions, KvArea, KvReplica, PutOptions } from "./kv.ts";
+export type { FollowOptions, KvArea, KvReplica } from "./kv.ts";
+export type { DeleteOptions, KvRequests, PutOptions } from "./kv-requests.ts";
 export type { KvEntry, KvValue } from "./kv-entry.ts";
 export type { Leadership, LeadOptions } from "./lead.ts";
 export type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";

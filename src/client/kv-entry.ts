@@ -1,8 +1,9 @@
 // Typed access to one key: get, set, check-and-set update and watch.
-import type { Indexed, Uint64 } from "../types/records.ts";
+import type { Uint64 } from "../types/records.ts";
 import type { Codec } from "./kv-codec.ts";
-import { decodeBase64, serializable } from "./json.ts";
-import type { DeleteOptions, KvArea, PutOptions } from "./kv.ts";
+import { serializable } from "./json.ts";
+import type { DeleteOptions, KvRequests, PutOptions, WireKeyValue } from "./kv-requests.ts";
+import { decodeEntry } from "./kv-requests.ts";
 import type { Updater } from "./kv-update.ts";
 import type { Read, ReadOptions, RequestOptions } from "./transport.ts";
 import type { KeyValue } from "./types.ts";
@@ -41,19 +42,9 @@ export interface KvEntry<T> {
   watch(options?: WatchOptions): AsyncGenerator<KvValue<T>, void, undefined>;
 }
 
-/** An entry in its JSON form. */
-export interface WireKeyValue extends Indexed, Omit<KeyValue, "Value"> {
-  Value?: string | null;
-}
-
-/** Decodes an entry's base64 value. */
-export function decodeEntry(entry: WireKeyValue): KeyValue {
-  return serializable({ ...entry, Value: decodeBase64(entry.Value ?? "") });
-}
-
 /** Builds a `KvEntry` on top of the KV methods. */
 export function kvEntry<T>(
-  kv: KvArea,
+  kv: KvRequests,
   key: string,
   codec: Codec<T>,
   retry: Updater,

@@ -1,6 +1,6 @@
 // Locks built on keys and sessions. They use the same recipe as Consul's clients, so both can contend for one key:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/application-leader-elections
-import type { KvArea } from "./kv.ts";
+import type { KvRequests } from "./kv-requests.ts";
 import type { SessionArea } from "./session.ts";
 import type { Uint64 } from "../types/records.ts";
 import { asyncDispose, either, systemClock, within } from "./clock.ts";
@@ -22,8 +22,9 @@ import {
 import type { Read } from "./transport.ts";
 import type { KeyValue, TxnOperation } from "./types.ts";
 
-interface LockClient {
-  readonly kv: KvArea;
+/** What a lock needs of a client. */
+export interface LockClient {
+  readonly kv: KvRequests;
   readonly session: SessionArea;
 }
 

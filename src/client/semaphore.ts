@@ -1,9 +1,8 @@
 // Semaphores built on keys and sessions. They use the same recipe as Consul's clients, so both can share a prefix:
 // https://developer.hashicorp.com/consul/tutorials/developer-configuration/distributed-semaphore
 import { text } from "./kv-codec.ts";
-import type { Client } from "./app-client.ts";
 import { parseJson, stringifyJson } from "./json.ts";
-import type { Lock, LockOptions, PatientLockOptions } from "./lock.ts";
+import type { Lock, LockClient, LockOptions, PatientLockOptions } from "./lock.ts";
 import { acquire, LockConflict } from "./lock.ts";
 import type { KeyValue } from "./types.ts";
 
@@ -12,7 +11,7 @@ export const semaphoreFlags = 0xe0f69a2baa414de0n;
 
 /** Waits indefinitely for one of `limit` slots at `prefix`. @throws LockConflict, ClientError */
 export function acquireSemaphore(
-  client: Pick<Client, "kv" | "session">,
+  client: LockClient,
   prefix: string,
   limit: number,
   options?: PatientLockOptions,
@@ -22,14 +21,14 @@ export function acquireSemaphore(
  * @throws LockConflict (also if the semaphore has a different limit), ClientError
  */
 export function acquireSemaphore(
-  client: Pick<Client, "kv" | "session">,
+  client: LockClient,
   prefix: string,
   limit: number,
   options?: LockOptions,
 ): Promise<Lock | null>;
 /** Implements both overloads. */
 export function acquireSemaphore(
-  client: Pick<Client, "kv" | "session">,
+  client: LockClient,
   prefix: string,
   limit: number,
   options: LockOptions = {},

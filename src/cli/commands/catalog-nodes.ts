@@ -1,5 +1,5 @@
 // `catalog nodes`: the nodes of a datacenter, or those of one service.
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import type { Node } from "../../client/types.ts";
 import type { Command, Invocation } from "../command.ts";
 import { attempt } from "../error-text.ts";

@@ -1,5 +1,5 @@
 // `catalog services`: the names of services, in the datacenter or on one node.
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import type { Command, Invocation } from "../command.ts";
 import { attempt } from "../error-text.ts";
 import { printableLine } from "../escape-control-characters.ts";

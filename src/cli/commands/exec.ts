@@ -1,7 +1,7 @@
 // `exec`: runs a command on many nodes. The job is stored in a key held by a session and announced by an event. Agents
 // that allow remote execution write their results back as keys.
 // https://developer.hashicorp.com/consul/commands/exec
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import { holdSession } from "../../client/held-session.ts";
 import { text } from "../../util/bytes.ts";
 import { nsPerMs } from "../../util/duration.ts";

@@ -1,5 +1,5 @@
 // `lock`: runs a program while holding a lock or a semaphore slot. See client/lock.ts for the algorithm.
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import type { Lock, LockOptions } from "../../client/lock.ts";
 import { acquireLock } from "../../client/lock.ts";
 import { acquireSemaphore } from "../../client/semaphore.ts";

@@ -1,6 +1,6 @@
 // `rtt`: the round-trip time between two nodes, estimated from their Vivaldi coordinates without sending anything
 // (https://developer.hashicorp.com/consul/docs/architecture/coordinates).
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import type { Coordinate } from "../../client/types.ts";
 import { distance } from "../../util/vivaldi.ts";
 import type { Command, Invocation } from "../command.ts";

@@ -1,5 +1,5 @@
 // `snapshot`: saves, restores and inspects snapshot files.
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import { unpackSnapshotFile } from "../../server/snapshots/pack-snapshot-file.ts";
 import { stringifyJson } from "../../util/json.ts";
 import { isConsulState, type SnapshotMeta } from "../../util/snapshot-tar.ts";

@@ -1,6 +1,6 @@
 // `watch`: prints the result of a query, or runs a program whenever the result changes.
 // https://developer.hashicorp.com/consul/docs/dynamic-app-config/watches
-import type { Client } from "../../client/client.ts";
+import type { Client } from "../../client/command-client.ts";
 import type { CheckStatus, KeyValue } from "../../client/types.ts";
 import { watch as watchChanges, type Watched } from "../../client/blocking-watch.ts";
 import { type FlagValues, parseBool } from "../../config/flag-parser.ts";

@@ -1,5 +1,5 @@
 // `debug`: records an agent for a while and writes an archive. https://developer.hashicorp.com/consul/commands/debug
-import { createClient } from "../../../client/client.ts";
+import { createClient } from "../../../client/command-client.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../../util/duration.ts";
 import { stringifyJson } from "../../../util/json.ts";

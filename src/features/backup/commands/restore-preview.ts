@@ -1,7 +1,7 @@
 // Says what a restore would change, by comparing the backup with a snapshot of the datacenter.
 import type { Invocation } from "../../../cli/command.ts";
 import { fetchSnapshot, recordsOf } from "../../../cli/snapshot-file.ts";
-import type { Client } from "../../../client/client.ts";
+import type { Client } from "../../../client/command-client.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";
 import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import type { SnapshotRecord, StateSnapshot } from "../../../state/snapshot.ts";

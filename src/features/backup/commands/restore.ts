@@ -5,7 +5,7 @@ import { localTime } from "../../../cli/moment.ts";
 import { previewAccess, protectionOf, restoreFile } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
 import { fetchSnapshot, recordsOf, restoreErrorText } from "../../../cli/snapshot-file.ts";
-import type { Client } from "../../../client/client.ts";
+import type { Client } from "../../../client/command-client.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { packSnapshotFile, unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
 import { isAccessRecord } from "../../../server/acl/rewrite-restored-access.ts";

@@ -1,7 +1,7 @@
 // `diff`: reads a subject at an earlier moment and now, and prints the difference. `undo` shows its plan the same way.
 import { type Invocation, UsageError } from "../../../cli/command.ts";
 import { printableLine } from "../../../cli/escape-control-characters.ts";
-import type { Client } from "../../../client/client.ts";
+import type { Client } from "../../../client/command-client.ts";
 import type { Read, ReadOptions } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";
 import { sameData } from "../../../state/deep-equal.ts";

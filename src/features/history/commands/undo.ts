@@ -6,7 +6,7 @@ import { printableLine } from "../../../cli/escape-control-characters.ts";
 import { accessOf } from "../../../cli/access-flag.ts";
 import { protectionOf } from "../../../cli/restore-access.ts";
 import { adviseAfterRestore, warnOfReplication } from "../../../cli/restore-warning.ts";
-import type { Client } from "../../../client/client.ts";
+import type { Client } from "../../../client/command-client.ts";
 import { decodeBase64 } from "../../../client/json.ts";
 import { segments } from "../../../client/transport.ts";
 import type { KeyValue } from "../../../client/types.ts";

@@ -4,7 +4,7 @@ import { readConfigFiles } from "../../../cli/config-files.ts";
 import { connectionOf } from "../../../cli/agent-address-and-token.ts";
 import { errorText, failed } from "../../../cli/error-text.ts";
 import { fetchSnapshot, openSnapshot } from "../../../cli/snapshot-file.ts";
-import { createClient } from "../../../client/client.ts";
+import { createClient } from "../../../client/command-client.ts";
 import { ClientError } from "../../../client/transport.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";

@@ -1,0 +1,50 @@
+// The operator APIs of a client.
+import { aclArea, type AclArea } from "./acl.ts";
+import { agentAdminArea, type AgentAdminArea } from "./agent-admin.ts";
+import { agentArea, type AgentArea } from "./agent.ts";
+import { caArea, type CaArea } from "./ca.ts";
+import { changesArea, type ChangesArea } from "./changes.ts";
+import { configArea, type ConfigArea } from "./config-entry.ts";
+import { coordinateArea, type CoordinateArea } from "./coordinate.ts";
+import { eventArea, type EventArea } from "./event.ts";
+import { intentionArea, type IntentionArea } from "./intention.ts";
+import { historyArea, type HistoryArea } from "./history.ts";
+import { operatorArea, type OperatorArea } from "./operator.ts";
+import { queryAdminArea, type QueryAdminArea } from "./prepared-query-admin.ts";
+import { queryArea, type QueryArea } from "./prepared-query.ts";
+import { snapshotArea, type SnapshotArea } from "./snapshot.ts";
+import type { Transport } from "./transport.ts";
+
+/** One member for each operator API. */
+export interface AdminAreas {
+  readonly agent: AgentArea & AgentAdminArea;
+  readonly query: QueryArea & QueryAdminArea;
+  readonly acl: AclArea;
+  readonly ca: CaArea;
+  readonly changes: ChangesArea;
+  readonly history: HistoryArea;
+  readonly event: EventArea;
+  readonly config: ConfigArea;
+  readonly intention: IntentionArea;
+  readonly operator: OperatorArea;
+  readonly snapshot: SnapshotArea;
+  readonly coordinate: CoordinateArea;
+}
+
+/** Creates the operator methods. */
+export function adminAreas(transport: Transport): AdminAreas {
+  return {
+    agent: { ...agentArea(transport), ...agentAdminArea(transport) },
+    query: { ...queryArea(transport), ...queryAdminArea(transport) },
+    acl: aclArea(transport),
+    ca: caArea(transport),
+    changes: changesArea(transport),
+    history: historyArea(transport),
+    event: eventArea(transport),
+    config: configArea(transport),
+    intention: intentionArea(transport),
+    operator: operatorArea(transport),
+    snapshot: snapshotArea(transport),
+    coordinate: coordinateArea(transport),
+  };
+}

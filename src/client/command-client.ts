@@ -1,0 +1,35 @@
+// The client of the command line. It only sends requests, so a command does not load replicas, balancing or heartbeats.
+import { type AdminAreas, adminAreas } from "./admin-areas.ts";
+import { catalogArea, type CatalogArea } from "./catalog.ts";
+import { healthArea, type HealthArea } from "./health.ts";
+import { kvRequests, type KvRequests } from "./kv-requests.ts";
+import { sessionArea, type SessionArea } from "./session.ts";
+import { statusArea, type StatusArea } from "./status.ts";
+import { Transport, type TransportOptions } from "./transport.ts";
+import { type Txn, txnCall } from "./txn.ts";
+
+/** One member for each area of the API. */
+export interface Client extends AdminAreas {
+  readonly kv: KvRequests;
+  readonly catalog: CatalogArea;
+  readonly health: HealthArea;
+  readonly session: SessionArea;
+  readonly txn: Txn;
+  readonly status: StatusArea;
+  readonly transport: Transport;
+}
+
+/** Creates a client. This sends no requests. */
+export function createClient(options: TransportOptions = {}): Client {
+  const transport = new Transport(options);
+  return {
+    ...adminAreas(transport),
+    kv: kvRequests(transport),
+    catalog: catalogArea(transport),
+    health: healthArea(transport),
+    session: sessionArea(transport),
+    txn: txnCall(transport),
+    status: statusArea(transport),
+    transport,
+  };
+}
