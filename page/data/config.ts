@@ -47,10 +47,10 @@ export async function writeEntry(name: string, text: string | null, cas: number)
 }
 
 /** The first thing that is wrong with the requests that an entry steers, or "". The first view has the rest. */
-async function routeWarning(name: string, plain: boolean): Promise<string> {
+async function routeWarning(name: string): Promise<string> {
   const service = /^service-(?:router|splitter|resolver)\/(.+)/s.exec(name)?.[1];
   if (service === undefined || !agent.value?.ChecksRoutes) return "";
-  return get<RouteHealth>("routes/health", { service, plain }).then(
+  return get<RouteHealth>("routes/health", { service }).then(
     ({ Problems: [first] }) =>
       first && first.State !== "unchecked" ? `${first.Service} ${first.Cause}. ${first.Effect} ${first.Remedy}` : "",
     () => "Its routes could not be checked.",
@@ -66,7 +66,7 @@ export async function saveEntry(
   if (text !== null && (!isJson(text) || nameOf(JSON.parse(text) ?? {}) !== name))
     throw new Error(`The entry must be valid JSON, with the Kind and Name of ${name}.`);
   await writeEntry(name, text, base.index);
-  const warning = await routeWarning(name, text === null);
+  const warning = await routeWarning(name);
   // The reply has no index. The one read afterwards is ours only if the content is ours too.
   const stored = text === null ? null : await readEntry(name);
   if (text !== null && !(stored && isSameEntry(stored, JSON.parse(text))))

@@ -2,7 +2,7 @@
 import { computed } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import { now } from "../data/connection.ts";
-import { areRoutesChecked } from "../data/route-health.ts";
+import { areRoutesChecked, routeProblems } from "../data/route-health.ts";
 import { shortcuts } from "../data/settings.ts";
 import { catalog, hasJournal, journal, openProblems, problems } from "../data/store.ts";
 import { trafficSummary } from "../../src/causes/problems.ts";
@@ -21,7 +21,9 @@ export function Now() {
   const open = openProblems.value.length;
   const isBlind = state.nodes.size === 0;
   const isWaiting = !state.isLoaded || (open === 0 && areRoutesChecked.value === undefined);
-  const title = isWaiting || isBlind ? "Now" : open === 0 ? "No problems" : count(open, "problem");
+  const isSure = areRoutesChecked.value && !routeProblems.value.some(({ State }) => State === "unchecked");
+  const title =
+    isWaiting || isBlind ? "Now" : open ? count(open, "problem") : isSure ? "No problems" : "No known problems";
   return (
     <Split side={hasJournal.value && <Changes />}>
       <Head

@@ -119,7 +119,6 @@ const BY_PATH: Record<string, Record<string, Parameter>> = {
     tag: [STRING, "That service must also have a tag that matches this regular expression."],
   },
   "/v1/routes/health": {
-    plain: [FLAG, "With `service`, also checks its requests that no entry steers."],
     service: [STRING, "Only the requests that are sent to this service, or through it."],
   },
   "/v1/history": {

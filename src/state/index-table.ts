@@ -33,6 +33,11 @@ export class IndexTable {
     return Math.max(1, this.#indexes.get(topic) ?? this.#floor.index);
   }
 
+  /** Whether a topic has an entry, even a tombstone. */
+  has(topic: string): boolean {
+    return this.#indexes.get(topic) !== undefined;
+  }
+
   /** Removes the topics whose subjects were deleted at or before `index`. Returns how many it removed. */
   reap(index: number): number {
     let count = 0;

@@ -7,7 +7,7 @@ export interface RouteProblem {
   /** Empty for the whole service. */
   Subset: string;
   /**
-   * - `failing`: neither it nor its failover has a healthy instance.
+   * - `failing`: neither it nor its failover has a healthy instance. An unknown datacenter has none.
    * - `failover`: it has none, but its failover has one, or has a target that was not checked.
    * - `planned`: like `failing`, but the whole service is in maintenance.
    * - `unchecked`: its health is not known here, or not to this token.

@@ -58,10 +58,11 @@ test("web page: a dead canary is one problem, before and after its instance is f
   await visitor.sees("No problems", "h1");
 });
 
-test("web page: the editor warns of a redirect to nothing, and another datacenter is not checked", async () => {
+test("web page: the editor warns of a redirect to nothing, and a peer is not checked", async () => {
   await using visitor = await visit();
-  await scene.put("config", { Kind: "service-resolver", Name: "db", Redirect: { Datacenter: "dc2" } });
+  await scene.put("config", { Kind: "service-resolver", Name: "db", Redirect: { Peer: "p" } });
   await visitor.sees("Some routes of db could not be checked");
+  await visitor.sees("No known problems", "h1");
   await visitor.goTo("config/service-resolver/old?edit");
   const entry = { Kind: "service-resolver", Name: "old", Redirect: { Service: "nwe" } };
   await visitor.page.fill("textarea", JSON.stringify(entry));

@@ -114,7 +114,7 @@ export class GossipPool {
   /** True when rejoining with a saved event clock. Events missed since the save must not be ignored as old. */
   #isBack = false;
   /** Saved members not yet heard of in this run. A LAN pool drops them as soon as it finds any member. */
-  #remembered: PoolMemory["members"] = [];
+  remembered: PoolMemory["members"] = [];
   #forgetting: Timer | null = null;
   #times = { member: 0, event: 0 };
 
@@ -181,7 +181,7 @@ export class GossipPool {
       own: gossip.address,
       resolve: async (written) => (await this.addresses.resolve([written])).found,
       members: () => this.#gossip.members,
-      remembered: () => this.#remembered,
+      remembered: () => this.remembered,
       join: (address) => this.join([address], true),
     });
   }
@@ -203,18 +203,18 @@ export class GossipPool {
     if (memory !== null && (!memory.hasLeft || rejoinAfterLeave)) {
       if (memory.hasLeft) this.#log.info("serf: Ignoring previous leave in snapshot");
       this.#isBack = true;
-      this.#remembered = memory.members.filter(({ name }) => name !== gossip.name);
+      this.remembered = memory.members.filter(({ name }) => name !== gossip.name);
     }
     this.#isStarted = true;
     if (memory === null) this.#dispatch({ type: "start" });
     else this.#dispatch({ type: "start", times: { member: memory.memberTime, event: memory.eventTime } });
     if (tags !== undefined) void this.setTags(tags);
-    void this.#joiner.rejoin(this.#remembered, gossip.timings.reconnectIntervalMs);
+    void this.#joiner.rejoin(this.remembered, gossip.timings.reconnectIntervalMs);
     void this.#joiner.retryJoin(retryJoin, () => listener.joinExhausted());
     this.#keeper?.start();
     // Saved members that never show up expire after the same timeout as failed ones.
-    if (this.#keeper !== null && this.#remembered.length > 0)
-      this.#forgetting = this.#options.timers.after(gossip.timings.reconnectTimeoutMs, () => (this.#remembered = []));
+    if (this.#keeper !== null && this.remembered.length > 0)
+      this.#forgetting = this.#options.timers.after(gossip.timings.reconnectTimeoutMs, () => (this.remembered = []));
   }
 
   /** Handles a call from the member at IP address `from`. Never rejects, even on malformed input. */
@@ -247,9 +247,9 @@ export class GossipPool {
 
   /** Marks a failed member as left; `prune` also reaps it immediately. Returns false if the name is unknown. */
   forceLeave(name: string, prune: boolean): Promise<boolean> {
-    const before = this.#remembered.length;
-    this.#remembered = this.#remembered.filter((member) => member.name !== name);
-    if (this.#remembered.length < before && this.#gossip.member(name) === null) return Promise.resolve(true);
+    const before = this.remembered.length;
+    this.remembered = this.remembered.filter((member) => member.name !== name);
+    if (this.remembered.length < before && this.#gossip.member(name) === null) return Promise.resolve(true);
     return new Promise((resolve, reject) => {
       this.#ask((ref) => ({ type: "force-leave", ref, name, prune }), reject, {
         done: () => resolve(true),
@@ -452,9 +452,9 @@ export class GossipPool {
     this.#instruments.member(event, member.name);
     this.#log.info(`serf: ${EVENT_WORDS[event]}: ${member.name}${host}`);
     // Drop the saved members that the machine's member list now supersedes.
-    if (this.#remembered.length > 0 && this.#isInCompany)
-      this.#remembered =
-        this.#keeper === null ? [] : this.#remembered.filter(({ name }) => this.#gossip.member(name) === null);
+    if (this.remembered.length > 0 && this.#isInCompany)
+      this.remembered =
+        this.#keeper === null ? [] : this.remembered.filter(({ name }) => this.#gossip.member(name) === null);
     this.#snapshot.touch();
     this.#options.listener.member(event, member);
   }
@@ -479,7 +479,7 @@ export class GossipPool {
     const known = members
       .filter((member) => member.name !== name && member.status !== "left" && member.address !== "")
       .map((member) => ({ name: member.name, address: member.address, isAlive: member.status !== "failed" }));
-    const remembered = this.#remembered.filter((member) => this.#gossip.member(member.name) === null);
+    const remembered = this.remembered.filter((member) => this.#gossip.member(member.name) === null);
     return { members: [...known, ...remembered], memberTime, eventTime, hasLeft: this.#isLeaving };
   }
 

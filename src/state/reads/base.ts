@@ -27,6 +27,11 @@ export class BaseReads {
     return this.topics.indexOf(topic);
   }
 
+  /** Whether a topic's subject exists, or was deleted too recently to be reaped. Not for KV topics. */
+  hasTopic(topic: string): boolean {
+    return this.topics.has(topic);
+  }
+
   protected read<T>(value: T, ...topics: string[]): Read<T> {
     let index = 1;
     for (const topic of topics) index = Math.max(index, this.topicIndex(topic));

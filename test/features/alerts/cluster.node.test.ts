@@ -1,10 +1,10 @@
 // Alerts in a group of servers: a new leader, a lost quorum, and servers that differ.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Api } from "../../agent/acl/fixture.ts";
+import { type Api, manage } from "../../agent/acl/fixture.ts";
 import { Cluster, type ClusterOptions, type Node } from "../../server/cluster.ts";
 import { testConfig } from "../../support/agent.ts";
-import { canary, forget, split } from "../mesh/routed.ts";
+import { canary, forget, resolve, split, write } from "../mesh/routed.ts";
 import { alertsBlock, HOOK, Receivers, setInstance, statusAt } from "./support.ts";
 
 const api = (node: Node): Api => ({ fetch: (...request) => node.cluster.run(node.fetch(...request)) });
@@ -62,6 +62,56 @@ test("the alert of a dead route stays open through a new leader and a restart of
   await split(api(next), 0);
   await cluster.until(() => about("api").length === 2, "the end");
   assert.equal(about("api")[1], "closed api recovered");
+  await cluster.stop();
+});
+
+test("with a second datacenter, an outage stays open until its route is changed", async () => {
+  const got = new Receivers();
+  const config = { alerts, connect: testConfig({}).connect };
+  const cluster = await Cluster.federate(["dc1", "dc2"], 1, { config, platformOf: () => ({ fetch: got.fetch }) });
+  const node = cluster.serversOf("dc1")[0]!;
+  const states = async () =>
+    (await manage(api(node), "GET", "routes/health")).json().Problems.map(({ State }) => State);
+  await canary(api(node));
+  await write(api(node), "resolver", "db", { Redirect: { Datacenter: "dc2" } });
+  await write(api(node), "resolver", "far", { DefaultSubset: "all", Subsets: { all: {} } });
+  await forget(api(node), "api-2");
+  await cluster.until(() => got.all.length === 1, "the alert");
+  await forget(api(node), "api-1");
+  // The store forgets the last instance.
+  await cluster.advance(17 * 60_000);
+  assert.equal(node.running!.agent.server.state.hasTopic("service:api"), false);
+  assert.deepEqual(await states(), ["failing", "failing", "unchecked", "unchecked"]);
+
+  await resolve(api(node), { Failover: { "*": { Datacenters: ["dc2"] } } });
+  await cluster.serversOf("dc2")[0]!.crash();
+  await node.crash();
+  await node.restart();
+  await cluster.advance(30_000);
+  assert.deepEqual(node.running!.agent.datacenters(), ["dc1"]);
+  assert.deepEqual(await states(), ["failover", "failover", "unchecked", "unchecked"]);
+  assert.deepEqual(got.events(), ["opened api critical", "raised api outage"]);
+
+  await resolve(api(node), { Redirect: { Datacenter: "dc2" } });
+  await cluster.until(() => got.all.length === 3, "the end");
+  assert.equal(got.events()[2], "closed api gone");
+  assert.match(got.all[2]!.json.data.summary, /go to api.* in dc2\. That is not checked here\.$/);
+  await cluster.stop();
+});
+
+test("the alert of a dead route says so when it ends because routes were turned off", async () => {
+  const connect = { ...testConfig({}).connect };
+  const { cluster, leader, got } = await started(1, { config: { alerts, connect } });
+  await canary(api(leader));
+  await forget(api(leader), "api-2");
+  await cluster.until(() => got.all.length === 1, "the alert");
+  await cluster.advance(1000);
+  await leader.crash();
+  connect.enabled = false;
+  await leader.restart();
+  await cluster.until(() => got.all.length === 2, "the end");
+  assert.equal(got.events()[1], "closed api gone");
+  assert.match(got.all[1]!.json.data.summary, /did not recover\. They were turned off .* connect\.enabled\.$/);
   await cluster.stop();
 });
 

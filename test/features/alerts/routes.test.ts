@@ -57,20 +57,34 @@ test("a canary on a dead node is that node's alert, and the service's once the n
     assert.deepEqual(got.events().slice(3), ["opened c critical"]);
   }));
 
-for (const [title, change] of [
-  ["a failover takes over", { Failover: { v2: { ServiceSubset: "v1" } } }],
-  ["a failover to another datacenter is added", { Failover: { v2: { Datacenters: ["dc2"] } } }],
-  ["the requests are sent to another datacenter", { Redirect: { Datacenter: "dc2" } }],
+for (const [title, change, ...ends] of [
+  ["improves when a failover takes over", { Failover: { v2: { ServiceSubset: "v1" } } }, "closed api improved"],
+  ["stays with a failover to an unknown datacenter", { Failover: { v2: { Datacenters: ["dc2"] } } }],
+  ["stays with a redirect to an unknown datacenter", { Redirect: { Datacenter: "dc2" } }, "raised api outage"],
+  ["stays with a failover that is not checked", { Failover: { v2: { Targets: [{ Peer: "p" }] } } }],
 ] as const)
-  test(`a route has improved, but not recovered, when ${title}`, () =>
+  test(`the alert of a dead route ${title}`, () =>
     withAlerts(ONE, async (agent, got) => {
       await canary(agent);
       await forget(agent, "api-2");
       await agent.advance(LONG_MS);
       await resolve(agent, change);
       await agent.advance(LONG_MS);
-      assert.deepEqual(got.events(), ["opened api critical", "closed api improved"]);
+      assert.deepEqual(got.events(), ["opened api critical", ...ends]);
     }));
+
+test("a failover that is not checked keeps an outage only as long as all requests may fail", () =>
+  withAlerts({ receivers: [receiver("hook", { severity: "outage" })] }, async (agent, got) => {
+    await canary(agent);
+    for (const id of ["api-1", "api-2"]) await forget(agent, id);
+    await agent.advance(LONG_MS);
+    await resolve(agent, { Failover: { "*": { Targets: [{ Peer: "p" }] } } });
+    await agent.advance(LONG_MS);
+    assert.deepEqual(got.events(), ["opened api outage"]);
+    await instance(agent, "api-1");
+    await agent.advance(LONG_MS);
+    assert.deepEqual(got.events(), ["opened api outage", "closed api improved"]);
+  }));
 
 test("a receiver hears of a target that its own service is routed to, and a token only if it may read that", () => {
   const receivers = [

@@ -12,8 +12,9 @@ import type { TestAgent } from "../../support/agent.ts";
 import { runCli } from "../../support/commands.ts";
 import { canary, forget, instance, linesOf, resolve, speakHttp, split, SUBSETS, write } from "./routed.ts";
 
-const HERE = { datacenter: "dc1", isEnabled: true, isFederated: false };
+const HERE = { datacenter: "dc1", isEnabled: true, datacenters: ["dc1"] };
 const NO_CANARY = "api has no instance in the subset v2.";
+const NO_DC2 = "The failover to dc2 leads nowhere: dc1 knows no such datacenter.";
 const TENTH = "10% of the requests to api fail";
 
 /** Long work runs in turns, which need the agent's clock. */
@@ -120,13 +121,17 @@ const CASES: Record<string, [change: (agent: TestAgent) => Promise<unknown>[] | 
     (a) => [forget(a, "api-2"), resolve(a, failover({ Service: "a" }, { Service: "b" }))],
     `failing: ${NO_CANARY} ${TENTH}. The failover to a and b finds no healthy instance.`,
   ],
-  "a failover to another datacenter or a peer": [
-    (a) => [forget(a, "api-2"), resolve(a, failover({ Datacenter: "dc2" }, { Peer: "p" }))],
-    `failover: ${NO_CANARY} ${TENTH} over to api (v2) in dc2 (not checked), or else api at the peer p (not checked).`,
+  "a failover to an unknown datacenter and an empty service": [
+    (a) => [forget(a, "api-2"), resolve(a, failover({ Datacenter: "dc2" }, { Service: "b" }))],
+    `failing: ${NO_CANARY} ${TENTH}. The failover to b finds no healthy instance. ${NO_DC2}`,
   ],
-  "a redirect to another datacenter": [
+  "a failover to an unknown datacenter or a peer": [
+    (a) => [forget(a, "api-2"), resolve(a, failover({ Datacenter: "dc2" }, { Peer: "p" }))],
+    `failover: ${NO_CANARY} ${TENTH} over to api at the peer p (not checked). ${NO_DC2}`,
+  ],
+  "a redirect to an unknown datacenter": [
     (a) => write(a, "resolver", "db", { Redirect: { Datacenter: "dc2" } }),
-    "unchecked: db is not in this datacenter. All requests to db go to db in dc2.",
+    "failing: db is routed to dc2, but dc1 knows no such datacenter. All requests to db fail.",
   ],
   "a route to an external service": [
     (a) => [
@@ -156,17 +161,32 @@ test("a service has an outage only if all of its ways fail", () =>
     assert.deepEqual(await outages(), [["api"], ["api"]]);
   }));
 
-test("among several datacenters, a service that does not run here is not checked", () =>
+test("among several datacenters, only a service that is not known to run here is not checked", () =>
   withServer(async (agent) => {
     const states = () =>
-      finish(routeProblems(agent.agent.server.state, { ...HERE, isFederated: true }, ALL_RIGHTS)).problems.map(
-        ({ State }) => State,
-      );
+      finish(
+        routeProblems(agent.agent.server.state, { ...HERE, datacenters: ["dc1", "dc2"] }, ALL_RIGHTS),
+      ).problems.map(({ State }) => State);
+    await write(agent, "resolver", "db", { Redirect: { Datacenter: "dc2" } });
+    await resolve(agent);
+    assert.deepEqual(states(), ["unchecked", "unchecked"]);
+    await manage(agent, "DELETE", "config/service-resolver/db");
     await canary(agent);
     await forget(agent, "api-2");
     assert.deepEqual(states(), ["failing"]);
     await forget(agent, "api-1");
+    assert.deepEqual(states(), ["failing", "failing"]);
+    await agent.advance(20 * 60_000);
     assert.deepEqual(states(), ["unchecked", "unchecked"]);
+  }));
+
+test("`doctor` passes a working route that has a failover to another datacenter", () =>
+  withServer(async (agent) => {
+    await canary(agent);
+    await resolve(agent, failover({ Datacenter: "dc2" }, { Service: "api-backup" }));
+    assert.ok(JSON.parse((await cli(agent, "doctor -format=json")).out).Passed.includes("routes"));
+    const federated = { ...HERE, datacenters: ["dc1", "dc2"] };
+    assert.deepEqual(finish(routeProblems(agent.agent.server.state, federated, ALL_RIGHTS)).problems, []);
   }));
 
 test("a token gets the same answer whether a target that it may not read is healthy, failing or gone", () =>
@@ -204,6 +224,19 @@ test("the watch tells when a route dies, and when it is mended", () =>
     await split(agent, 0);
     assert.equal(await next(), "change failing/api/v2/");
     assert.deepEqual(await lines(agent), []);
+    await reader.cancel();
+  }));
+
+test("the watch sends its state again when a datacenter joins", (t) =>
+  withServer(async (agent) => {
+    await write(agent, "resolver", "db", { Redirect: { Datacenter: "dc2" } });
+    const reader = await during(agent, openStream(agent.running, "watch/routes/health", ROOT));
+    assert.equal((await during(agent, nextMessage(reader))).shown, "state");
+    t.mock.method(agent.agent, "datacenters", () => ["dc1", "dc2"]);
+    const next = nextMessage(reader);
+    await agent.advance(30_000);
+    const message = await during(agent, next);
+    assert.match(JSON.stringify(message), /state.*unchecked/);
     await reader.cancel();
   }));
 
@@ -268,10 +301,14 @@ test("`config write`, `config delete` and `doctor` tell of requests that lead no
     });
     assert.deepEqual(await cli(agent, "config write entry.json", redirect("api")), { code: 0, out: written, err: "" });
     const deleted = await cli(agent, "config delete -kind service-resolver -name old");
-    assert.deepEqual(
-      [deleted.code, deleted.err],
-      [0, "Warning: old has no instance. All requests to old fail. Register an instance of old.\n"],
+    assert.deepEqual([deleted.code, deleted.err], [0, ""]);
+    await write(agent, "resolver", "old", { Redirect: { Service: "api" } });
+    await write(agent, "resolver", "older", { Redirect: { Service: "old" } });
+    assert.match(
+      (await cli(agent, "config delete -kind service-resolver -name old")).err,
+      /^Warning: old has no instance\. All requests to older fail\./,
     );
+    assert.equal((await cli(agent, "config delete -kind service-resolver -name older")).err, "");
     const { Findings } = JSON.parse((await cli(agent, "doctor -format=json")).out);
     assert.deepEqual(
       Findings.find(({ Check }) => Check === "routes"),

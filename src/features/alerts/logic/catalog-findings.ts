@@ -8,10 +8,11 @@ import type { ReceiverConfig } from "../../../config/alerts.ts";
 import type { Change } from "../../../state/change.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck, NodeService } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
-import { type Finding, type Found, plain, wantedBy } from "./finding.ts";
+import { type Finding, type Found, plain, rankOf, wantedBy } from "./finding.ts";
 import { findRoutes } from "./route-findings.ts";
 
 /** The rows that the model takes in one step. */
@@ -98,9 +99,19 @@ export class CatalogFindings {
     const subjects = new Map<string, Problem[]>();
     for (const problem of withRoutes(problems, routes?.problems ?? []))
       entry(subjects, `${problem.view === "nodes" ? "node" : "service"}/${fold(problem.name)}`, () => []).push(problem);
+    let open: Map<string, StoredAlert> | undefined;
     for (const [key, own] of subjects) {
       const problem = mainOf(own);
-      take([key, findingOf(problem, patterns)]);
+      let finding = findingOf(problem, patterns);
+      if (problem.routes?.some((route) => routes!.atWorst.has(route))) {
+        open ??= new Map(this.#state.alerts().map((alert) => [alertKey(alert), alert]));
+        const worst = joined(
+          problem,
+          problem.routes.map((route) => routes!.atWorst.get(route) ?? route),
+        );
+        finding = notImproved(finding, findingOf(worst, patterns), open.get(key));
+      }
+      take([key, finding]);
       yield 8 + problem.instances.length;
     }
     for (const [key, found] of quiet) if (!subjects.has(key)) take([key, found]);
@@ -159,6 +170,17 @@ function mainOf(problems: readonly Problem[]): Problem {
   const main = problems.find(({ status }) => status === "critical") ?? problems[0]!;
   const routes = problems.flatMap((problem) => problem.routes ?? []);
   return routes.length === 0 ? main : joined(main, routes);
+}
+
+/** A failover that is not checked proves nothing, so each receiver keeps its severity as long as that may be true. */
+function notImproved(finding: Finding, worst: Finding, alert: StoredAlert | undefined): Finding {
+  const wanted = new Map(finding.wanted);
+  for (const { Receiver, Severity } of alert?.Told ?? []) {
+    const most = worst.wanted.get(Receiver);
+    const kept = rankOf(most) < rankOf(Severity) ? most : Severity;
+    if (rankOf(kept) > rankOf(wanted.get(Receiver))) wanted.set(Receiver, kept!);
+  }
+  return { ...finding, wanted };
 }
 
 /** A node's failure has taken over the service's problem. That is no recovery. */

@@ -19,6 +19,8 @@ export type Ending = readonly [AlertMessage["Ending"], string];
 export interface Recording {
   readonly state: StateStore;
   readonly receivers: readonly ReceiverConfig[];
+  /** The `connect.enabled` setting. */
+  readonly hasRoutes: boolean;
   readonly wallMs: number;
   newId(): string;
   /** A sentence about the change just before a problem, by the decision. */
@@ -71,9 +73,7 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
     };
     if (severity === "") {
       told.delete(Receiver);
-      ending ??= finding
-        ? ["improved", `${Name} has improved ${after}. ${Summary}`]
-        : endingOf(alert!, after, recording);
+      ending ??= finding ? endingWith(finding, after) : endingOf(alert!, after, recording);
       messages.push({ ...message, Event: "closed", Ending: ending[0], Summary: plain(ending[1]), Output: "" });
     } else if (
       message.Event === "lowered" &&
@@ -113,17 +113,29 @@ function outputOf(state: StateStore, { Kind, Name, Instances, problem }: Finding
   return plain(checks.find((check) => statusOfCheck(check) === problem?.status)?.Output ?? "", 400);
 }
 
-function endingOfRoutes(state: StateStore, name: string, after: string): Ending {
+/** A service's finding without a problem says where its requests go now. */
+const endingWith = ({ Kind, Name, Summary, problem }: Finding, after: string): Ending =>
+  Kind === "service" && problem === undefined
+    ? ["gone", `No route leads to a missing instance of ${Name} here ${after}. ${Summary}`]
+    : ["improved", `${Name} has improved ${after}. ${Summary}`];
+
+function endingOfRoutes({ state, hasRoutes }: Recording, name: string, after: string): Ending {
+  if (!hasRoutes)
+    return [
+      "gone",
+      `The routes to ${name} did not recover. They were turned off ${after}: the servers do not have connect.enabled.`,
+    ];
   const instances = state.healthService(name).value;
   if (instances.length === 0)
-    return ["gone", `${name} still has no instance ${after}, but no route that is in use here leads to it.`];
+    return ["gone", `${name} still has no instance ${after}, but no route leads to it any more.`];
   if (instances.every(({ Checks }) => Checks.some(isMaintenance)))
     return ["maintenance", `${name} was put into maintenance ${after}, so this alert is closed.`];
   return ["recovered", `The routes to ${name} have recovered ${after}.`];
 }
 
 /** A problem also ends when what failed is removed, or goes into maintenance. Neither may look like a recovery. */
-function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, { state, ownEnding }: Recording): Ending {
+function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, recording: Recording): Ending {
+  const { state, ownEnding } = recording;
   if (Kind === "datacenter") return ownEnding(Name, after);
   const gone: Ending = ["gone", `${Name} did not recover. It was removed from the catalog ${after}.`];
   const silenced = `${after}, so this alert is closed.`;
@@ -134,7 +146,7 @@ function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, { state
     return ["recovered", `${Name} is healthy again ${after}.`];
   }
   const size = state.countInstances(Name, false);
-  if (isAboutRoutes({ Kind, Instances })) return endingOfRoutes(state, Name, after);
+  if (isAboutRoutes({ Kind, Instances })) return endingOfRoutes(recording, Name, after);
   if (size === 0) return gone;
   const left = Instances.filter(([node, id]) => fold(state.instance(node!, id!)?.Service ?? "") === fold(Name));
   const what = `The failing ${Instances.length === 1 ? `instance of ${Name} was` : `instances of ${Name} were`}`;

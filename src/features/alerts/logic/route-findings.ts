@@ -22,14 +22,16 @@ export const isAboutRoutes = ({ Kind, Instances }: Pick<StoredAlert, "Kind" | "I
 /** What the routes of a store add to its findings. */
 export interface RouteFindings {
   readonly problems: readonly RouteProblem[];
-  /** For open alerts whose routes can no longer be checked. That is no recovery. */
+  /** See `RouteProblems`. */
+  readonly atWorst: ReadonlyMap<RouteProblem, RouteProblem>;
+  /** For open alerts whose routes are too large to check, or now lead elsewhere. Neither is a recovery. */
   readonly unknown: readonly Found[];
 }
 
 /** Checks the routes. */
 export function* findRoutes(state: StateStore, question: RouteQuestion): Work<RouteFindings> {
-  if (!question.isEnabled) return { problems: [], unknown: [] };
-  const { problems, skipped } = yield* routeProblems(state, question, ALL_RIGHTS);
+  if (!question.isEnabled) return { problems: [], atWorst: new Map(), unknown: [] };
+  const { problems, skipped, atWorst } = yield* routeProblems(state, question, ALL_RIGHTS);
   const unchecked = problems.filter(({ State }) => State === "unchecked");
   const open = new Set(
     unchecked.length === 0
@@ -40,11 +42,9 @@ export function* findRoutes(state: StateStore, question: RouteQuestion): Work<Ro
           .map(({ Name }) => fold(Name)),
   );
   const unknown = new Map<string, Found[1]>();
-  if (open.size === 0) return { problems, unknown: [] };
-  for (const { Service: Name, Cause, Effect } of unchecked) {
-    // An alert about a service without instances ends as "gone".
-    if (state.countInstances(Name, false) === 0) continue;
-    const Summary = plain(`${Name} ${Cause}, so it is not checked. ${Effect}`);
+  if (open.size === 0) return { problems, atWorst, unknown: [] };
+  for (const { Service: Name, Effect } of unchecked) {
+    const Summary = plain(`${Effect} That is not checked here.`);
     unknown.set(fold(Name), { Kind: "service", Name, Summary, Headline: Summary, Instances: [], wanted: new Map() });
   }
   for (const { service, read } of skipped) {
@@ -54,6 +54,7 @@ export function* findRoutes(state: StateStore, question: RouteQuestion): Work<Ro
   }
   return {
     problems,
+    atWorst,
     unknown: [...unknown].flatMap(([name, found]) => (open.has(name) ? [[`service/${name}`, found]] : [])),
   };
 }

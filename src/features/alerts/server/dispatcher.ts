@@ -116,6 +116,7 @@ export class Dispatcher {
       const command = recordOf(decisions, {
         state: this.#ledger.state(),
         receivers: settings.receivers,
+        hasRoutes: agent.config.connect.enabled,
         wallMs,
         changes,
         newId: () => uuid(platform.random(16)),

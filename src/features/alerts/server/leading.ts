@@ -36,7 +36,7 @@ export class Leading {
   #isLooking = false;
   #isStopped = false;
   #isFull = false;
-  #wasFederated: boolean | undefined;
+  #datacenters: string | undefined;
   #lookAtMs = -Infinity;
 
   /** @param hadThree says if this server has seen the group with three voters. */
@@ -103,9 +103,9 @@ export class Leading {
 
   /** What decides which alerts exist. It has no secrets. */
   get #wishes(): string {
-    const { isEnabled, isFederated } = this.#routing;
+    const { isEnabled, datacenters } = this.#routing;
     const receivers = this.#host.settings.receivers.map(({ name, severity, services }) => [name, severity, services]);
-    return JSON.stringify([receivers, isEnabled, isFederated]);
+    return JSON.stringify([receivers, isEnabled, datacenters]);
   }
 
   #plan(): void {
@@ -166,9 +166,9 @@ export class Leading {
   /** These timers do not wake a sleeping server, which polls whenever it wakes. */
   #poll(): void {
     const { agent } = this.#host;
-    const { isFederated } = this.#routing;
-    if (isFederated !== (this.#wasFederated ?? isFederated)) this.look();
-    this.#wasFederated = isFederated;
+    const datacenters = this.#routing.datacenters.join();
+    if (datacenters !== (this.#datacenters ?? datacenters)) this.look();
+    this.#datacenters = datacenters;
     const isBehind = continuousBackups.get(agent)?.isBehind;
     this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
     if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");

@@ -21,15 +21,18 @@ export interface MeshSettings {
 export interface Federation {
   readonly datacenter: string;
   readonly primaryDatacenter: string;
-  readonly isFederated: boolean;
+  /** All that it knows, with itself, in lower case and sorted. */
+  readonly datacenters: readonly string[];
 }
 
 /** A server's datacenter. */
 export function federationOf(agent: Agent): Federation {
   const { datacenter } = agent;
   const primaryDatacenter = agent.server.federation.primary.Datacenter || datacenter;
-  const isFederated = primaryDatacenter !== datacenter || agent.datacenters().length > 1;
-  return { datacenter, primaryDatacenter, isFederated };
+  // After a restart, it takes a moment to find the others again. A member of the WAN pool is named "node.datacenter".
+  const awaited = (agent.wan?.pool?.remembered ?? []).map(({ name }) => name.slice(name.lastIndexOf(".") + 1));
+  const all = [primaryDatacenter, ...agent.datacenters(), ...awaited].map((name) => name.toLowerCase());
+  return { datacenter, primaryDatacenter, datacenters: [...new Set(all)].sort() };
 }
 
 /** Reads a server's mesh settings. */

@@ -38,7 +38,7 @@ healthy instance.
     if (!done) throw new CliError(`Error writing config entry ${kind}/${name}: CAS failed`);
     call.printRow(`Config entry written: ${kind}/${name}`);
     await warnOfUnobeyed(call, entry);
-    await warnOfRoutes(call, transport, { kind, name, isDeleted: false });
+    await warnOfRoutes(call, transport, { kind, name });
     return 0;
   },
 };
@@ -128,7 +128,7 @@ It warns if requests then lead to no healthy instance.`,
     );
     if (!done) throw new CliError(`Config entry not deleted: ${kind}/${name}`);
     call.printRow(`Config entry deleted: ${kind}/${name}`);
-    await warnOfRoutes(call, transport, { kind, name, isDeleted: true });
+    await warnOfRoutes(call, transport, { kind, name });
     return 0;
   },
 };

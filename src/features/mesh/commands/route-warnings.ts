@@ -13,18 +13,13 @@ const WAIT_MS = 10_000;
 export async function warnOfRoutes(
   call: Invocation,
   transport: Transport,
-  { kind, name, isDeleted }: { kind: string; name: string; isDeleted: boolean },
+  { kind, name }: { kind: string; name: string },
 ): Promise<void> {
   if (!isRoutingKind(kind)) return;
   const signal = AbortSignal.timeout(WAIT_MS);
   const read = async (dc?: string): Promise<RouteHealth> =>
-    (
-      await transport.read<RouteHealth>(
-        "routes/health",
-        { signal, ...(dc && { datacenter: dc }) },
-        { service: name, plain: isDeleted },
-      )
-    ).value;
+    (await transport.read<RouteHealth>("routes/health", { signal, ...(dc && { datacenter: dc }) }, { service: name }))
+      .value;
   const lines: string[] = [];
   try {
     const here = await read();

@@ -86,7 +86,7 @@ export class Chains {
       let chain = this.#chains.get(service);
       if (steps > ALL_STEPS_MAX) chain = { service, ways: null, isSound: false, read: new Set(), steps: 0 };
       else if (chain === undefined || [...chain.read].some((each) => !each.isCurrent(this.#state)))
-        this.#chains.set(service, (chain = yield* this.check(service)));
+        this.#chains.set(service, (chain = yield* this.#check(service)));
       steps += chain.steps;
       chains.push(chain);
       yield 1 + chain.read.size;
@@ -94,8 +94,7 @@ export class Chains {
     return chains;
   }
 
-  /** Checks one service, even if it has no entries. */
-  *check(service: string): Work<Chain> {
+  *#check(service: string): Work<Chain> {
     const walk = new Walk((kind, name) => this.#state.configEntry(kind, name).value, service, this.#datacenter);
     const read = new Set<Instances>();
     const known = new Map<string, Stop[]>();
@@ -117,7 +116,8 @@ export class Chains {
 
   *#stopsOf(way: Way, walk: Walk, read: Set<Instances>): Work<Stop[]> {
     const stops = [yield* this.#stopAt(way, walk, read)];
-    if (stops[0]!.lack === null) return stops;
+    // Another datacenter may turn out to be unknown, and then its failover counts.
+    if (stops[0]!.lack === null && way.place.datacenter.toLowerCase() === this.#datacenter) return stops;
     for (const arrival of walk.failover(way.place)) {
       stops.push(yield* this.#stopAt(arrival, walk, read));
       if (isSound(stops.at(-1)!)) break;

@@ -5,24 +5,24 @@ import { byName } from "../../../causes/words.ts";
 import { seesNode, seesService } from "../../../endpoint/acl-filter.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { alertKey } from "../../../state/tables/alerts.ts";
+import { serviceTopic } from "../../../state/topic.ts";
 import type { RouteProblem } from "../../../types/route-health.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
-import { type Chain, Chains, type CheckedWay } from "./chains.ts";
+import { type Chain, Chains, type CheckedWay, type Stop } from "./chains.ts";
 import type { Instances } from "./instances.ts";
 import { placeKey } from "./ways.ts";
-import { type Cause, ignored, type Outcome, problemOf, tooLarge } from "./words.ts";
+import { type Cause, ignored, type Outcome, problemOf, tooLarge, type View } from "./words.ts";
 
 /** What to check, and the settings that decide the result. */
 export interface RouteQuestion {
   readonly datacenter: string;
   /** The `connect.enabled` setting. */
   readonly isEnabled: boolean;
-  /** There are other datacenters. They all have the same entries, but not the same services. */
-  readonly isFederated: boolean;
+  /** The known datacenters with this one, in lower case. They all have the same entries, but not the same services. */
+  readonly datacenters: readonly string[];
   /** Only the requests that are sent to this service, or through it. "" for all. */
   readonly service?: string;
-  /** Also its requests that no entry steers. */
-  readonly withPlain?: boolean;
 }
 
 /** All problems, the worst first. `isPartial` says that the asker may not read some routed service. */
@@ -31,23 +31,28 @@ export interface RouteProblems {
   readonly isPartial: boolean;
   /** The chains that are too large to check. */
   readonly skipped: readonly Chain[];
+  /** For each problem whose failover is not known to work, what it is if that fails too. */
+  readonly atWorst: ReadonlyMap<RouteProblem, RouteProblem>;
 }
 
 const STATES: readonly RouteProblem["State"][] = ["failing", "off", "failover", "planned", "unchecked"];
 
 /** It reads the store as it goes, so its result may be newer than its start. */
 export function* routeProblems(state: StateStore, question: RouteQuestion, rights: Rights): Work<RouteProblems> {
-  const { datacenter, isEnabled, service = "", withPlain = false } = question;
+  const { datacenter, datacenters, isEnabled, service = "" } = question;
   const chains = Chains.of(state, datacenter);
   const isAsked = (name: string): boolean => service === "" || fold(name) === fold(service);
   const isPartial = chains.routed.some((name) => !seesService(rights, name));
   if (!isEnabled) {
     const names = chains.routed.filter((name) => isAsked(name) && seesService(rights, name));
-    return { problems: names.map(ignored), isPartial, skipped: [] };
+    return { problems: names.map(ignored), isPartial, skipped: [], atWorst: new Map() };
   }
   const all = yield* chains.all();
-  if (withPlain && service !== "" && !chains.routed.some(isAsked)) all.push(yield* chains.check(service));
   const sees = seer(rights);
+  const runsHere = witness(state);
+  const isLost = ({ place }: Stop): boolean =>
+    place.peer === "" && !datacenters.includes(place.datacenter.toLowerCase());
+  const view = { sees, isLost };
   const causes = new Map<string, Cause>();
   const skipped: Chain[] = [];
   for (const chain of all) {
@@ -57,16 +62,16 @@ export function* routeProblems(state: StateStore, question: RouteQuestion, right
       if (isAsked(chain.service)) skipped.push(chain);
       continue;
     }
-    const isAbsent = question.isFederated && ![...chain.read].some((each) => sees(each) && each.nodes.length > 0);
+    const isAbsent = datacenters.length > 1 && ![...chain.read].some((each) => sees(each) && runsHere(each));
     const outcomes = new Map<CheckedWay["stops"], Outcome | null>();
-    const isPlainAsked = withPlain && isAsked(chain.service);
     // A service without an instance is no problem in itself, and many exist only for their routes.
-    const ways = chain.ways.filter(({ entry: by, stops }) => by !== "" || stops.length > 1 || isPlainAsked);
+    const ways = chain.ways.filter(({ entry: by, stops }) => by !== "" || stops.length > 1);
     for (const { stops } of chain.ways) {
-      if (!outcomes.has(stops)) outcomes.set(stops, outcomeOf(stops, sees, isAbsent));
+      if (!outcomes.has(stops)) outcomes.set(stops, outcomeOf(stops, view, isAbsent));
       yield 1;
     }
     const isOutage = [...outcomes.values()].every((outcome) => outcome === "failing");
+    const mayBeOutage = [...outcomes.values()].every((outcome) => outcome === "failing" || outcome === "doubtful");
     const hasRoutes = chain.ways.some(({ route }) => route > 0);
     for (const way of ways) {
       const { place, path, stops } = way;
@@ -75,17 +80,35 @@ export function* routeProblems(state: StateStore, question: RouteQuestion, right
       if (outcome === null) continue;
       if (!path.some(isAsked) && !stops.slice(1).some((stop) => stop.path.some(isAsked))) continue;
       const cause = entry(causes, `${outcome} ${placeKey(place)}`, () => ({ outcome, stops, datacenter, uses: [] }));
-      cause.uses.push({ service: chain.service, way, hasRoutes, isOutage });
+      cause.uses.push({ service: chain.service, way, hasRoutes, isOutage, mayBeOutage });
     }
   }
   const problems = skipped.map(({ service: name }) => tooLarge(name));
+  const atWorst = new Map<RouteProblem, RouteProblem>();
   for (const cause of causes.values()) {
-    problems.push(problemOf(cause, sees));
+    const problem = problemOf(cause, view);
+    problems.push(problem);
+    if (cause.outcome === "doubtful") {
+      const Outages = cause.uses.flatMap((use) => (use.mayBeOutage ? use.service : []));
+      atWorst.set(problem, { ...problem, State: "failing", Outages });
+    }
     yield 16 + cause.uses.length + cause.stops.length;
   }
   problems.sort((a, b) => STATES.indexOf(a.State) - STATES.indexOf(b.State) || b.Share - a.Share);
   for (const { Routed } of problems) Routed.sort(byName);
-  return { problems, isPartial, skipped };
+  return { problems, isPartial, skipped, atWorst };
+}
+
+/**
+ * Whether a service is known to belong in this datacenter. The store remembers its last instance for some minutes. That
+ * is long enough to open an alert, which then remembers it.
+ */
+function witness(state: StateStore): (instances: Instances) => boolean {
+  let alerted: Set<string> | undefined;
+  return ({ service, nodes }) =>
+    nodes.length > 0 ||
+    state.hasTopic(serviceTopic(service)) ||
+    (alerted ??= new Set(state.alerts().map(alertKey))).has(alertKey({ Kind: "service", Name: service }));
 }
 
 /** Whether the asker may read all instances of a service. */
@@ -103,12 +126,17 @@ function seer(rights: Rights): (instances: Instances) => boolean {
 }
 
 /** Null if the place takes its requests. Nothing in the result depends on the health of a hidden service. */
-function outcomeOf(stops: CheckedWay["stops"], sees: (of: Instances) => boolean, isAbsent: boolean): Outcome | null {
+function outcomeOf(stops: readonly Stop[], { sees, isLost }: View, isAbsent: boolean): Outcome | null {
   const { instances, lack } = stops[0]!;
-  if (instances === null) return "elsewhere";
-  if (!sees(instances)) return "hidden";
-  if (lack === null) return null;
-  if (isAbsent) return "absent";
-  if (stops.some((stop) => stop.instances === null || !sees(stop.instances) || stop.lack === null)) return "failover";
-  return instances.isPlanned ? "planned" : "failing";
+  if (!isLost(stops[0]!)) {
+    if (instances === null) return "elsewhere";
+    if (!sees(instances)) return "hidden";
+    if (lack === null) return null;
+    if (isAbsent) return "absent";
+  }
+  const others = stops.slice(1).filter((stop) => !isLost(stop));
+  if (others.some((stop) => stop.instances !== null && !sees(stop.instances))) return "doubtful";
+  if (others.some((stop) => stop.instances !== null && stop.lack === null)) return "failover";
+  if (others.some((stop) => stop.instances === null)) return "doubtful";
+  return instances?.isPlanned ? "planned" : "failing";
 }

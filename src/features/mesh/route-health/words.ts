@@ -6,8 +6,19 @@ import type { Place } from "../config-entry/chain-compiler.ts";
 import type { CheckedWay, Stop } from "./chains.ts";
 import type { Instances, Lack } from "./instances.ts";
 
-/** `absent`: none of the services in the chain runs in this datacenter, and there are others. */
-export type Outcome = "failing" | "planned" | "failover" | "elsewhere" | "hidden" | "absent";
+/**
+ * `doubtful`: only targets that are not checked can take over.
+ * `absent`: none of the services in the chain is known to run in this datacenter, and there are others.
+ */
+export type Outcome = "failing" | "planned" | "failover" | "doubtful" | "elsewhere" | "hidden" | "absent";
+
+/** What one asker can tell in this datacenter. */
+export interface View {
+  /** Whether the asker may read a service's instances. */
+  readonly sees: (instances: Instances) => boolean;
+  /** Whether a place is in a datacenter that this one does not know. */
+  readonly isLost: (stop: Stop) => boolean;
+}
 
 /** Requests to one service that go one way. */
 interface Use {
@@ -16,6 +27,8 @@ interface Use {
   readonly hasRoutes: boolean;
   /** All other requests to the service fail too. */
   readonly isOutage: boolean;
+  /** They do unless a target that is not checked takes them. */
+  readonly mayBeOutage: boolean;
 }
 
 /** A place, and the requests that are sent to it. */
@@ -62,23 +75,29 @@ function sharesOf(uses: readonly Use[]): { text: string; percent: number }[] {
 
 function remedyOf({ place, lack, filter }: Stop, uses: readonly Use[]): string {
   const own = `service-resolver/${place.service}`;
-  if (lack!.why === "bad-filter") return `Correct the filter in ${own}.`;
+  if (lack === null) return `Change ${someOf([...new Set(uses.map(({ way }) => way.entry))], "entries")}.`;
+  if (lack.why === "bad-filter") return `Correct the filter in ${own}.`;
   const cut = filter.length > FILTER_CHARS_MAX ? `${filter.slice(0, FILTER_CHARS_MAX)}…` : filter;
   let mend = `Bring back an instance of ${place.service}${inSubset(place)}`;
-  if (lack!.why === "no-instance") mend = `Register an instance of ${place.service}${cut && ` that matches “${cut}”`}`;
-  if (lack!.why === "maintenance") mend = "End the maintenance";
+  if (lack.why === "no-instance") mend = `Register an instance of ${place.service}${cut && ` that matches “${cut}”`}`;
+  if (lack.why === "maintenance") mend = "End the maintenance";
   const entries = [...new Set(uses.flatMap(({ way }) => way.entry || (way.stops.length > 1 ? own : [])))];
   return entries.length === 0 ? `${mend}.` : `${mend}, or change ${someOf(entries, "entries")}.`;
 }
 
-/** The places that may take over. The list ends at a hidden one, because its length would tell that one's health. */
-function failoverText({ stops, datacenter }: Cause, sees: (instances: Instances) => boolean): string {
+/** The stops up to the first hidden one. The number of the rest would tell that one's health. */
+function shown(stops: readonly Stop[], { sees }: View): readonly Stop[] {
+  const at = stops.findIndex(({ instances }) => instances !== null && !sees(instances));
+  return at < 0 ? stops : stops.slice(0, at + 1);
+}
+
+/** The places that may take over. */
+function failoverText(others: readonly Stop[], datacenter: string, { sees }: View): string {
   const names: string[] = [];
-  for (const { place, instances, lack } of stops.slice(1)) {
+  for (const { place, instances, lack } of others) {
     const isHidden = instances !== null && !sees(instances);
     if (isHidden || lack === null)
       names.push(nameOf(place, datacenter) + (isHidden || instances === null ? " (not checked)" : ""));
-    if (isHidden) break;
   }
   return (names.length > 3 ? [names[0], "others", names.at(-1)] : names).join(", or else ");
 }
@@ -97,9 +116,8 @@ const blank = (Service: string): RouteProblem => ({
   Instance: "",
 });
 
-/** @param sees whether the asker may read a service's instances. */
-export function problemOf(cause: Cause, sees: (instances: Instances) => boolean): RouteProblem {
-  const { outcome, stops, datacenter, uses } = cause;
+/** A cause in words. */
+export function problemOf({ outcome, stops, datacenter, uses }: Cause, view: View): RouteProblem {
   const first = stops[0]!;
   const { place, lack } = first;
   const shares = sharesOf(uses);
@@ -125,18 +143,28 @@ export function problemOf(cause: Cause, sees: (instances: Instances) => boolean)
     };
     return { ...common, Cause: why[outcome], Effect: `${requests} go to ${nameOf(place, datacenter)}.` };
   }
-  const others = stops.slice(1).map((stop) => nameOf(stop.place, datacenter));
-  const either = others.length === 0 ? "" : ` The failover to ${someOf(others, "targets")} finds no healthy instance.`;
+  const tried = shown(stops, view);
+  const others = tried.slice(1).filter((stop) => !view.isLost(stop));
+  const names = others.map((stop) => nameOf(stop.place, datacenter));
+  const either = names.length === 0 ? "" : ` The failover to ${someOf(names, "targets")} finds no healthy instance.`;
+  const lost = [...new Set(tried.filter(view.isLost).map((stop) => stop.place.datacenter))];
+  const unknown = someOf(lost, "datacenters");
+  const isSaid = lost.length === 0 || (lack === null && lost.length === 1);
+  const typo = isSaid ? "" : ` The failover to ${unknown} leads nowhere: ${datacenter} knows no such datacenter.`;
+  const State = outcome === "doubtful" ? "failover" : outcome;
+  const effect = State === "failover" ? `fail over to ${failoverText(others, datacenter, view)}.` : `fail.${either}`;
   return {
     ...common,
-    State: outcome,
-    Cause: LACKS[lack!.why](inSubset(place)),
-    Effect:
-      outcome === "failover" ? `${requests} fail over to ${failoverText(cause, sees)}.` : `${requests} fail.${either}`,
-    Remedy: remedyOf(first, uses),
+    State,
+    Cause:
+      lack === null
+        ? `is routed to ${place.datacenter}, but ${datacenter} knows no such datacenter`
+        : LACKS[lack.why](inSubset(place)),
+    Effect: `${requests} ${effect}${typo}`,
+    Remedy: remedyOf(first, uses) + (lost.length === 0 ? "" : ` Check the spelling of ${unknown}, or join it.`),
     Outages: servicesOf(uses.filter(({ isOutage }) => isOutage)),
-    Node: lack!.node,
-    Instance: lack!.instance,
+    Node: lack?.node ?? "",
+    Instance: lack?.instance ?? "",
   };
 }
 

@@ -20,16 +20,16 @@ function orTooOld(error: unknown): never {
 
 async function argsOf(c: Context): Promise<RouteHealthArgs> {
   const { isEnabled, federation } = await meshSettingsOrLast(c);
-  if (federation === undefined) throw tooOld();
+  if (federation?.datacenters === undefined) throw tooOld();
   const service = c.query.get("service") ?? "";
-  return { ...federation, isEnabled, service, withPlain: c.query.has("plain") };
+  return { ...federation, isEnabled, service };
 }
 
 /** The route. */
 export const routeHealthRoute: RouteRow = {
   method: "GET",
   path: "/v1/routes/health",
-  params: ["service", "plain", ...PRESENT_PARAMS],
+  params: ["service", ...PRESENT_PARAMS],
   summary: "Lists the routes, splits and failovers that lead to no healthy instance; not in Consul",
   handle: (c) =>
     argsOf(c)
@@ -48,15 +48,24 @@ export const routeHealthWatch: Watch = {
   summary: "Streams the routes that lead to no healthy instance, followed by every change; not in Consul",
   follow(c) {
     let list: Followed | undefined;
+    let args: RouteHealthArgs;
     const opened = async (): Promise<Followed> =>
-      (list ??= followList(c, routeHealth, await argsOf(c), ({ Problems }: RouteHealth) => problemRows(Problems)));
+      (list ??= followList(c, routeHealth, (args = await argsOf(c)), ({ Problems }: RouteHealth) =>
+        problemRows(Problems),
+      ));
     return {
       get lastContactMs() {
         return list?.lastContactMs ?? 0;
       },
       state: async (signal) => (await opened()).state(signal).catch(orTooOld),
       resume: async (place, signal) => (await opened()).resume(place, signal).catch(orTooOld),
-      next: async (place, signal) => (await opened()).next(place, signal).catch(orTooOld),
+      async next(place, signal) {
+        const step = await (await opened()).next(place, signal).catch(orTooOld);
+        // A datacenter that joins changes the answer without a write, so the state is sent again.
+        if (JSON.stringify(await argsOf(c).catch(() => args)) === JSON.stringify(args)) return step;
+        list = undefined;
+        return { place, rows: null };
+      },
     };
   },
 };
