@@ -231,12 +231,12 @@ test("the watch sends its state again when a datacenter joins", (t) =>
   withServer(async (agent) => {
     await write(agent, "resolver", "db", { Redirect: { Datacenter: "dc2" } });
     const reader = await during(agent, openStream(agent.running, "watch/routes/health", ROOT));
-    assert.equal((await during(agent, nextMessage(reader))).shown, "state");
+    assert.equal((await during(agent, nextMessage(reader))).shown, "state failing/db//");
     t.mock.method(agent.agent, "datacenters", () => ["dc1", "dc2"]);
     const next = nextMessage(reader);
     await agent.advance(30_000);
-    const message = await during(agent, next);
-    assert.match(JSON.stringify(message), /state.*unchecked/);
+    assert.equal((await during(agent, next)).shown, "compacted");
+    assert.match((await during(agent, nextMessage(reader))).shown, /^state unchecked\/db/);
     await reader.cancel();
   }));
 
