@@ -31,9 +31,12 @@ export function useIsPrimary(): boolean | undefined {
   return useRead("primary", read, null, 60_000).value;
 }
 
+/** Someone else has changed the entry since it was read. */
+export class Conflict extends Error {}
+
 /** Writes by compare-and-set, or deletes if `text` is null. */
 export async function writeEntry(name: string, text: string | null, cas: number): Promise<void> {
-  const changed = new Error(`${name} was changed by someone else. Nothing was written.`);
+  const changed = new Conflict(`${name} was changed by someone else. Nothing was written.`);
   // An older Consul ignores `cas` when deleting.
   if (text === null && (await readEntry(name))?.ModifyIndex !== cas) throw changed;
   const request =

@@ -37,7 +37,7 @@ export interface FeedState<T> {
 }
 
 export const RETRY_MS = 1500;
-const REFUSED_RETRY_MS = 30_000;
+export const REFUSED_RETRY_MS = 30_000;
 /** A busy Consul would otherwise send the whole list as fast as the page can read it. */
 const POLL_GAP_MS = 500;
 

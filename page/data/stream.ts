@@ -3,7 +3,7 @@ import { type Message, messagesOf } from "../../src/client/watch-stream.ts";
 import { ClientError } from "../../src/client/transport.ts";
 import { agent, api, isRefusal } from "./agent.ts";
 import { heardMs, lostSince, pause, report } from "./connection.ts";
-import { type Feed, type FeedChange, RETRY_MS, type StateFields } from "./feed.ts";
+import { type Feed, type FeedChange, REFUSED_RETRY_MS, RETRY_MS, type StateFields } from "./feed.ts";
 
 /** The server sends something about every 25 s. */
 const SILENT_MS = 45_000;
@@ -21,8 +21,12 @@ export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal)
     const silence = new AbortController();
     try {
       // A stream cannot be compressed, so the states come in an ordinary reply first.
-      await read(feeds, stop, silence, true);
-      await read(feeds, stop, silence, false);
+      if ((await read(feeds, stop, silence, true)) || (await read(feeds, stop, silence, false))) {
+        silence.abort();
+        // The agent has answered, so this is no outage. Asking a Worker again would keep waking it.
+        await (agent.value?.Sleeps ? new Promise(() => {}) : pause(REFUSED_RETRY_MS));
+        continue;
+      }
     } catch (error) {
       if (stop.aborted) return;
       const isBuffered = !hasWorked && silence.signal.aborted && lostSince.value === null && !agent.value?.Sleeps;
@@ -37,12 +41,13 @@ export async function stream(feeds: readonly Feed<unknown>[], stop: AbortSignal)
   }
 }
 
+/** Resolves with true if every watch was refused, as they are for an unknown token. */
 async function read(
   feeds: readonly Feed<unknown>[],
   stop: AbortSignal,
   silence: AbortController,
   once: boolean,
-): Promise<void> {
+): Promise<boolean> {
   let timer = setTimeout(() => silence.abort(), FIRST_MS);
   const names = feeds.map(({ source }) => source.of ?? "");
   const { body } = await api.send({
@@ -60,10 +65,11 @@ async function read(
   };
   const parts: FeedChange<unknown>[][][] = [];
   const unheard = new Set(feeds);
+  let refused = 0;
   for await (const message of messagesOf(next) as AsyncIterable<NamedMessage>) {
     const { Event, ID = "", Of = "", Part, More, Changes = [], Status = 0, Reason = "" } = message;
     hasWorked ||= !once;
-    if (stop.aborted) return;
+    if (stop.aborted) break;
     if (Event === "end") throw new Error(Reason);
     const at = names.indexOf(Of);
     const feed = feeds[at];
@@ -78,6 +84,8 @@ async function read(
     else if (Event === "failed") feed.fail(new ClientError(Status, Reason));
     // The page is current again only once every feed has caught up.
     if (unheard.delete(feed) && unheard.size === 0) report(stream, false);
+    if (Event === "failed" && ++refused === feeds.length) break;
   }
   clearTimeout(timer);
+  return refused === feeds.length;
 }

@@ -13,17 +13,25 @@ export function urlFault(name: string, url: string, checkPath: string): string |
 }
 
 /** The first lines of a program. `variable` is the environment variable with the token, if one is needed. */
-const clientCode = (address: string, variable: string): string => `import { createClient } from "proconsul/client";
+const clientCode = (
+  address: string,
+  variable: string,
+  datacenter: string,
+): string => `import { createClient } from "proconsul/client";
 
 const consul = createClient({
-  address: ${JSON.stringify(address)},${variable && `\n  token: process.env.${variable},`}
+  address: ${JSON.stringify(address)},${datacenter && `\n  datacenter: ${JSON.stringify(datacenter)},`}${variable && `\n  token: process.env.${variable},`}
 });
 `;
 
 /** Whole programs that register a service. */
-export const registrationCode = (address: string, variable: string): { url: string; process: string } => ({
-  url: `${clientCode(address, variable)}await consul.registerUrl("web", "https://example.com");\n`,
-  process: `${clientCode(address, variable)}await consul.register(
+export const registrationCode = (
+  address: string,
+  variable: string,
+  datacenter = "",
+): { url: string; process: string } => ({
+  url: `${clientCode(address, variable, datacenter)}await consul.registerUrl("web", "https://example.com");\n`,
+  process: `${clientCode(address, variable, datacenter)}await consul.register(
   { Name: "web", Address: "127.0.0.1", Port: 8080 },
   { startAnyway: true },
 );

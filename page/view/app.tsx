@@ -1,11 +1,11 @@
 // The frame around every view: the top bar, warnings about the connection, notices and dialogs.
 import { computed } from "@preact/signals";
 import { useEffect, useErrorBoundary, useLayoutEffect, useState } from "preact/hooks";
-import { agent, connect, isRefusal, statusOf } from "../data/agent.ts";
+import { agent, connect, isRefusal, messageOf, statusOf } from "../data/agent.ts";
 import { lostSince, noLeaderSince, now } from "../data/connection.ts";
 import { RETRY_MS } from "../data/feed.ts";
 import { dismiss, notices } from "../data/notices.ts";
-import { href, place, replace } from "../data/place.ts";
+import { hasDraft, href, place, replace } from "../data/place.ts";
 import { isOnline } from "../data/reads.ts";
 import { catalog, openProblems } from "../data/store.ts";
 import { clockTime, count, someOf } from "../model/words.ts";
@@ -34,12 +34,26 @@ const isOld = computed(() => lostSince.value !== null && now.value - lostSince.v
 /** Changes when another item is opened, but not when only the query does. */
 const viewKey = computed(() => `${place.value.view}/${place.value.name}`);
 
+/** ACLs filter the catalog, so only a token that is not accepted at all gets this. No view works then, but a draft stays. */
+const tokenError = computed(() => {
+  const { error } = catalog.value;
+  return statusOf(error) === 403 && /ACL not found|secret/.test(messageOf(error)) && error;
+});
+
 export const App = () => (
   <>
     <Header />
     <main id="main" tabIndex={-1}>
       <Outage />
-      <div class={isOld.value ? "old" : ""}>{agent.value ? <View key={viewKey.value} /> : <Connecting />}</div>
+      <div class={isOld.value ? "old" : ""}>
+        {!agent.value ? (
+          <Connecting />
+        ) : tokenError.value && !hasDraft.value ? (
+          <Closed error={tokenError.value} />
+        ) : (
+          <View key={viewKey.value} />
+        )}
+      </div>
       <Notices />
       <Announcer />
     </main>
@@ -100,13 +114,15 @@ function Connecting() {
     }
   };
   useLayoutEffect(() => void attempt(), []);
-  return (
-    <div class="pane">
-      {error !== undefined && <Head title={statusOf(error) === 403 ? "Sign in" : "No connection"} />}
-      <Missing of={{ error }} what="this datacenter" />
-    </div>
-  );
+  return <Closed error={error} />;
 }
+
+const Closed = ({ error }: { error: unknown }) => (
+  <div class="pane">
+    {error !== undefined && <Head title={statusOf(error) === 403 ? "Sign in" : "No connection"} />}
+    <Missing of={{ error }} what="this datacenter" />
+  </div>
+);
 
 function Outage() {
   const since = noLeaderSince.value ?? lostSince.value;

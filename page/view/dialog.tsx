@@ -37,7 +37,7 @@ interface Question {
   /** A question without any field confirms something destructive, and starts with the focus on Cancel. */
   field?: { label: string; value: string };
   verb: string;
-  /** An error keeps the dialog open. */
+  /** An error keeps the dialog open, except for a conflict in a confirmation. */
   run(value: string): unknown;
 }
 
@@ -59,6 +59,8 @@ export function Ask({ title, text, field, children, verb, run }: Question) {
       await run(value.trim());
       if (dialog.value === own) closeDialog();
     } catch (failure) {
+      // A confirmation is about the version that was shown, so after a conflict it could only fail again.
+      if (dialog.value === own && !isForm && messageOf(failure).includes("changed by someone else")) closeDialog();
       if (dialog.value === own) setError(messageOf(failure));
       else notifyError(failure);
     }

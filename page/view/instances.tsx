@@ -45,12 +45,14 @@ const LABELS = [
   { title: "Version", class: "s wide tags", cell: versionOf },
 ];
 
-const Actions = ({ of }: { of: Instance }) => (
-  <>
-    <Maintenance of={of} />
-    <RemoveUrlButton of={of} />
-  </>
-);
+/** A row can outlive its instance: as the last known state, or while it is held under the pointer. */
+const Actions = ({ of }: { of: Instance }) =>
+  catalog.value.nodes.get(of.node.toLowerCase())?.instances.some(({ key }) => key === of.key) ? (
+    <>
+      <Maintenance of={of} />
+      <RemoveUrlButton of={of} />
+    </>
+  ) : null;
 
 /** `past` is the catalog of the moment in `?at=`. The list then has no times and no controls. */
 export function Instances({ of, onNode = false, past }: { of: Group; onNode?: boolean; past?: Catalog }) {

@@ -1,10 +1,11 @@
 // Lists, creates and revokes the invitations with which machines join. A secret is held only while it is shown.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
-import { agent, api, get, inTime, messageOf, put } from "../data/agent.ts";
+import { agent, api, apiAddress, get, inTime, messageOf, put } from "../data/agent.ts";
 import { now } from "../data/connection.ts";
 import { copy, notify } from "../data/notices.ts";
 import { canWrite, may, useRead, whyReadOnly } from "../data/reads.ts";
+import { recall } from "../data/settings.ts";
 import { isValid, validFirst, validity, whoMayJoin } from "../model/invitations.ts";
 import { exactTime } from "../model/words.ts";
 import { ask } from "./dialog.tsx";
@@ -25,6 +26,9 @@ const LIFETIMES = [
 
 export const Invitations = () => (agent.value?.Managed ? <List /> : <NotSetUp />);
 
+/** `proconsul ui` serves only this browser, so an agent cannot use its address. */
+const workerAddress = (): string => (recall("pass") ? "https://<the Worker's address>" : apiAddress());
+
 const NotSetUp = () => (
   <div class="pane report">
     <ClusterHead
@@ -42,9 +46,7 @@ const NotSetUp = () => (
             Give the machine's agent these settings, and the Worker's secret, <code>PROCONSUL_TOKEN</code>, as{" "}
             <code>gateway_token</code>:
           </p>
-          <Commands
-            of={[`datacenter = "${agent.value.Datacenter}"`, `retry_join = ["https://<the Worker's address>"]`]}
-          />
+          <Commands of={[`datacenter = "${agent.value.Datacenter}"`, `retry_join = ["${workerAddress()}"]`]} />
         </>
       ) : (
         <>

@@ -124,11 +124,15 @@ export function NodeView({ name }: { name: string }) {
       <Head
         title={
           <>
-            <Icon name={node.status} />
+            {!goneMs && <Icon name={node.status} />}
             {node.name}
           </>
         }
-        text={`${isMachine ? "" : "This is the Worker itself. "}${problem ? `${problem.name} ${problem.summary}. ` : ""}${isMachine || node.instances.length > 0 ? passing : ""}`}
+        text={
+          goneMs
+            ? "Not registered"
+            : `${isMachine ? "" : "This is the Worker itself. "}${problem ? `${problem.name} ${problem.summary}. ` : ""}${isMachine || node.instances.length > 0 ? passing : ""}`
+        }
       >
         {isMachine && (
           <Button shortcut="c" run={() => copy(node.address)}>

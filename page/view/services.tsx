@@ -191,11 +191,15 @@ export function Service({ name }: { name: string }) {
         <Head
           title={
             <>
-              <Icon name={service.status} />
+              {!goneMs && <Icon name={service.status} />}
               {name}
             </>
           }
-          text={`${service.counts.passing} of ${count(service.instances.length, "instance")} passing`}
+          text={
+            goneMs
+              ? "Not registered"
+              : `${service.counts.passing} of ${count(service.instances.length, "instance")} passing`
+          }
         >
           {dashboard && <Button run={() => void open(dashboard, "_blank", "noreferrer")}>Open dashboard</Button>}
           {service.instances.some(({ address }) => isUrl(address)) && <AddUrlButton service={name} />}

@@ -67,7 +67,8 @@ export function Missing({ of: { error }, what, rule }: { of: { error?: unknown }
   return (
     <div class="empty">
       <p>
-        Cannot read {what}. {/ACL not found/.test(message) ? "The token is wrong or has expired." : message}
+        Cannot read {what}.{" "}
+        {/ACL not found/.test(message) ? "The token is unknown. It may be mistyped, deleted or expired." : message}
       </p>
       {needsToken && <SignIn />}
     </div>

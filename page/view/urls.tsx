@@ -5,6 +5,7 @@ import type { Instance } from "../../src/causes/catalog.ts";
 import type { AgentArea } from "../../src/client/agent.ts";
 import { registerUrl } from "../../src/client/url-service.ts";
 import { agent, apiAddress, get, isObject, put, token } from "../data/agent.ts";
+import { useDatacenters } from "../data/cluster.ts";
 import { copy, notify } from "../data/notices.ts";
 import { datacenter } from "../data/place.ts";
 import { canWrite, useRead } from "../data/reads.ts";
@@ -144,7 +145,9 @@ export function FirstService() {
   const variable = Sleeps && token && !ACLs ? "PROCONSUL_TOKEN" : ACLs ? "CONSUL_HTTP_TOKEN" : "";
   // `proconsul ui` serves only this browser, so a program cannot use its address.
   const isProxied = recall("pass") !== "";
-  const code = registrationCode(isProxied ? "http://127.0.0.1:8500" : apiAddress(), variable);
+  // A Worker's datacenters share one address.
+  const named = useDatacenters().length > 1 && Sleeps ? Datacenter : "";
+  const code = registrationCode(isProxied ? "http://127.0.0.1:8500" : apiAddress(), variable, named);
   if (datacenter.value !== Datacenter)
     return <Empty>There are no services. To add one, open the page of an agent in {datacenter.value}.</Empty>;
   return (

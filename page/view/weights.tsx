@@ -1,6 +1,6 @@
 // Edits a service-splitter by its weights.
 import { useState } from "preact/hooks";
-import { type ConfigEntry, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
+import { type ConfigEntry, Conflict, readEntry, saveEntry, useIsPrimary } from "../data/config.ts";
 import { canWrite } from "../data/reads.ts";
 import { entryText } from "../model/config.ts";
 import { type Split, splitTitle, weightsFault, withWeight } from "../model/splits.ts";
@@ -9,11 +9,18 @@ import { Button } from "./parts.tsx";
 
 type Splitter = ConfigEntry & { Name: string; Splits: Split[] };
 
+async function readSplitter(service: string): Promise<Splitter> {
+  const entry = await readEntry<Splitter>(`service-splitter/${service}`);
+  if (entry === null) throw new Error(`${service} no longer has a splitter.`);
+  return entry;
+}
+
+const weightsOf = ({ Splits }: Splitter): string[] =>
+  Splits.map(({ Weight = 0 }) => String(Math.round(Weight * 100) / 100));
+
 export function WeightsButton({ service, kind }: { service: string; kind?: string }) {
   const open = async (): Promise<void> => {
-    const entry = await readEntry<Splitter>(`service-splitter/${service}`);
-    if (entry === null) throw new Error(`${service} no longer has a splitter.`);
-    dialog.value = <Weights of={entry} />;
+    dialog.value = <Weights first={await readSplitter(service)} />;
   };
   return useIsPrimary() && canWrite("service", service) ? (
     <Button kind={kind} run={open}>
@@ -22,14 +29,23 @@ export function WeightsButton({ service, kind }: { service: string; kind?: strin
   ) : null;
 }
 
-function Weights({ of }: { of: Splitter }) {
-  const [weights, setWeights] = useState(of.Splits.map(({ Weight = 0 }) => String(Math.round(Weight * 100) / 100)));
+function Weights({ first }: { first: Splitter }) {
+  const [of, setOf] = useState(first);
+  const [weights, setWeights] = useState(weightsOf(first));
   const fault = weightsFault(weights);
-  const save = (): Promise<void> => {
+  const save = async (): Promise<void> => {
     if (fault) throw new Error("Nothing was written. Correct the weights first.");
     const Splits = of.Splits.map((split, at) => ({ ...split, Weight: Number(weights[at]) }));
     const base = { text: entryText(of), index: of.ModifyIndex };
-    return saveEntry(`service-splitter/${of.Name}`, entryText({ ...of, Splits }), base);
+    try {
+      await saveEntry(`service-splitter/${of.Name}`, entryText({ ...of, Splits }), base);
+    } catch (error) {
+      if (!(error instanceof Conflict)) throw error;
+      const current = await readSplitter(of.Name);
+      setOf(current);
+      setWeights(weightsOf(current));
+      throw new Error(`${error.message} You now see the current weights. Edit them, and save again.`, { cause: error });
+    }
   };
   return (
     <Ask title={`Split the requests for ${of.Name}`} verb="Save weights" run={save}>

@@ -66,6 +66,26 @@ async function addsAndRemovesUrl(visitor: Visitor, place: Place, where: string):
   await visitor.click("button", "Remove URL");
   await visitor.sees("The last instance of pay was removed");
   assert.deepEqual(await read(place, "agent/services"), {});
+  await visitor.sees("Not registered", ".head");
+  assert.doesNotMatch(await page.innerText("main"), /instance passing|Maintenance…|Remove…/);
+  await visitor.picture(`${where}-removed`);
+}
+
+async function keepsInstanceWithHeartbeats(visitor: Visitor, place: Place): Promise<void> {
+  await send(place, "PUT", "agent/service/register", { Name: "beating", ...FAR, Check: { TTL: "1h" } });
+  await visitor.goTo("services/beating");
+  await visitor.sees("service:beating");
+  await visitor.click("button", "Remove…");
+  await visitor.sees("A program sends heartbeats for this instance", "dialog");
+  assert.deepEqual(await visitor.page.locator("dialog button").allInnerTexts(), ["Close"]);
+  await visitor.click("button", "Close");
+}
+
+async function asksForAnotherToken(visitor: Visitor, picture: string): Promise<void> {
+  await visitor.sees(/^Sign in.*The token is unknown/, "main");
+  await visitor.page.getByLabel("Token").waitFor();
+  assert.doesNotMatch(await visitor.page.innerText("body"), /No connection|Disconnected|was removed/);
+  await visitor.picture(picture);
 }
 
 /** Runs the empty page's two programs as they are copied. Only the package's name and the outside URL are replaced. */
@@ -149,10 +169,17 @@ async function editsWeights(visitor: Visitor, place: Place, where: string): Prom
   await visitor.sees("Undone: Saved");
   assert.deepEqual(await stored(), [90, 10, "b", "me"]);
   await visitor.goTo("config/service-splitter/web");
-  await save("0", () => write({ Kind: "service-splitter", Name: "web", Meta: { owner: "you" }, Splits }));
+  const theirs = [{ Weight: 70 }, { ...Splits[1], Weight: 30 }];
+  await save("0", () => write({ Kind: "service-splitter", Name: "web", Meta: { owner: "you" }, Splits: theirs }));
   await visitor.sees("was changed by someone else", "dialog");
+  assert.deepEqual(await stored(), [70, 30, "b", "you"]);
+  const canary = visitor.page.getByRole("dialog").getByLabel("canary");
+  assert.equal(await canary.inputValue(), "30");
+  await visitor.picture(`${where}-conflict`);
+  await canary.fill("10");
+  await visitor.click("button", "Save weights");
+  await canary.waitFor({ state: "detached" });
   assert.deepEqual(await stored(), [90, 10, "b", "you"]);
-  await visitor.click("button", "Cancel");
 }
 
 async function foldsBusyKeys(visitor: Visitor, place: Place, where: string): Promise<void> {
@@ -181,10 +208,13 @@ test("on an agent, the page manages an app's URLs, flags and splits, as far as t
   const agent = await startPageAgent({ config: { acl: { enabled: true, default_policy: "deny", tokens } } });
   t.after(() => agent.stop());
   await using visitor = await Visitor.open(browser, `${agent.base}/ui/dc1/now`);
+  await visitor.signIn("wrong");
+  await asksForAnotherToken(visitor, "agent-wrong-token");
   await visitor.signIn(ROOT_TOKEN);
   await addsAndRemovesUrl(visitor, agent, "agent");
   await runsCopiedCode(t, visitor, agent, "CONSUL_HTTP_TOKEN");
   for (const task of [switchesLockedFlag, editsWeights, foldsBusyKeys]) await task(visitor, agent, "agent");
+  await keepsInstanceWithHeartbeats(visitor, agent);
 
   await send(agent, "PUT", "catalog/register", {
     Node: "bare",
@@ -198,21 +228,32 @@ test("on an agent, the page manages an app's URLs, flags and splits, as far as t
 
   const Rules =
     ["service", "node", "key"].map((kind) => `${kind}_prefix "" { policy = "read" }`).join("\n") +
-    `\nkey "flags/beta" { policy = "write" }`;
+    `\nkey "flags/beta" { policy = "write" }\nservice "own" { policy = "write" }`;
   await send(agent, "PUT", "acl/policy", { Name: "reader", Rules });
-  const { SecretID } = JSON.parse(await send(agent, "PUT", "acl/token", { Policies: [{ Name: "reader" }] }));
+  const { AccessorID, SecretID } = JSON.parse(
+    await send(agent, "PUT", "acl/token", { Policies: [{ Name: "reader" }] }),
+  );
   await using reader = await Visitor.open(browser, `${agent.base}/ui/dc1/now`);
   await reader.signIn(SecretID);
   await reader.goTo("kv/flags/");
   await reader.page.getByRole("switch", { name: "flags/beta" }).waitFor();
   assert.equal(await reader.page.getByRole("switch").count(), 1);
+  // With ACLs the page must ask for the agent's node, to know that this agent holds the URL.
+  await send(agent, "PUT", "agent/service/register", { Name: "own", ...FAR });
+  await reader.goTo("services/own");
+  await reader.click("button", "Remove…");
+  await reader.click("button", "Remove URL");
+  await reader.sees("The last instance of own was removed");
+  assert.equal((await read(agent, "agent/services")).own, undefined);
   await reader.goTo("services/web");
   await reader.sees("90%");
   assert.doesNotMatch(await reader.page.innerText("main"), /Add a URL|Remove…|Edit weights/);
+  await send(agent, "DELETE", `acl/token/${AccessorID}`);
+  await asksForAnotherToken(reader, "agent-deleted-token");
 });
 
 test("on a Worker, the page does the same, and shows nothing that only machines have", async (t) => {
-  const bindings = { PROCONSUL_TOKEN: ROOT_TOKEN, CONFIG: "connect { enabled = true }" };
+  const bindings = { PROCONSUL_TOKEN: ROOT_TOKEN, CONFIG: "connect { enabled = true }", DATACENTERS: "dc1,dc2" };
   const worker = await LocalWorker.start({ code: await bundle(), bindings });
   t.after(() => worker.stop());
   await using visitor = await Visitor.open(browser, worker.base);
@@ -237,9 +278,19 @@ test("on a Worker, the page does the same, and shows nothing that only machines 
     );
     await visitor.picture(`worker-fresh-${path.replace("/", "-")}`);
   }
+  await visitor.goTo("cluster/invitations");
+  await visitor.sees(`retry_join = ["${worker.base}"]`);
+  await visitor.picture("worker-add-machine");
+  for (const name of ["dc2", "dc1"]) {
+    await visitor.page.goto(`${worker.base}/ui/${name}/now`);
+    await visitor.sees(new RegExp(`No problems.*datacenter: "${name}"`, "s"));
+    await visitor.picture(`worker-empty-${name}`);
+    assert.doesNotMatch(await visitor.page.innerText("main"), /is passing/, name);
+  }
   await addsAndRemovesUrl(visitor, worker, "worker");
   await runsCopiedCode(t, visitor, worker, "PROCONSUL_TOKEN");
   for (const task of [switchesLockedFlag, editsWeights, foldsBusyKeys]) await task(visitor, worker, "worker");
+  await keepsInstanceWithHeartbeats(visitor, worker);
 
   const config = { retry_join: [worker.base], gateway_token: ROOT_TOKEN };
   const machine = await startPageAgent({ node: "app-04", role: "client", config });

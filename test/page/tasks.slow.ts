@@ -47,7 +47,7 @@ test("the web page shows only the controls that the token may use", async () => 
   await using visitor = await Visitor.open(browser, `${scene.client.base}/ui/dc1/locks`);
   await visitor.sees("To read sessions, sign in");
   await visitor.signIn("wrong");
-  await visitor.sees("The token is wrong or has expired");
+  await visitor.sees("The token is unknown");
   await visitor.signIn(scene.team.SecretID);
   await visitor.sees('Your token is not allowed to read sessions. It needs this in a policy:session_prefix ""');
   for (const [key, buttons] of [
