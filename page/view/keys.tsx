@@ -212,6 +212,8 @@ function KeyView({ name, names }: { name: string; names: Names }) {
   const state = useEntries(name);
   const stored = state.rows.get(name);
   const { known, goneMs } = useLastKnown(stored);
+  // A key that can no longer be read has not been deleted.
+  const edited = state.isLoaded ? stored : known;
   const text = useMemo(() => textOf(known?.Value ?? null), [known]);
   const isEditing = place.value.query.has("edit") && text !== null && may("write", "key", name) === true;
   // Consul's links to folders may lack the final slash.
@@ -261,7 +263,7 @@ function KeyView({ name, names }: { name: string; names: Names }) {
       {isEditing && (state.isLoaded || hasDraft.peek()) ? (
         <Editor
           name={name}
-          current={{ text: stored ? text : "", index: stored?.ModifyIndex ?? 0, stored }}
+          current={{ text: edited ? text : "", index: edited?.ModifyIndex ?? 0, stored: edited }}
           save={(draft, base) =>
             writeKeys(`Saved ${name}`, [
               {

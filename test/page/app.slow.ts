@@ -248,7 +248,16 @@ test("on an agent, the page manages an app's URLs, flags and splits, as far as t
   await reader.goTo("services/web");
   await reader.sees("90%");
   assert.doesNotMatch(await reader.page.innerText("main"), /Add a URL|Remove…|Edit weights/);
+
+  await reader.goTo("kv/flags/beta?edit");
+  await reader.page.fill("textarea", "draft");
+  await reader.sees("Save 1 line");
   await send(agent, "DELETE", `acl/token/${AccessorID}`);
+  await reader.sees("Cannot read flags/beta. The token is unknown");
+  await reader.sees("Not updating", "header");
+  assert.equal(await reader.page.inputValue("textarea"), "draft");
+  assert.doesNotMatch(await reader.page.innerText("main"), /Someone deleted/);
+  await reader.page.fill("textarea", "true");
   await asksForAnotherToken(reader, "agent-deleted-token");
 });
 
