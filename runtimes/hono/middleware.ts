@@ -2,19 +2,22 @@
 import type { Context, MiddlewareHandler } from "hono";
 import { type Client, type ClientOptions, createClient } from "../../src/client/app-client.ts";
 
+/** A client, or a program's own stand-in for one, which may be older than `lead`. */
+type GivenClient = Omit<Client, "lead">;
+
 /**
  * Returns middleware that sets `c.var.consul`.
  * @param given a client, its options, or a function that makes either from `c.env`. The function is called once, at
  * the first request.
  */
 export function consul<Bindings = Record<string, string | undefined>>(
-  given: Client | ClientOptions | ((env: Bindings) => Client | ClientOptions) = {},
+  given: GivenClient | ClientOptions | ((env: Bindings) => GivenClient | ClientOptions) = {},
 ): MiddlewareHandler {
   let shared: Client | undefined;
   return (c, next) => {
     if (shared === undefined) {
       const made = typeof given === "function" ? given(c.env ?? {}) : given;
-      shared = "discover" in made ? made : createClient(made);
+      shared = "discover" in made ? (made as Client) : createClient(made);
     }
     c.set("consul", forRequest(shared, c));
     return next();
