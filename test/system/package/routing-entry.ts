@@ -38,12 +38,12 @@ async function setUp(t: TestContext, dir: string, address: string): Promise<void
 const APP = `import { Hono } from "hono";
 import { createClient } from "proconsul/client/routing";
 import { consul, proxy } from "proconsul/hono";
-let reads = 0, skippedMs = 0;
-const counted = (url, init) => (reads++, fetch(url, init));
+let reads = [], skippedMs = 0;
+const counted = (url, init) => (reads.push(url), fetch(url, init));
 const clock = { now: () => performance.now() + skippedMs };
 export default new Hono()
   .use(consul((env) => createClient({ address: env.ADDRESS, fetch: counted, clock })))
-  .get("/reads", (c) => c.text(String(reads)))
+  .get("/reads", (c) => c.json(reads))
   .get("/skip", (c) => c.json((skippedMs += 3_600_000)))
   .all("*", proxy("api", { discover: { freshMs: 600_000, youngMs: 600_000 } }));`;
 
@@ -88,8 +88,11 @@ export function routingTests(built: () => BuiltPackage): void {
     };
     assert.deepEqual(await versions(200), ["v1", "v2"]);
     assert.deepEqual(await versions(20, { "x-group": "testers" }), ["v2"]);
-    // The rules and two subsets, but no failover target.
-    assert.equal(await get("/reads"), "3");
+    // The rules, two subsets and the backup service are read once. There is no dc2, so its two subsets are tried again.
+    const reads: string[] = JSON.parse(await get("/reads"));
+    const ofDc2 = reads.filter((url) => url.includes("dc=dc2"));
+    assert.deepEqual([reads.length - ofDc2.length, new Set(ofDc2).size], [4, 2], reads.join("\n"));
+    assert.ok(ofDc2.length < 40, `${ofDc2.length} reads for 220 requests`);
 
     const Routes = [{ Match: { HTTP: { PathRegex: "/v[a-z]+" } }, Destination: { ServiceSubset: "v2" } }];
     const body = JSON.stringify({ Kind: "service-router", Name: "api", Routes });
