@@ -75,7 +75,7 @@ export interface Usage {
 export function joined<T>(value: T, ...reads: readonly Read<unknown>[]): Read<T> {
   return {
     value,
-    index: Math.max(...reads.map(({ index }) => index)),
+    index: Math.max(1, ...reads.map(({ index }) => index)),
     topics: [...new Set(reads.flatMap(({ topics }) => topics))],
   };
 }

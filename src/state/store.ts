@@ -38,7 +38,7 @@ import type { StoredAlert } from "./tables/alerts.ts";
 import { AUTOPILOT_TOPIC } from "./tables/autopilot.ts";
 import { CA_TOPIC } from "./tables/ca.ts";
 import { CHECKS_TOPIC } from "./tables/checks.ts";
-import { CONFIG_TOPIC, configEntryTopic, configKindTopic } from "./tables/config.ts";
+import { CONFIG_TOPIC, configEntryTopic, configKindTopic, configTermTopic } from "./tables/config.ts";
 import { coordinateTopic } from "./tables/coordinates.ts";
 import { NODES_TOPIC } from "./tables/nodes.ts";
 import { isTemplate, QUERIES_TOPIC, queryTopic } from "./tables/queries.ts";
@@ -48,7 +48,7 @@ import type { Timeline } from "./tables/timeline.ts";
 import { VIRTUAL_IP_RANGE_TOPIC } from "./tables/virtual-ip-range.ts";
 import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
 import { timelineRestored } from "./backup-timeline.ts";
-import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic } from "./topic.ts";
+import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic, wholeOf } from "./topic.ts";
 import { Transaction } from "./command-in-progress.ts";
 import { runTxn, type TxnOperation, type TxnOutcome } from "./txn.ts";
 import { isInMesh } from "./virtual-ip.ts";
@@ -225,7 +225,8 @@ export class StateStore extends AclReads {
       if (trees.length > 0) singles.push(change);
     }
     const topics = topicsOfAll(trees.length > 0 ? singles : changes);
-    for (const topic of topics) if (!topic.startsWith(KV_TOPIC)) this.topics.touch(topic, index);
+    for (const topic of topics)
+      if (!topic.startsWith(KV_TOPIC) && wholeOf(topic) === topic) this.topics.touch(topic, index);
     for (const { prefix } of trees) topics.push(kvPrefixTopic(prefix));
     return topics;
   }
@@ -288,6 +289,10 @@ export class StateStore extends AclReads {
   /** The entries of one kind, or of all kinds if `kind` is null. Sorted by kind and name. */
   configEntries(kind: string | null): Read<readonly ConfigEntry[]> {
     return this.read(this.tables.config.ofKind(kind), kind === null ? CONFIG_TOPIC : configKindTopic(kind));
+  }
+  /** The entries of a kind that have any of these terms (`tables/config.ts`), sorted by name. */
+  configEntriesWith(kind: string, ...terms: string[]): Read<readonly ConfigEntry[]> {
+    return this.read(this.tables.config.withAny(kind, terms), ...terms.map((term) => configTermTopic(kind, term)));
   }
   /** The coordinates of one node or of all nodes, sorted by node and segment. */
   coordinates(node?: string): Read<readonly NodeCoordinate[]> {

@@ -19,6 +19,22 @@ export function kvTopic(key: string): string {
 export function kvPrefixTopic(prefix: string): string {
   return KV_PREFIX_TOPIC + prefix;
 }
+
+const PART = "part:";
+
+/**
+ * The rows of a wider topic that a lookup finds, such as the intentions from one source. A part has no index of its
+ * own, so nothing is stored for it: it reports the index of the whole, but wakes only for its own rows. A change that
+ * touches a part must also touch the whole, whose name has no space.
+ */
+export function partOf(whole: string, name: string): string {
+  return `${PART}${whole} ${name}`;
+}
+/** The topic whose index this one reports. That is the topic itself, unless it is a part. */
+export function wholeOf(topic: string): string {
+  return topic.startsWith(PART) ? topic.slice(PART.length, topic.indexOf(" ")) : topic;
+}
+
 /** All coordinates. */
 export const COORDINATES_TOPIC = "coordinates";
 

@@ -9,6 +9,7 @@ import { type Rest, type SharedRead, unshared } from "../../rpc/answer.ts";
 import type { QueryRequest } from "../../rpc/request.ts";
 import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
+import { wholeOf } from "../../state/topic.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
 import { cacheSize, type MemoryBudget } from "../../util/memory-budget.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
@@ -141,7 +142,9 @@ export class ReadCache {
 
   #keep<R>(key: string, kept: CachedRead<R>): CachedRead<R> {
     const { topics, beside } = kept.read;
-    kept.handle = this.#watches.onTouch(beside === undefined ? topics : [beside.all], () => kept.drop());
+    // An answer must not outlive its index, or a client could get a lower one here than from another server.
+    const raising = beside === undefined ? topics.map(wholeOf) : [beside.all];
+    kept.handle = this.#watches.onTouch(raising, () => kept.drop());
     this.#kept.set(key, kept);
     return kept;
   }

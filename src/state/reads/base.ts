@@ -6,7 +6,7 @@ import type { Read } from "../read-results.ts";
 import type { StateStorage } from "../stored-tables.ts";
 import { Tables } from "../tables.ts";
 import { topicExists } from "../topic-exists.ts";
-import { KV_PREFIX_TOPIC, KV_TOPIC } from "../topic.ts";
+import { KV_PREFIX_TOPIC, KV_TOPIC, wholeOf } from "../topic.ts";
 
 /** Holds the tables and the topic indexes. */
 export class BaseReads {
@@ -24,7 +24,7 @@ export class BaseReads {
   topicIndex(topic: string): number {
     if (topic.startsWith(KV_TOPIC)) return this.tables.kv.keyIndex(topic.slice(KV_TOPIC.length));
     if (topic.startsWith(KV_PREFIX_TOPIC)) return this.tables.kv.prefixIndex(topic.slice(KV_PREFIX_TOPIC.length));
-    return this.topics.indexOf(topic);
+    return this.topics.indexOf(wholeOf(topic));
   }
 
   /** Whether a topic's subject exists, or was deleted too recently to be reaped. Not for KV topics. */

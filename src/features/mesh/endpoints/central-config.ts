@@ -44,12 +44,15 @@ function withCentralConfig<T extends Pick<ServiceInstance, "Service">>(
   read: Read<readonly T[]>,
 ): Read<readonly T[]> {
   const budget = new MergeBudget();
+  const defaults = new Map<string | null, Read<ProxyDefaults>>();
   const rows = read.value.map((row) => {
     const names = proxyNames(row.Service);
     if (names === null) return row;
-    return { ...row, Service: withProxyDefaults(row.Service, proxyDefaultsGet.run(state, names).value, budget) };
+    const key = proxyDefaultsGet.key(names);
+    if (!defaults.has(key)) defaults.set(key, proxyDefaultsGet.run(state, names));
+    return { ...row, Service: withProxyDefaults(row.Service, defaults.get(key)!.value, budget) };
   });
-  return joined(rows, read, state.configEntries("proxy-defaults"), state.configEntries("service-defaults"));
+  return joined(rows, read, ...defaults.values());
 }
 
 /** Takes the place of the core's `health.service`. */

@@ -7,6 +7,7 @@ import { compileFilter } from "../../../filter/filter.ts";
 import { fold } from "../../../state/row-key.ts";
 import { joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { intentionIdTerm, sourceTerm } from "../../../state/tables/config.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
@@ -26,28 +27,37 @@ export interface ServicePair {
   peer?: string;
 }
 
-function intentionsOf(entry: ConfigEntry): Intention[] {
-  return items<IntentionSource>(entry, "Sources").map((source) => {
-    const { LegacyID: ID, LegacyCreateTime: CreatedAt, LegacyUpdateTime: UpdatedAt, Peer, Permissions } = source;
-    const Meta = source.LegacyMeta ?? (entry["Meta"] as Intention["Meta"]);
-    return {
-      ...(ID === undefined ? {} : { ID }),
-      Description: source.Description ?? "",
-      SourceNS: "default",
-      SourceName: source.Name,
-      ...(Peer === undefined ? {} : { SourcePeer: Peer }),
-      DestinationNS: "default",
-      DestinationName: entry.Name,
-      SourceType: source.Type,
-      Action: source.Action ?? "",
-      ...(Permissions === undefined ? {} : { Permissions }),
-      ...(Meta === undefined ? {} : { Meta }),
-      Precedence: source.Precedence,
-      ...(CreatedAt === undefined ? {} : { CreatedAt, UpdatedAt: UpdatedAt ?? CreatedAt }),
-      CreateIndex: entry.CreateIndex,
-      ModifyIndex: entry.ModifyIndex,
-    };
-  });
+type Selects = (source: IntentionSource) => boolean;
+const anySource: Selects = () => true;
+const from =
+  (source: string): Selects =>
+  ({ Name, Peer }) =>
+    Peer === undefined && (Name === source || Name === WILDCARD);
+
+function intentionsOf(entry: ConfigEntry, selects: Selects): Intention[] {
+  return items<IntentionSource>(entry, "Sources")
+    .filter(selects)
+    .map((source) => {
+      const { LegacyID: ID, LegacyCreateTime: CreatedAt, LegacyUpdateTime: UpdatedAt, Peer, Permissions } = source;
+      const Meta = source.LegacyMeta ?? (entry["Meta"] as Intention["Meta"]);
+      return {
+        ...(ID === undefined ? {} : { ID }),
+        Description: source.Description ?? "",
+        SourceNS: "default",
+        SourceName: source.Name,
+        ...(Peer === undefined ? {} : { SourcePeer: Peer }),
+        DestinationNS: "default",
+        DestinationName: entry.Name,
+        SourceType: source.Type,
+        Action: source.Action ?? "",
+        ...(Permissions === undefined ? {} : { Permissions }),
+        ...(Meta === undefined ? {} : { Meta }),
+        Precedence: source.Precedence,
+        ...(CreatedAt === undefined ? {} : { CreatedAt, UpdatedAt: UpdatedAt ?? CreatedAt }),
+        CreateIndex: entry.CreateIndex,
+        ModifyIndex: entry.ModifyIndex,
+      };
+    });
 }
 
 const byPrecedence = (a: Intention, b: Intention): number =>
@@ -55,17 +65,30 @@ const byPrecedence = (a: Intention, b: Intention): number =>
 
 const byText = (a = "", b = ""): number => (a < b ? -1 : a > b ? 1 : 0);
 
+const inOrder = (entries: Read<readonly ConfigEntry[]>, selects: Selects): Read<Intention[]> => ({
+  ...entries,
+  value: entries.value.flatMap((entry) => intentionsOf(entry, selects)).sort(byPrecedence),
+});
+
 /** All intentions, highest precedence first. */
-export function allIntentions(state: StateStore): Read<Intention[]> {
-  const entries = state.configEntries(INTENTIONS);
-  return { ...entries, value: entries.value.flatMap(intentionsOf).sort(byPrecedence) };
-}
+export const allIntentions = (state: StateStore): Read<Intention[]> =>
+  inOrder(state.configEntries(INTENTIONS), anySource);
 
 /** The intentions that apply to a destination, highest precedence first. */
-function intentionsTo(state: StateStore, destination: string): Read<Intention[]> {
+function intentionsTo(state: StateStore, destination: string, selects = anySource): Read<Intention[]> {
   const reads = [...new Set([destination, WILDCARD])].map((name) => state.configEntry(INTENTIONS, name));
-  return joined(reads.flatMap(({ value }) => (value === null ? [] : intentionsOf(value))).sort(byPrecedence), ...reads);
+  return inOrder(
+    joined(
+      reads.flatMap(({ value }) => value ?? []),
+      ...reads,
+    ),
+    selects,
+  );
 }
+
+/** The intentions that apply to a source, highest precedence first. */
+const intentionsFrom = (state: StateStore, source: string): Read<Intention[]> =>
+  inOrder(state.configEntriesWith(INTENTIONS, sourceTerm(source), sourceTerm(WILDCARD)), from(source));
 
 const isFrom = ({ SourceName, SourcePeer }: Intention, source: string): boolean =>
   SourcePeer === undefined && (SourceName === source || SourceName === WILDCARD);
@@ -104,18 +127,15 @@ export function refuseIntention(): never {
 export function findIntention(state: StateStore, name: string | ServicePair): Read<Intention | null> {
   if (typeof name !== "string") {
     const read = state.configEntry(INTENTIONS, name.destination);
-    const rows = read.value === null ? [] : intentionsOf(read.value);
-    return {
-      ...read,
-      value: rows.find((row) => row.SourceName === name.source && row.SourcePeer === name.peer) ?? null,
-    };
+    const selects: Selects = ({ Name, Peer }) => Name === name.source && Peer === name.peer;
+    return { ...read, value: (read.value && intentionsOf(read.value, selects)[0]) ?? null };
   }
-  const all = allIntentions(state);
-  const found = all.value.filter(({ ID }) => ID === name);
+  const read = inOrder(state.configEntriesWith(INTENTIONS, intentionIdTerm(name)), ({ LegacyID }) => LegacyID === name);
+  const found = read.value;
   // IDs may be duplicated, because whoever writes an entry can set them.
   if (found.length > 1)
     throw new OperationalError("conflict", "Several intentions have this ID: give a source and a destination instead");
-  return { ...all, value: found[0] ?? null };
+  return { ...read, value: found[0] ?? null };
 }
 
 /** All intentions. The argument is a filter expression, or "". */
@@ -157,9 +177,11 @@ export const intentionMatch: QueryEndpoint<{ by: "source" | "destination"; names
     needs: ({ names }, state) => names.flatMap((name) => storedEntryNeeds(state, INTENTIONS, name, "read")),
     visible: everything,
     run(state, { by, names }) {
-      const all = allIntentions(state);
-      const matches = by === "source" ? isFrom : isTo;
-      return { ...all, value: names.map((name) => all.value.filter((row) => matches(row, name))) };
+      const reads = names.map((name) => (by === "source" ? intentionsFrom(state, name) : intentionsTo(state, name)));
+      return joined(
+        reads.map(({ value }) => value),
+        ...reads,
+      );
     },
     key: ({ by, names }) => keyOf("intention.match", by, ...names),
   };
@@ -175,8 +197,8 @@ export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = 
   ],
   visible: everything,
   run(state, { source, destination }) {
-    const read = intentionsTo(state, destination);
-    return { ...read, value: decidingIntention(read.value, source, destination) ?? null };
+    const read = intentionsTo(state, destination, from(source));
+    return { ...read, value: read.value[0] ?? null };
   },
   key: ({ source, destination }) => keyOf("intention.authorize", source, destination),
 };
