@@ -14,6 +14,8 @@ export interface Shown<R> {
 
 /** The `wide` of a query endpoint. */
 export interface WideRead<A, R> {
+  /** `read` ignores the rights, so all askers who meet the needs share one answer. */
+  readonly isSameForAll?: true;
   /** About how many rows the query has to visit. It may stop counting at `max`. */
   rows(state: StateStore, args: A, max: number, rights: Rights): number;
   /** The work must not touch `state`, which goes on changing. @throws OperationalError for invalid arguments. */

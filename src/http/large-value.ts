@@ -12,6 +12,8 @@ import { jsonReply, readable, type Reply } from "./reply.ts";
 
 /** A part up to this size is encoded at once. */
 const PART_BYTES = 32 * 1024;
+/** This much is encoded in about 10 ms. */
+const HUGE_BYTES = 2 * 1024 * 1024;
 const ROW_CHARS = 1024;
 const FIELD_BYTES = 24;
 const INDENT = "    ";
@@ -45,6 +47,15 @@ export function isTooLarge({ agent }: ListRequest, value: unknown, rows: readonl
   if (exceeds(max, value, rows)) return true;
   if (rows !== null) ordinary.add(rows);
   return false;
+}
+
+const huge = new WeakMap<object, boolean>();
+
+/** True if encoding the value at once would take too long, however much memory there is. */
+export function isHuge(value: unknown): boolean {
+  if (!hasParts(value)) return false;
+  if (!huge.has(value)) huge.set(value, roomAfter(value, HUGE_BYTES) < 0);
+  return huge.get(value)!;
 }
 
 /** @throws OperationalError `refused` if the value, or one of its `rows`, cannot be encoded at once. */

@@ -23,7 +23,7 @@ import type { HeldRows } from "./held-rows.ts";
 import { federationRestored } from "./federation.ts";
 import { isFrozen } from "./source-of-truth-fence.ts";
 import { KeySummary } from "./key-summary.ts";
-import { fold } from "./row-key.ts";
+import { configKey, fold } from "./row-key.ts";
 import type { OrderedMapSnapshot } from "./ordered-map.ts";
 import type { Read, ResolvedQuery, Usage } from "./read-results.ts";
 import { AclReads } from "./reads/acl.ts";
@@ -281,6 +281,11 @@ export class StateStore extends AclReads {
 
   configEntry(kind: string, name: string): Read<ConfigEntry | null> {
     return this.read(this.tables.config.get(kind, name) ?? null, configEntryTopic(kind, name));
+  }
+  /** Looks up the entries as they are now, whatever is written later. */
+  configSnapshot(): (kind: string, name: string) => ConfigEntry | null {
+    const records = this.tables.config.records.snapshot();
+    return (kind, name) => records.get(configKey(kind, name)) ?? null;
   }
   /** Whether there is an entry of a kind. It does not load the table from storage. */
   hasConfigEntries(kind: string): boolean {

@@ -132,7 +132,7 @@ export class ReadCache {
     if (wide.rows(state, args, rowsAtOnce + 1, rights) <= rowsAtOnce) return null;
     const shared = endpoint.key(args);
     if (shared === null) return uncachedWide(state, request, rights, turns);
-    const key = `wide ${rights.fingerprint ?? ""} ${shared}`;
+    const key = `wide ${wide.isSameForAll ? "" : (rights.fingerprint ?? "")} ${shared}`;
     const found = this.#kept.get(key) as CachedRead<R> | undefined;
     if (found?.fresh) return found;
     // A longer list is never kept as text, and its rows belong to the store.

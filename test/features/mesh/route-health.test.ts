@@ -10,23 +10,12 @@ import { as, manage, newToken, nextMessage, openStream, ROOT, withServer } from 
 import { FakeIo } from "../../cli/fake-io.ts";
 import type { TestAgent } from "../../support/agent.ts";
 import { runCli } from "../../support/commands.ts";
-import { canary, forget, instance, linesOf, resolve, speakHttp, split, SUBSETS, write } from "./routed.ts";
+import { canary, during, forget, instance, linesOf, resolve, speakHttp, split, SUBSETS, write } from "./routed.ts";
 
 const HERE = { datacenter: "dc1", isEnabled: true, datacenters: ["dc1"] };
 const NO_CANARY = "api has no instance in the subset v2.";
 const NO_DC2 = "The failover to dc2 leads nowhere: dc1 knows no such datacenter.";
 const TENTH = "10% of the requests to api fail";
-
-/** Long work runs in turns, which need the agent's clock. */
-async function during<T>(agent: TestAgent, work: Promise<T>): Promise<T> {
-  let isDone = false;
-  void work.finally(() => (isDone = true)).catch(() => {});
-  for (;;) {
-    await agent.settle();
-    if (isDone) return work;
-    await agent.advance(1);
-  }
-}
 
 const health = async (agent: TestAgent, token = ROOT): Promise<RouteHealth> =>
   (await during(agent, agent.fetch("GET", "/v1/routes/health", undefined, as(token)))).json();

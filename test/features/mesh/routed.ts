@@ -1,8 +1,20 @@
 // What the tests of routes that lead nowhere share: the canary of docs/traffic.md, and short ways to change it.
 import type { RouteHealth } from "../../../src/types/route-health.ts";
 import { type Api, manage } from "../../agent/acl/fixture.ts";
+import type { TestAgent } from "../../support/agent.ts";
 
 export const SUBSETS = { v1: { Filter: "Service.Meta.version == v1" }, v2: { Filter: "Service.Meta.version == v2" } };
+
+/** Long work runs in turns, which need the agent's clock. */
+export async function during<T>(agent: TestAgent, work: Promise<T>): Promise<T> {
+  let isDone = false;
+  void work.finally(() => (isDone = true)).catch(() => {});
+  for (;;) {
+    await agent.settle();
+    if (isDone) return work;
+    await agent.advance(1);
+  }
+}
 
 export const write = (api: Api, kind: string, Name: string, fields: object) =>
   manage(api, "PUT", "config", { Kind: `service-${kind}`, Name, ...fields });

@@ -12,7 +12,7 @@ import { isRoutingKind, ROUTING_KINDS } from "../../mesh/config-entry/chain-rule
 import { Chains } from "../../mesh/route-health/chains.ts";
 import type { Subset } from "../../mesh/route-health/instances.ts";
 import { routeProblems, type RouteQuestion } from "../../mesh/route-health/problems.ts";
-import { servicesIn } from "../../mesh/route-health/ways.ts";
+import { servicesIn } from "../../mesh/config-entry/chain-reach.ts";
 import { type Found, plain } from "./finding.ts";
 
 /** An alert about a service always has failing instances, unless only its routes fail. */

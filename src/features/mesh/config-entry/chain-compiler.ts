@@ -1,6 +1,7 @@
 // Compiles routers, splitters and resolvers into a graph that ends in targets:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain
 // Redirects and default subsets are applied, and nested splitters become one.
+// Each splitter, resolver and target is built once, so the work follows the size of the result, which has a limit.
 import type {
   ChainLoadBalancer,
   ChainNode,
@@ -16,10 +17,12 @@ import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { parseDuration } from "../../../util/duration.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
+import { finish, type Work } from "../../../util/interruptible-work.ts";
 import { quote } from "../../../util/quote.ts";
 import { userMap } from "../../../util/user-map.ts";
-import { type ChainReference, type EntryView, LAYER_7, protocolOf } from "./chain-rules.ts";
+import { type ChainReference, type EntryView, LAYER_7, protocolOf, remembered } from "./chain-rules.ts";
 import { items, WILDCARD } from "./rule-helpers.ts";
+import { textSize } from "./text-size.ts";
 
 /** Settings of one upstream that replace those of the entries. */
 export interface ChainOverrides {
@@ -63,19 +66,33 @@ interface SplitEntry extends ChainReference, HeaderEdits {
   Weight: number;
 }
 
+/** A place after its redirects, and its target. */
+interface End {
+  readonly place: Place;
+  readonly id: string;
+}
+
 type RouteEntry = ServiceRoute & { Destination?: ChainReference };
 type Split = SplitterNode["Splits"][number];
 
 const CONNECT_TIMEOUT = "5s";
 const TENANCY = { Namespace: "default", Partition: "default" };
-/** Limits the number of splits, which multiplies when nested splitters share targets. */
+/** Limits the splits of one splitter. Their number multiplies when nested splitters share targets. */
 const SPLITS_MAX = 10_000;
 const NESTING_MAX = 100;
+/** Subsets multiply with failover targets, and each of those repeats its filter and its names. */
+const CHAIN_MIB_MAX = 32;
+/** Building this much of a chain takes about as long as handling a row. */
+const ROW_CHARS = 128;
 /** The fields of a resolver that do not affect traffic. */
 const NEUTRAL_FIELDS: ReadonlySet<string> = new Set(["Kind", "Name", "Meta", "CreateIndex", "ModifyIndex"]);
 
 /** Returns the chain in the API's format. @throws OperationalError if the entries contradict each other. */
 export const compileChain = (request: ChainRequest, view: EntryView): DiscoveryChain =>
+  finish(compileChainInSteps(request, view));
+
+/** Like `compileChain`. The view must not change until the work is done. */
+export const compileChainInSteps = (request: ChainRequest, view: EntryView): Work<DiscoveryChain> =>
   new Compiler(request, view).chain();
 
 class Compiler {
@@ -85,20 +102,28 @@ class Compiler {
   readonly #targets = userMap<ChainTarget>();
   /** The overrides that changed something. */
   readonly #applied = new Set<string>();
-  #splitCount = 0;
+  /** The flattened splits of each service. */
+  readonly #flattened = new Map<string, Split[]>();
+  /** The node of each service's splitter. */
+  readonly #splitters = new Map<string, string>();
+  /** Where each place ends up, by `keyOf`. */
+  readonly #ends = new Map<string, End>();
+  /** About how long the chain is as JSON, and how much of that the steps have reported. */
+  #chars = 0;
+  #reportedChars = 0;
   #failoverCount = 0;
 
   constructor(request: ChainRequest, view: EntryView) {
     this.#request = request;
-    this.#view = view;
+    this.#view = remembered(view);
   }
 
-  chain(): DiscoveryChain {
+  *chain(): Work<DiscoveryChain> {
     const { service, datacenter, overrides } = this.#request;
     const own = protocolOf(this.#view, service);
     const Protocol = this.#overridden(own, overrides.OverrideProtocol);
     const start = this.#placeOf(service, {});
-    const StartNode = LAYER_7.has(Protocol) ? this.#router(start) : this.#resolver(start);
+    const StartNode = yield* LAYER_7.has(Protocol) ? this.#router(start) : this.#resolver(start);
     const isDefault = StartNode.startsWith("resolver:") && isNeutral(this.#resolverEntry(service));
     const defaults = this.#view("service-defaults", service);
     const extensions = [this.#view("proxy-defaults", "global"), defaults].flatMap((entry) =>
@@ -123,66 +148,78 @@ class Compiler {
     });
   }
 
-  #router(start: Place): string {
+  *#router(start: Place): Work<string> {
     const { service } = start;
     const entry = this.#view("service-router", service);
-    if (entry === null) return this.#splitter(start);
+    if (entry === null) return yield* this.#splitter(start);
     const fallback: RouteEntry = {
       Match: { HTTP: { PathPrefix: "/" } },
       Destination: { Service: service, ...TENANCY },
     };
-    const Routes = [...items<RouteEntry>(entry, "Routes"), fallback].map((Definition) => ({
-      Definition,
-      NextNode: this.#splitter(this.#placeOf(service, Definition.Destination ?? {})),
-    }));
+    const Routes = [];
+    for (const Definition of [...items<RouteEntry>(entry, "Routes"), fallback]) {
+      const NextNode = yield* this.#splitter(this.#placeOf(service, Definition.Destination ?? {}));
+      Routes.push(this.#counted({ Definition, NextNode }));
+      yield this.#step();
+    }
     return this.#add({ Type: "router", Name: `${service}.default.default`, Routes });
   }
 
-  #splitter(place: Place): string {
-    const Splits = this.#splits(place, 0);
-    if (Splits === null) return this.#resolver(place);
+  *#splitter(place: Place): Work<string> {
+    const Splits = yield* this.#splits(place, 0);
+    if (Splits === null) return yield* this.#resolver(place);
+    let key = this.#splitters.get(place.service);
+    if (key !== undefined) return key;
     // A proxy hashes a request before choosing a split, so the splitter needs the load balancer policy too.
     const LoadBalancer = Splits.map(({ NextNode }) => (this.#nodes[NextNode] as ResolverNode).LoadBalancer).find(
       (each) => each?.Policy === "ring_hash" || each?.Policy === "maglev",
     );
-    return this.#add({
-      Type: "splitter",
-      Name: `${place.service}.default.default`,
-      Splits,
-      ...(LoadBalancer && { LoadBalancer }),
-    });
+    const Name = `${place.service}.default.default`;
+    key = this.#add({ Type: "splitter", Name, Splits, ...this.#counted(LoadBalancer && { LoadBalancer }) });
+    this.#splitters.set(place.service, key);
+    return key;
   }
 
   /** The flattened splits of a place, or null if no splitter applies. */
-  #splits({ service, subset }: Place, depth: number): Split[] | null {
+  *#splits({ service, subset }: Place, depth: number): Work<Split[] | null> {
     const entry = subset === "" ? this.#view("service-splitter", service) : null;
     if (entry === null) return null;
-    return items<SplitEntry>(entry, "Splits").flatMap((outer) => {
-      if (++this.#splitCount > SPLITS_MAX || depth > NESTING_MAX) throw this.#fault("has too many nested splits");
+    let splits = this.#flattened.get(service);
+    if (splits !== undefined) return splits;
+    splits = [];
+    for (const outer of items<SplitEntry>(entry, "Splits")) {
+      if (depth > NESTING_MAX) throw this.#fault("has too many nested splits");
       const next = this.#placeOf(service, outer);
-      const inner = next.service === service ? null : this.#splits(next, depth + 1);
-      return (
-        inner?.map((split) => nested(outer, split)) ?? [
-          { Definition: outer, Weight: outer.Weight, NextNode: this.#resolver(next) },
-        ]
-      );
-    });
+      const inner = next.service === service ? null : yield* this.#splits(next, depth + 1);
+      if (splits.length + (inner?.length ?? 1) > SPLITS_MAX) throw this.#fault("has too many nested splits");
+      if (inner === null)
+        splits.push(this.#counted({ Definition: outer, Weight: outer.Weight, NextNode: yield* this.#resolver(next) }));
+      for (const split of inner ?? []) {
+        splits.push(this.#counted(nested(outer, split)));
+        yield this.#step();
+      }
+      yield this.#step();
+    }
+    this.#flattened.set(service, splits);
+    return splits;
   }
 
-  #resolver(wanted: Place): string {
-    const place = this.#redirected(wanted);
-    const entry = this.#resolverEntry(place.service);
-    const Target = this.#target(place);
+  *#resolver(wanted: Place): Work<string> {
+    const { place, id: Target } = this.#endOf(wanted);
     // Many routes may share one resolver.
     if (`resolver:${Target}` in this.#nodes) return `resolver:${Target}`;
+    const entry = this.#resolverEntry(place.service);
     const failover = ownValue(entry.Failover, place.subset) ?? entry.Failover?.[WILDCARD];
     const references = failoverOf(entry, place.subset);
     const { failoversMax = Infinity } = this.#request;
     if ((this.#failoverCount += references.length) > failoversMax)
       throw this.#fault(`has more than ${failoversMax} failover targets: read its entries instead`, "invalid-request");
-    const Targets = references
-      .map((each) => this.#target(this.#redirected(moved(place, each))))
-      .filter((id) => id !== Target);
+    const Targets: string[] = [];
+    for (const reference of references) {
+      const { id } = this.#endOf(moved(place, reference));
+      if (id !== Target) Targets.push(id);
+      if (this.#chars - this.#reportedChars > 8 * ROW_CHARS) yield this.#step();
+    }
     const Policy = failover?.Policy ?? this.#view("proxy-defaults", "global")?.["FailoverPolicy"];
     const Resolver = present<ResolverNode["Resolver"]>({
       ConnectTimeout: this.#connectTimeout(entry),
@@ -193,7 +230,20 @@ class Compiler {
       Failover: Targets.length > 0 && present({ Targets, Policy }),
     });
     const { LoadBalancer } = entry;
+    // Each failover target is counted already.
+    this.#counted([Target, Target, { ...Resolver, Failover: Targets.length > 0 && Policy }, LoadBalancer]);
     return this.#add({ Type: "resolver", Name: Target, Resolver, ...(LoadBalancer && { LoadBalancer }) });
+  }
+
+  #endOf(from: Place): End {
+    const key = keyOf(from);
+    let end = this.#ends.get(key);
+    if (end === undefined) {
+      const place = this.#redirected(from);
+      this.#ends.set(key, (end = { place, id: this.#target(place) }));
+    }
+    this.#count(Math.max(key.length, textSize(end.id)));
+    return end;
   }
 
   /** Follows redirects, then applies the default subset. */
@@ -205,6 +255,7 @@ class Compiler {
       const key = `${place.subset}/${id}`;
       if (seen.has(key)) throw this.#fault(`has a circular resolver redirect: ${[...seen.values(), id].join(" -> ")}`);
       seen.set(key, id);
+      this.#count(key.length);
       const { Redirect = {}, DefaultSubset = "" } = this.#resolverEntry(place.service);
       const next = moved(place, Redirect);
       if (idOf(next) === id && next.service === place.service)
@@ -231,6 +282,7 @@ class Compiler {
     let ID = idOf(place);
     // The service "v1.web" and the subset "v1" of "web" would share an ID.
     while (ID in this.#targets && !isAt(this.#targets[ID]!, place)) ID += "+";
+    if (ID in this.#targets) return ID;
     this.#targets[ID] = present({
       ID,
       Service: service,
@@ -247,7 +299,26 @@ class Compiler {
       Name,
       PrioritizeByLocality: entry.PrioritizeByLocality ?? common?.["PrioritizeByLocality"],
     });
+    this.#counted([ID, this.#targets[ID]]);
     return ID;
+  }
+
+  /** Counts a part of the chain. */
+  #counted<T>(part: T): T {
+    this.#count(textSize(part));
+    return part;
+  }
+
+  #count(chars: number): void {
+    if ((this.#chars += chars) > CHAIN_MIB_MAX * 2 ** 20)
+      throw this.#fault(`is larger than ${CHAIN_MIB_MAX} MiB: route to fewer subsets, or fail over to fewer targets`);
+  }
+
+  /** The rows of work since the last step. */
+  #step(): number {
+    const chars = this.#chars - this.#reportedChars;
+    this.#reportedChars = this.#chars;
+    return Math.ceil(chars / ROW_CHARS);
   }
 
   #add(node: ChainNode): string {
@@ -278,11 +349,18 @@ class Compiler {
   }
 }
 
+/** Many subsets may share one failover. */
+const expanded = new WeakMap<ChainReference, readonly ChainReference[]>();
+
 /** Where a subset fails over to, in order. */
 export function failoverOf({ Failover }: ResolverEntry, subset: string): readonly ChainReference[] {
   const failover = ownValue(Failover, subset) ?? Failover?.[WILDCARD];
   if (failover === undefined) return [];
-  return failover.Targets ?? failover.Datacenters?.map((Datacenter) => ({ ...failover, Datacenter })) ?? [failover];
+  if (failover.Targets !== undefined || failover.Datacenters === undefined) return failover.Targets ?? [failover];
+  let references = expanded.get(failover);
+  if (references === undefined)
+    expanded.set(failover, (references = failover.Datacenters.map((Datacenter) => ({ ...failover, Datacenter }))));
+  return references;
 }
 
 /** Applies a reference. A subset belongs to its service, so it does not carry over to another. */
@@ -321,6 +399,10 @@ const subsetPrefix = (subset: string): string => (subset === "" ? "" : `${subset
 
 const idOf = ({ service, subset, datacenter, peer }: Place): string =>
   `${subsetPrefix(subset)}${service}.default.default.${peer === "" ? datacenter : `external.${peer}`}`;
+
+/** Unlike an ID, it differs for any two places. */
+const keyOf = ({ service, subset, datacenter, peer }: Place): string =>
+  `${service.length} ${subset.length} ${peer.length} ${service}${subset}${peer}${datacenter}`;
 
 const isAt = ({ Service, ServiceSubset = "", Datacenter = "", Peer = "" }: ChainTarget, place: Place): boolean =>
   Service === place.service && ServiceSubset === place.subset && Datacenter === place.datacenter && Peer === place.peer;

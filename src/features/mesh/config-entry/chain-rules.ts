@@ -1,12 +1,14 @@
 // Validates discovery chains, which consist of routers, splitters and resolvers:
 // https://developer.hashicorp.com/consul/docs/manage-traffic/discovery-chain.
 // An entry is refused if it would cause a protocol mismatch, a reference to a missing subset, or a cycle.
+import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
+import { leadingTo } from "./chain-reach.ts";
 
 /** The kinds that affect chains. */
-const CHAIN_KINDS: ReadonlySet<string> = new Set([
+export const CHAIN_KINDS: ReadonlySet<string> = new Set([
   "proxy-defaults",
   "service-defaults",
   "service-router",
@@ -27,9 +29,10 @@ export const LAYER_7: ReadonlySet<string> = new Set(["http", "http2", "grpc"]);
  */
 export function checkChains(state: StateStore, kind: string, name: string, view: EntryView): void {
   if (!CHAIN_KINDS.has(kind)) return;
-  const roots = new Set<string>(
-    ROUTING_KINDS.flatMap((each) => state.configEntries(each).value.map((entry) => entry.Name)),
-  );
+  const entries = ROUTING_KINDS.flatMap((each) => state.configEntries(each).value);
+  // The changed entry adds no way to its own service, so the stored entries are enough to find those ways.
+  const affected = kind === "proxy-defaults" ? null : leadingTo(name, entries);
+  const roots = new Set(entries.map(({ Name }) => Name).filter((root) => affected?.has(fold(root)) ?? true));
   if (kind !== "proxy-defaults") roots.add(name);
   const walked: Walked = new Map();
   for (const root of roots) {
@@ -43,8 +46,23 @@ export function checkChains(state: StateStore, kind: string, name: string, view:
 
 /** Looks up an entry. */
 export type EntryView = (kind: string, name: string) => ConfigEntryInput | null;
-/** The steps known to be valid, by protocol. Shared between chains. */
-type Walked = Map<string, Set<string>>;
+
+/** A view that looks up each entry once. Thousands of routes may name one service, whose name may be long. */
+export function remembered(view: EntryView): EntryView {
+  const kinds = new Map<string, Map<string, ConfigEntryInput | null>>();
+  return (kind, name) => {
+    let entries = kinds.get(kind);
+    if (entries === undefined) kinds.set(kind, (entries = new Map()));
+    let entry = entries.get(name);
+    if (entry === undefined) entries.set(name, (entry = view(kind, name)));
+    return entry;
+  };
+}
+
+/** A service's splitter, its resolver's redirect, or one of its failovers. */
+type Step = "splitter" | "resolver" | ChainReference;
+/** The steps known to be valid, by protocol and service. Shared between chains. */
+type Walked = Map<string, Map<string, Set<Step>>>;
 
 /** Where a route, a split, a redirect or a failover sends traffic. */
 export interface ChainReference {
@@ -67,14 +85,14 @@ class Chain {
   /** The path from the root to the current step. */
   readonly #open = new Set<string>();
   /** The steps that have been fully explored. */
-  readonly #done: Set<string>;
+  readonly #done: Map<string, Set<Step>>;
 
   /** @param walked steps that other chains explored. They are skipped, so `services` will be incomplete. */
   constructor(view: EntryView, root: string, walked: Walked = new Map()) {
     this.#view = view;
     this.#root = root;
     this.#protocol = protocolOf(this.#view, root);
-    this.#done = walked.get(this.#protocol) ?? new Set();
+    this.#done = walked.get(this.#protocol) ?? new Map();
     walked.set(this.#protocol, this.#done);
   }
 
@@ -108,7 +126,7 @@ class Chain {
       return;
     }
     this.#visit(service);
-    this.#step(`splitter ${service}`, () => {
+    this.#step("splitter", service, () => {
       for (const { Service = service, ServiceSubset = "" } of splitter["Splits"] as ChainReference[])
         if (Service === service) this.#resolve(service, ServiceSubset);
         else this.#split(Service, ServiceSubset);
@@ -127,13 +145,18 @@ class Chain {
     // Another datacenter or a peer has entries of its own.
     if (Datacenter ?? Peer) return;
     if (Service !== service) {
-      this.#step(`resolver ${service}`, () => this.#resolve(Service, ServiceSubset));
+      this.#step("resolver", service, () => this.#resolve(Service, ServiceSubset));
       return;
     }
     const subset = ServiceSubset || wanted || ((resolver?.["DefaultSubset"] ?? "") as string);
     this.#requireSubset(service, subset);
     const failover = (resolver?.["Failover"] ?? {}) as UserMap<ChainReference>;
-    for (const each of [failover[subset], failover["*"]]) if (each !== undefined) this.#fail(service, each);
+    for (const each of [failover[subset], failover["*"]]) {
+      // Many routes may share one failover.
+      if (each === undefined || this.#done.get(service)?.has(each) === true) continue;
+      this.#fail(service, each);
+      this.#explored(each, service);
+    }
   }
 
   #fail(service: string, { Service = service, ServiceSubset = "", Datacenters = [], Targets }: ChainReference): void {
@@ -147,8 +170,9 @@ class Chain {
   }
 
   /** Explores each step only once: splitters with shared targets can form exponentially many paths. */
-  #step(step: string, walk: () => void): void {
-    if (this.#done.has(step)) return;
+  #step(kind: "splitter" | "resolver", service: string, walk: () => void): void {
+    if (this.#done.get(service)?.has(kind) === true) return;
+    const step = `${kind} ${service}`;
     if (this.#open.has(step))
       throw new Fault(
         `detected circular reference in discovery chain ${quote(this.#root)}: ${[...this.#open, step].join(" -> ")}`,
@@ -156,7 +180,11 @@ class Chain {
     this.#open.add(step);
     walk();
     this.#open.delete(step);
-    this.#done.add(step);
+    this.#explored(kind, service);
+  }
+
+  #explored(step: Step, service: string): void {
+    this.#done.set(service, (this.#done.get(service) ?? new Set<Step>()).add(step));
   }
 
   #requireSubset(service: string, subset: string): void {
@@ -176,11 +204,16 @@ class Chain {
   }
 }
 
+/** The protocol of `proxy-defaults` may be any text, and is asked for once for each target. */
+const inLowerCase = new WeakMap<object, string>();
+
 /** The protocol of a service, from its `service-defaults` or else from `proxy-defaults`. */
 export function protocolOf(view: EntryView, service: string): string {
   const own = (view("service-defaults", service)?.["Protocol"] ?? "") as string;
   if (own !== "") return own;
   const config = view("proxy-defaults", "global")?.["Config"] as UserMap<unknown> | null | undefined;
   const common = config?.["protocol"];
-  return typeof common === "string" && common !== "" ? common.toLowerCase() : "tcp";
+  if (typeof common !== "string" || common === "") return "tcp";
+  if (!inLowerCase.has(config!)) inLowerCase.set(config!, common.toLowerCase());
+  return inLowerCase.get(config!)!;
 }

@@ -4,7 +4,7 @@ import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
-import { checkChains, type EntryView, LAYER_7, protocolOf } from "./chain-rules.ts";
+import { checkChains, type EntryView, LAYER_7, protocolOf, remembered } from "./chain-rules.ts";
 import type { IngressListener } from "./gateway-rules.ts";
 import type { IntentionSource, JwtRequirement } from "./intention-rules.ts";
 import { items, WILDCARD } from "./rule-helpers.ts";
@@ -18,8 +18,9 @@ const INTENTIONS = "service-intentions";
  * @throws Error
  */
 export function checkChange(state: StateStore, kind: string, name: string, entry: ConfigEntryInput | null): void {
-  const before: EntryView = (...key) => state.configEntry(...key).value;
-  const after: EntryView = (...key) => (key[0] === kind && fold(key[1]) === fold(name) ? entry : before(...key));
+  const before = remembered((...key) => state.configEntry(...key).value);
+  const folded = fold(name);
+  const after = remembered((...key) => (key[0] === kind && fold(key[1]) === folded ? entry : before(...key)));
   checkChains(state, kind, name, after);
   const all = (of: string): string[][] => state.configEntries(of).value.map(({ Name }) => [of, Name]);
   const affected = [

@@ -2,15 +2,27 @@
 // and https://developer.hashicorp.com/consul/api-docs/exported-services.
 import { toRead } from "../../../acl/rights.ts";
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
+import type { Shown } from "../../../endpoint/wide-reads.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import { joined, type Read } from "../../../state/read-results.ts";
-import { type ChainRequest, compileChain } from "../config-entry/chain-compiler.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { configEntryTopic, configKindTopic } from "../../../state/tables/config.ts";
+import { finish, type Work } from "../../../util/interruptible-work.ts";
+import { type ChainRequest, compileChainInSteps } from "../config-entry/chain-compiler.ts";
+import { chainRows, visitReach } from "../config-entry/chain-reach.ts";
+import { CHAIN_KINDS } from "../config-entry/chain-rules.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
 import { items, WILDCARD } from "../config-entry/rule-helpers.ts";
+import { textSize } from "../config-entry/text-size.ts";
 import { exportedServiceFields } from "./filter-fields.ts";
 import { typicalServices } from "./gateways.ts";
 
-/** The compiled discovery chain of a service. */
+/** Watching each entry of a chain with more would take too long, so any entry of its kinds wakes its readers. */
+const TOPICS_MAX = 8192;
+/** A topic counts once more for each of this many characters. */
+const TOPIC_CHARS = 256;
+
+/** The compiled discovery chain of a service. Only a write to an entry that it may read wakes it. */
 export const discoveryChain: QueryEndpoint<ChainRequest, object> = {
   kind: "query",
   name: "mesh.discovery-chain",
@@ -20,18 +32,35 @@ export const discoveryChain: QueryEndpoint<ChainRequest, object> = {
     ),
   visible: everything,
   run(state, request) {
-    const reads = new Map<string, Read<unknown>>();
-    const chain = compileChain(request, (kind, name) => {
-      const read = state.configEntry(kind, name);
-      reads.set(keyOf(kind, name), read);
-      return read.value;
-    });
-    const ips = state.virtualIp(request.service);
-    const addresses = ips.value && { AutoVirtualIPs: [ips.value.Address], ManualVirtualIPs: ips.value.Manual };
-    return joined({ Chain: { ...chain, ...addresses } }, ips, ...reads.values());
+    const read = chainRead(state, request);
+    return { ...read, value: finish(read.value).value };
+  },
+  wide: {
+    isSameForAll: true,
+    rows: (state, request, max) =>
+      chainRows((...key) => state.configEntry(...key).value, request.service, textSize(request), max),
+    read: chainRead,
   },
   key: (request) => keyOf("mesh.discovery-chain", JSON.stringify(request)),
 };
+
+function chainRead(state: StateStore, request: ChainRequest): Read<Work<Shown<object>>> {
+  const [view, ips] = [state.configSnapshot(), state.virtualIp(request.service)];
+  const read: string[] = [];
+  let count = 0;
+  const isNarrow = visitReach(view, request.service, (kind, name) => {
+    read.push(configEntryTopic(kind, name));
+    return (count += 1 + Math.floor(name.length / TOPIC_CHARS)) <= TOPICS_MAX;
+  });
+  const topics = [...new Set(isNarrow ? read : [...CHAIN_KINDS].map(configKindTopic))];
+  function* work(): Work<Shown<object>> {
+    const chain = yield* compileChainInSteps(request, view);
+    const addresses = ips.value && { AutoVirtualIPs: [ips.value.Address], ManualVirtualIPs: ips.value.Manual };
+    return { value: { Chain: { ...chain, ...addresses } }, isFiltered: false };
+  }
+  const index = topics.reduce((most, topic) => Math.max(most, state.topicIndex(topic)), 1);
+  return joined(work(), ips, { value: null, index, topics });
+}
 
 /** The services in the `exported-services` entry, with `*` expanded, sorted by name. Takes a filter. */
 export const exportedServiceList: QueryEndpoint<string, { Service: string; Consumers: { Peers: string[] } }[]> = {

@@ -5,9 +5,10 @@ import type { StateStore } from "../../../state/store.ts";
 import { configKindTopic } from "../../../state/tables/config.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { ownValue, type Place } from "../config-entry/chain-compiler.ts";
+import { servicesIn } from "../config-entry/chain-reach.ts";
 import { ROUTING_KINDS } from "../config-entry/chain-rules.ts";
 import { Instances, type Lack, type Subset } from "./instances.ts";
-import { type Arrival, placeKey, servicesIn, STEPS_MAX, TooLarge, Walk, type Way } from "./ways.ts";
+import { type Arrival, placeKey, STEPS_MAX, TooLarge, Walk, type Way } from "./ways.ts";
 
 /** The steps for a whole datacenter. The services that come after them are not checked. */
 const ALL_STEPS_MAX = 10 * STEPS_MAX;

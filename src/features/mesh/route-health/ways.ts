@@ -1,7 +1,6 @@
 // Follows a service's entries to the places that get its requests. It gives the same places as the compiler of chains,
 // but expands a failover only when somebody needs it, and gives up after a number of steps.
 import type { ServiceRoute } from "../../../types/discovery-chain.ts";
-import type { ConfigEntryInput } from "../../../types/records.ts";
 import { failoverOf, moved, type Place, type ResolverEntry } from "../config-entry/chain-compiler.ts";
 import type { ChainReference, EntryView } from "../config-entry/chain-rules.ts";
 import { items } from "../config-entry/rule-helpers.ts";
@@ -120,30 +119,4 @@ function takesAll(match: ServiceRoute["Match"]): boolean {
       value === "" ||
       (Array.isArray(value) && value.length === 0),
   );
-}
-
-const named = new WeakMap<ConfigEntryInput, readonly string[]>();
-
-/** The services that a router, a splitter or a resolver names, with its own. */
-export function servicesIn(entry: ConfigEntryInput): readonly string[] {
-  let names = named.get(entry);
-  if (names !== undefined) return names;
-  try {
-    names = referencesIn(entry).flatMap((each) => (typeof each?.Service === "string" ? each.Service : []));
-  } catch {
-    // The store does not check an entry's fields, so one from a snapshot may have any.
-    names = [];
-  }
-  named.set(entry, (names = [...new Set([entry.Name, ...names])]));
-  return names;
-}
-
-function referencesIn(entry: ConfigEntryInput): (ChainReference | undefined)[] {
-  const { Redirect, Failover = {} } = entry as ResolverEntry;
-  return [
-    ...items<Route>(entry, "Routes").map(({ Destination }) => Destination),
-    ...items<ChainReference>(entry, "Splits"),
-    ...Object.values(Failover).flatMap((each) => each.Targets ?? [each]),
-    Redirect,
-  ];
 }

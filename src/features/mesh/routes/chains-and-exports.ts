@@ -2,6 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/discovery-chain
 import { record, tenancy } from "../../../http/body-decoders.ts";
 import type { Context } from "../../../http/handler-context.ts";
+import { asIs } from "../../../http/json-encoding.ts";
 import type { Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { newRequest, READ_STALE } from "../../../rpc/request.ts";
@@ -82,7 +83,8 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
   const trustDomain = await trustDomainOf(c);
   const bound = c.query.has("bounded") && { failoversMax: FAILOVERS_MAX };
-  return c.readJson(discoveryChain, { service, datacenter, trustDomain, overrides, ...bound });
+  const request = { service, datacenter, trustDomain, overrides, ...bound };
+  return c.read(discoveryChain, request, { ...asIs(c.pretty), mayBeHuge: true });
 }
 
 async function trustDomainOf(c: Context): Promise<string> {

@@ -1,0 +1,140 @@
+// Which entries a chain can depend on, and which chains can depend on an entry. It follows only names, so it is much
+// cheaper than compiling.
+import { fold } from "../../../state/row-key.ts";
+import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
+import type { ChainReference, EntryView } from "./chain-rules.ts";
+import { items } from "./rule-helpers.ts";
+import { textSize } from "./text-size.ts";
+
+/** An entry of this size doubles the cost of each part of a chain, since any part may repeat it. */
+const COSTLY_CHARS = 4096;
+/** After this many rounds, checking every chain is cheaper than finding the right ones. */
+const ROUNDS_MAX = 8;
+
+interface Outline {
+  /** The services that it names, with its own. */
+  readonly names: readonly string[];
+  /** The same in lower case. */
+  readonly folded: ReadonlySet<string>;
+  /** How many routes, splits or failover targets it has. */
+  readonly branches: number;
+}
+
+const outlines = new WeakMap<ConfigEntryInput, Outline>();
+
+function outlineOf(entry: ConfigEntryInput): Outline {
+  let outline = outlines.get(entry);
+  if (outline !== undefined) return outline;
+  let references: (ChainReference | undefined)[] = [];
+  try {
+    references = referencesIn(entry);
+  } catch {
+    // The store does not check an entry's fields, so one from a snapshot may have any.
+  }
+  const names = new Set([entry.Name]);
+  let branches = 0;
+  for (const each of references) {
+    if (typeof each?.Service === "string") names.add(each.Service);
+    branches += each?.Datacenters?.length || 1;
+  }
+  outlines.set(entry, (outline = { names: [...names], folded: new Set([...names].map(fold)), branches }));
+  return outline;
+}
+
+function referencesIn(entry: ConfigEntryInput): (ChainReference | undefined)[] {
+  const { Redirect, Failover = {} } = entry as { Redirect?: ChainReference; Failover?: UserMap<ChainReference> };
+  return [
+    ...items<{ Destination?: ChainReference }>(entry, "Routes").map(({ Destination }) => Destination),
+    ...items<ChainReference>(entry, "Splits"),
+    ...Object.values(Failover).flatMap((each) => each.Targets ?? [each]),
+    ...(Redirect === undefined ? [] : [Redirect]),
+  ];
+}
+
+/** The services that a router, a splitter or a resolver names, with its own. */
+export const servicesIn = (entry: ConfigEntryInput): readonly string[] => outlineOf(entry).names;
+
+/**
+ * Visits each entry that the chain of a service may read, present or not.
+ * @param visit returns false to stop.
+ * @returns false if it was stopped.
+ */
+export function visitReach(
+  view: EntryView,
+  service: string,
+  visit: (kind: string, name: string, entry: ConfigEntryInput | null) => boolean,
+): boolean {
+  let goesOn = true;
+  const read: EntryView = (kind, name) => {
+    const entry = view(kind, name);
+    goesOn &&= visit(kind, name, entry);
+    return entry;
+  };
+  const namesIn = (entry: ConfigEntryInput | null): readonly string[] => (entry === null ? [] : servicesIn(entry));
+  read("proxy-defaults", "global");
+  // A set's iterator also gets what is added meanwhile.
+  const split = new Set([service, ...namesIn(read("service-router", service))]);
+  for (const name of split) {
+    if (!goesOn) return false;
+    for (const next of namesIn(read("service-splitter", name))) split.add(next);
+  }
+  // The failover of a failover target does not count, but its redirect does.
+  const failedOver = new Set<string>();
+  for (const names of [split, failedOver])
+    for (const name of names) {
+      if (!goesOn) return false;
+      if (names === failedOver && split.has(name)) continue;
+      read("service-defaults", name);
+      const resolver = read("service-resolver", name);
+      const redirect = (resolver?.["Redirect"] as ChainReference | undefined)?.Service;
+      if (redirect !== undefined) names.add(redirect);
+      if (names === split) for (const next of namesIn(resolver)) failedOver.add(next);
+    }
+  return goesOn;
+}
+
+/**
+ * How many rows of work a chain takes at most, up to `max`.
+ * @param askedChars the length of the request's texts, which every target repeats.
+ */
+export function chainRows(view: EntryView, service: string, askedChars: number, max: number): number {
+  let [entries, routes, splits, failovers, chars] = [0, 1, 1, 0, 0];
+  const rows = (): number => entries + (routes + splits) * (1 + failovers) * (1 + (askedChars + chars) / COSTLY_CHARS);
+  visitReach(view, service, (kind, _name, entry) => {
+    if (entry === null) return true;
+    entries += 1;
+    chars = Math.max(chars, textSize(entry));
+    if (kind === "service-router") routes += outlineOf(entry).branches;
+    if (kind === "service-splitter") splits *= Math.max(1, outlineOf(entry).branches);
+    if (kind === "service-resolver") failovers = Math.max(failovers, outlineOf(entry).branches);
+    return rows() < max;
+  });
+  return Math.min(max, Math.ceil(rows()));
+}
+
+/**
+ * The services whose chains may lead to a service, in lower case. Null if the ways there are too long to follow.
+ * @param entries all routers, splitters and resolvers.
+ */
+export function leadingTo(service: string, entries: readonly ConfigEntryInput[]): Set<string> | null {
+  // Requests pass through the splitters and resolvers of other services, but not through their routers.
+  const [roots, passed] = [new Set([fold(service)]), new Set([fold(service)])];
+  for (let [round, latest] = [0, new Set(passed)]; latest.size > 0; round += 1) {
+    if (round === ROUNDS_MAX) return null;
+    const next = new Set<string>();
+    for (const entry of entries) {
+      if (!overlap(outlineOf(entry).folded, latest)) continue;
+      const name = fold(entry.Name);
+      roots.add(name);
+      if (entry.Kind !== "service-router" && !passed.has(name)) next.add(name);
+    }
+    for (const name of (latest = next)) passed.add(name);
+  }
+  return roots;
+}
+
+function overlap(a: ReadonlySet<string>, b: ReadonlySet<string>): boolean {
+  if (a.size > b.size) return overlap(b, a);
+  for (const name of a) if (b.has(name)) return true;
+  return false;
+}
