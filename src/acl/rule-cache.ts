@@ -67,6 +67,11 @@ export class RuleCache {
     return compiled.rules;
   }
 
+  /** The rules of one policy. @throws OperationalError `refused` */
+  parsed(text: string): ParsedPolicy {
+    return this.#parse(text).policy;
+  }
+
   #parse(text: string): Parsed {
     let parsed = this.#byText.get(text);
     if (parsed === undefined) {

@@ -60,11 +60,11 @@ async function explain(c: Context): Promise<Reply> {
   );
 }
 
-function sourceOf({ deciding, reason }: Explanation): string {
+function sourceOf({ deciding, more, reason }: Explanation): string {
   const origins = deciding.map(
     ({ kind, name, role }) => `${kind} ${quote(name)}${role === undefined ? "" : ` of role ${quote(role)}`}`,
   );
-  return origins.length === 0 ? reason : origins.join(", ");
+  return origins.length === 0 ? reason : origins.join(", ") + (more === undefined ? "" : ` and ${more} more`);
 }
 
 async function questionsOf(c: Context): Promise<Question[]> {

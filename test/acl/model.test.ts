@@ -4,6 +4,7 @@ import { explain } from "../../src/acl/explain.ts";
 import type { Access, Need, Resource } from "../../src/acl/rights.ts";
 import { RuleCache } from "../../src/acl/rule-cache.ts";
 import type { RuleSettings } from "../../src/acl/rule-set.ts";
+import { finish } from "../../src/util/interruptible-work.ts";
 import { Random } from "../../src/util/random.ts";
 
 interface Written {
@@ -124,7 +125,10 @@ for (const [seed, capacity] of [
       const needs = Array.from({ length: 40 }, randomNeed);
       const wrong = needs.find((need) => rules.meets(need) !== meets(need));
       assert.equal(wrong, undefined, `${JSON.stringify([wrong, settings])}\n${asHcl(written)}`);
-      assert.equal(explain(needs[0]!, records, "dc1", settings).isAllowed, meets(needs[0]!));
+      assert.equal(
+        finish(explain([needs[0]!], records, "dc1", settings, new RuleCache()))[0]!.isAllowed,
+        meets(needs[0]!),
+      );
       const reversed = linked.map((policy) => policy.Rules).reverse();
       assert.equal(new RuleCache().compile(reversed, settings).fingerprint, rules.fingerprint);
     }

@@ -1,16 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ANONYMOUS_ACCESSOR_ID } from "../../src/acl/builtin.ts";
-import { explain } from "../../src/acl/explain.ts";
+import { explain, type Explanation } from "../../src/acl/explain.ts";
 import { permissionDenied } from "../../src/acl/permission-denied.ts";
 import { type Need, toRead, toWrite } from "../../src/acl/rights.ts";
 import { RuleCache } from "../../src/acl/rule-cache.ts";
 import { agentRecoveryRules, ALLOW_ALL, DENY_ALL, type RuleSettings } from "../../src/acl/rule-set.ts";
 import { ruleSources, type TokenRecords } from "../../src/acl/rule-sources.ts";
+import { finish } from "../../src/util/interruptible-work.ts";
 
 const DENY: RuleSettings = { defaultPolicy: "deny", enableKeyListPolicy: false };
 const LIST: Need = { resource: "key", name: "a", access: "list" };
 const READ_A = 'key "a" { policy = "read" }';
+const explainOne = (need: Need) => finish(explain([need], RECORDS, "dc1", DENY, new RuleCache()))[0]!;
 const DENY_A = 'key "a" { policy = "deny" }';
 
 test("CVE-2019-12291: an ACL rule on a key protects the key from a recursive delete", () => {
@@ -92,11 +94,49 @@ test("an ACL explanation names the deciding rule and its source, or the deciding
     [LIST, true, "enable_key_list_policy is off, so listing keys needs no rule"],
   ];
   for (const [need, ...wanted] of cases) {
-    const { isAllowed, reason } = explain(need, RECORDS, "dc1", DENY);
+    const { isAllowed, reason } = explainOne(need);
     assert.deepEqual([isAllowed, reason], wanted);
   }
-  const { overridden } = explain(toRead("key", "a"), RECORDS, "dc1", DENY);
+  const { overridden } = explainOne(toRead("key", "a"));
   assert.deepEqual(overridden, [{ kind: "policy", name: "reads", rule: READ_A }]);
+});
+
+test("64 questions read a token's 10,000 rules once, in steps", () => {
+  const policies = Array.from({ length: 10 }, (_, ID) => ({
+    ID: `${ID}`,
+    Name: `p${ID}`,
+    Rules: Array.from({ length: 1000 }, (_rule, at) => `key "${ID}/${at}" { policy = "read" }`).join("\n"),
+  }));
+  const records = { token: { Policies: policies }, roles: [], policies } as unknown as TokenRecords;
+  const calls: string[] = [];
+  const cache = new (class extends RuleCache {
+    override parsed(text: string) {
+      calls.push("parse");
+      return super.parsed(text);
+    }
+    override compile(texts: readonly string[], settings: RuleSettings) {
+      calls.push("compile");
+      return super.compile(texts, settings);
+    }
+  })();
+  const needs = Array.from({ length: 64 }, (_, at) => toRead("key", `${at % 10}/${at}`));
+  const steps = [...explain(needs, records, "dc1", DENY, cache)];
+  assert.deepEqual(calls, [...policies.map(() => "parse"), "compile"]);
+  assert.ok(steps.every((rows) => rows < 8192));
+  assert.deepEqual(
+    finish(explain(needs, records, "dc1", DENY, cache)).map(({ deciding }) => deciding.map(({ name }) => name).join()),
+    needs.map((_, at) => `p${at % 10}`),
+  );
+});
+
+test("a rule is cited once for each origin, and origins beyond 100 are counted", () => {
+  const policies = [{ ID: "p", Name: "p", Rules: `${READ_A}\n`.repeat(1000) }];
+  const roles = Array.from({ length: 150 }, (_, at) => ({ ID: `${at}`, Name: `r${at}`, Policies: policies }));
+  const records = { token: { Roles: roles }, roles, policies } as unknown as TokenRecords;
+  const [{ deciding, more }] = finish(explain([toRead("key", "a")], records, "dc1", DENY, new RuleCache())) as [
+    Explanation,
+  ];
+  assert.deepEqual([deciding.length, deciding[1]!.role, more], [100, "r1", 50]);
 });
 
 test("the messages for denied permissions match Consul's", () => {

@@ -49,9 +49,9 @@ export type FetchToken = (secret: string, datacenter: string) => Promise<Resolve
 
 /** The resolver of an agent with ACLs on. */
 export class TokenResolver implements RightsResolver {
+  readonly rules: RuleCache;
   readonly warnings: AclWarnings;
   readonly #agent: ResolverAgent;
-  readonly #rules: RuleCache;
   /** The size of each cache of tokens. Undefined on a machine. */
   readonly #tokensMax: number | undefined;
   readonly #seed: number;
@@ -78,7 +78,7 @@ export class TokenResolver implements RightsResolver {
     const { config, platform, timers, metrics, tokens, logs } = agent;
     const { acl } = config;
     this.#agent = agent;
-    this.#rules = new RuleCache(cacheSize(platform.memory, "rules", RULES_BYTES));
+    this.rules = new RuleCache(cacheSize(platform.memory, "rules", RULES_BYTES));
     this.#tokensMax = cacheSize(platform.memory, "tokens", TOKEN_BYTES);
     this.#seed = seedOf(platform.random(4));
     this.warnings = new AclWarnings(acl, timers, logs.logger("agent.acl"));
@@ -172,7 +172,7 @@ export class TokenResolver implements RightsResolver {
     if (isSameSecret(secret, acl.tokens.initialManagement))
       return (this.#operator ??= new TokenRights(
         agent,
-        this.#rules.compile([OPERATOR_RULE], acl),
+        this.rules.compile([OPERATOR_RULE], acl),
         "initial-management",
       ));
     return (this.#uninitialized ??= new TokenRights(agent, defaultRules(acl), ANONYMOUS_ACCESSOR_ID));
@@ -219,7 +219,7 @@ export class TokenResolver implements RightsResolver {
     this.#unloaded ??= new UnloadedRights(agent);
     if (isSameSecret(secret, acl.tokens.initialManagement)) {
       const rules = [OPERATOR_RULE, INSPECTION_RULE];
-      return (this.#rescuer ??= new TokenRights(agent, this.#rules.compile(rules, acl), "initial-management"));
+      return (this.#rescuer ??= new TokenRights(agent, this.rules.compile(rules, acl), "initial-management"));
     }
     if (store.isInitialized || acl.defaultPolicy !== "allow") return this.#unloaded;
     return (this.#uninitialized ??= new TokenRights(agent, defaultRules(acl), ANONYMOUS_ACCESSOR_ID));
@@ -254,6 +254,6 @@ export class TokenResolver implements RightsResolver {
 
   #compile(token: ResolvedToken): TokenRights {
     const { datacenter, acl } = this.#agent.config;
-    return new TokenRights(this.#agent, this.#rules.forToken(token.records, datacenter, acl), token);
+    return new TokenRights(this.#agent, this.rules.forToken(token.records, datacenter, acl), token);
   }
 }

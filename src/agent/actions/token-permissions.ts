@@ -3,6 +3,8 @@ import { explain, type Explanation } from "../../acl/explain.ts";
 import { type Need, toRead } from "../../acl/rights.ts";
 import { aclsDisabled } from "../../endpoint/acl/server-view.ts";
 import { anyToken } from "../../endpoint/endpoint.ts";
+import { soon } from "../../host/inline-or-in-turns.ts";
+import { turnsOf } from "../../host/long-work-turns.ts";
 import { newRequest } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { TokenResolver } from "../acl/resolver.ts";
@@ -55,12 +57,13 @@ export const rightsExplain: AgentAction<{ accessor: string; needs: readonly Need
   ...AT_SERVER,
   name: "acl.explain",
   needs: ({ accessor }) => (accessor === "" ? [] : [toRead("acl")]),
-  async run(agent, { accessor, needs }, { asker }) {
+  async run(agent, { accessor, needs }, { asker, source }) {
     const token =
       accessor === ""
         ? resolverOf(agent).tokenOf(asker)
         : await agent.route.act(newRequest(tokenRules, accessor, { asker, datacenter: "" }));
     if (token === null) throw new OperationalError("not-found", "Requested token does not exist: ACL not found");
-    return needs.map((need) => explain(need, token.records, agent.datacenter, agent.config.acl));
+    const work = explain(needs, token.records, agent.datacenter, agent.config.acl, resolverOf(agent).rules);
+    return soon(turnsOf(agent.timers), work, { asker, name: rightsExplain.name, onGone: source?.onGone?.bind(source) });
   },
 };
