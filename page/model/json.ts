@@ -1,7 +1,7 @@
 // Checks and formats JSON by its tokens. Browsers do not all report where `JSON.parse` failed, and parsing would round
 // large numbers and reorder keys.
 
-const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|[\w.+-]+|[^ \t\r\n]/g;
+const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"?|[\w.+-]+|[^ \t\r\n]/g;
 
 export function isJson(text: string): boolean {
   try {

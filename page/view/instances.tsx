@@ -64,7 +64,7 @@ export function Instances({ of, onNode = false, past }: { of: Group; onNode?: bo
     const terms = new Map<string, number>();
     for (const instance of onNode ? [] : sorted) {
       const term = `${instance.meta?.version ? "meta.version" : "tag"}:${versionOf(instance)}`;
-      if (/:\S+$/.test(term)) terms.set(term, (terms.get(term) ?? 0) + 1);
+      if (/:[^\s:]*\S$/.test(term)) terms.set(term, (terms.get(term) ?? 0) + 1);
     }
     return [...terms].sort(([a], [b]) => byName(b, a)).slice(0, VERSIONS_MAX);
   }, [sorted]);

@@ -87,7 +87,8 @@ function finishJson(source: string): string {
   let finished = { length: 0, closers: "{}" };
   let closers = "";
   let previous = "";
-  for (const { 0: token, index } of source.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|\S/g)) {
+  // A string may lack its end. Otherwise the search for that would start again at each escaped quote.
+  for (const { 0: token, index } of source.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[\w.+-]+|\S/g)) {
     if (token === "{" || token === "[") {
       closers = (token === "{" ? "}" : "]") + closers;
     } else {

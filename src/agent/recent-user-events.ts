@@ -1,6 +1,6 @@
 // Keeps the last 256 user events that this agent received. https://developer.hashicorp.com/consul/api-docs/event
 import { decode, encode } from "../codec/value.ts";
-import { loadPatterns, matchesPattern } from "../filter/regex.ts";
+import { loadPatterns, patternTest } from "../filter/regex.ts";
 import type { StoredTable } from "../platform.ts";
 import { isOverQuota } from "../types/error.ts";
 import { isUuid } from "../util/bytes.ts";
@@ -162,11 +162,12 @@ export function isEventFor(
   services: Iterable<EventTarget>,
 ): boolean {
   const { NodeFilter, ServiceFilter, TagFilter } = event;
-  if (!matchesPattern(NodeFilter, nodeName)) return false;
+  if (!patternTest(NodeFilter)(nodeName)) return false;
   if (ServiceFilter === "") return true;
+  const [isService, isTag] = [patternTest(ServiceFilter), patternTest(TagFilter)];
   for (const { Service, Tags } of services) {
-    if (!matchesPattern(ServiceFilter, Service)) continue;
-    if (TagFilter === "" || Tags?.some((tag) => matchesPattern(TagFilter, tag)) === true) return true;
+    if (!isService(Service)) continue;
+    if (TagFilter === "" || Tags?.some((tag) => isTag(tag)) === true) return true;
   }
   return false;
 }

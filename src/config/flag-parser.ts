@@ -173,7 +173,7 @@ export function parseBool(text: string): boolean | null {
 }
 
 function parseNumber(type: "int" | "uint" | "float", text: string): number | bigint | null {
-  if (type === "float") return /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$/.test(text) ? Number(text) : null;
+  if (type === "float") return /^[+-]?(\d+(\.\d*)?|\.\d+)([eE][+-]?\d+)?$/.test(text) ? Number(text) : null;
   const form = type === "int" ? /^[+-]?(\d+|0[xX][0-9a-fA-F]+)$/ : /^(\d+|0[xX][0-9a-fA-F]+)$/;
   if (!form.test(text)) return null;
   const size = BigInt(text.replace(/^[+-]/, ""));

@@ -82,7 +82,7 @@ function attribute(key: string, value: string): string {
   const quoted = key
     .replaceAll("`", "``")
     .replaceAll("=", "`=")
-    .replace(/^ +| +$/g, (spaces) => "` ".repeat(spaces.length));
+    .replace(/^ +|(?<! ) +$/g, (spaces) => "` ".repeat(spaces.length));
   return `${quoted}=${value.replaceAll("`", "``")}`;
 }
 

@@ -6,11 +6,29 @@ import type { PreparedQuery } from "../types/records.ts";
 import { toUserMap } from "../util/user-map.ts";
 
 const TEMPLATE_TYPE = "name_prefix_match";
+/** It also takes a variable without an end. Otherwise the search for that end would start again at each `${`. */
+const VARIABLE = /\$\{([^}]*)(\}|$)/g;
+/** The number of variables multiplies with the length of the name. */
+const FILLED_MIB_MAX = 4;
 
-/** Expands every `${…}` in the query's `Service`. @throws OperationalError for an unknown variable. */
+/** Expands every `${…}` in the query's `Service`. @throws OperationalError for an unknown variable, or too much text. */
 export function renderTemplate(query: PreparedQuery, name: string): PreparedQuery {
   const groups = groupsOf(query.Template.Regexp, name);
-  const put = (text: string): string => interpolate(text, name, query.Name, groups);
+  let chars = 0;
+  const put = (text: string): string =>
+    text.replaceAll(VARIABLE, (all, expression: string, end: string) => {
+      if (end === "") return all;
+      const variable = expression.trim();
+      const value = valueOf(variable, name, query.Name, groups);
+      if (value === null)
+        throw new OperationalError("refused", `Bad format '${text}': unknown variable ${JSON.stringify(variable)}`);
+      if ((chars += value.length) > FILLED_MIB_MAX * 2 ** 20)
+        throw new OperationalError(
+          "refused",
+          `The template's variables exceed ${FILLED_MIB_MAX} MiB: use a shorter name`,
+        );
+      return value;
+    });
   const { Service, Template } = query;
   const tags = Service.Tags?.map(put) ?? null;
   const maps = (map: Record<string, string> | null): Record<string, string> | null =>
@@ -59,23 +77,18 @@ function groupsOf(expression: string, name: string): string[] {
   return groups;
 }
 
-function interpolate(text: string, full: string, prefix: string, groups: readonly string[]): string {
-  if (!text.includes("${")) return text;
-  return text.replaceAll(/\$\{([^}]*)\}/g, (_all, expression: string) => {
-    const inner = expression.trim();
-    switch (inner) {
-      case "name.full":
-        return full;
-      case "name.prefix":
-        return prefix;
-      case "name.suffix":
-        return full.slice(prefix.length);
-      case "agent.segment":
-        return "";
-    }
-    const match = /^match\((\d+)\)$/.exec(inner);
-    if (match === null)
-      throw new OperationalError("refused", `Bad format '${text}': unknown variable ${JSON.stringify(inner)}`);
-    return groups[Number(match[1])] ?? "";
-  });
+/** Null for an unknown variable. */
+function valueOf(variable: string, full: string, prefix: string, groups: readonly string[]): string | null {
+  switch (variable) {
+    case "name.full":
+      return full;
+    case "name.prefix":
+      return prefix;
+    case "name.suffix":
+      return full.slice(prefix.length);
+    case "agent.segment":
+      return "";
+  }
+  const match = /^match\((\d+)\)$/.exec(variable);
+  return match === null ? null : (groups[Number(match[1])] ?? "");
 }

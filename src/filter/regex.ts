@@ -38,13 +38,14 @@ export function compilePattern(pattern: string): Pattern {
   return re2().compile(pattern);
 }
 
-/** True if any part of the text matches. An invalid pattern matches nothing; an empty one matches everything. */
-export function matchesPattern(pattern: string, text: string): boolean {
-  if (pattern === "") return true;
+/** Tests whether any part of a text matches. An invalid pattern matches nothing; an empty one matches everything. */
+export function patternTest(pattern: string): (text: string) => boolean {
+  if (pattern === "") return () => true;
   try {
-    return compilePattern(pattern).test(text);
+    const compiled = compilePattern(pattern);
+    return (text) => compiled.test(text);
   } catch (error) {
     if (loaded === null) throw error;
-    return false;
+    return () => false;
   }
 }

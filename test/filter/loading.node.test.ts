@@ -9,8 +9,8 @@ const PROGRAM = `
   import { encodeEvent, Events } from "./src/agent/recent-user-events.ts";
   import { nodeFields } from "./src/filter/record-fields.ts";
   import { compileFilter } from "./src/filter/filter.ts";
-  import { loadPatterns, matchesPattern } from "./src/filter/regex.ts";
-  assert.throws(() => matchesPattern("n", "n"), /RE2 is not loaded/);
+  import { loadPatterns, patternTest } from "./src/filter/regex.ts";
+  assert.throws(() => patternTest("n"), /RE2 is not loaded/);
   assert.throws(() => compileFilter("Node not matches n", nodeFields), /RE2 is not loaded/);
   const events = new Events();
   events.start("n1", new Map());
@@ -31,12 +31,12 @@ test("pattern matching throws and user events are queued until the regex engine 
 for (const args of ['"Node matches a"', '{ filter: "Node matches a" }'])
   test(`a server loads RE2 before it runs a forwarded query whose argument is ${args}`, async () => {
     const program = `
-      import { matchesPattern } from "./src/filter/regex.ts";
+      import { patternTest } from "./src/filter/regex.ts";
       import { ServerRequests } from "./src/server/request-dispatch.ts";
       const server = { aclDuties: { settingUp: null }, reads: { after: (hold) => hold } };
       const meter = new Proxy({}, { get: () => () => ({}) });
       await new ServerRequests(server, { meter }).query({ endpoint: {}, args: ${args} });
-      console.log(matchesPattern("a", "a"));`;
+      console.log(patternTest("a")("a"));`;
     const cwd = new URL("../../", import.meta.url);
     const { stdout } = await promisify(execFile)(process.execPath, ["--input-type=module", "-e", program], { cwd });
     assert.equal(stdout, "true\n");

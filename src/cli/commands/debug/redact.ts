@@ -30,6 +30,6 @@ export function redactValue(value: unknown, hidesAll = false): unknown {
 /** Returns log lines without commands, their output, tokens and URL paths. */
 export const redactLog = (lines: string): string =>
   withoutUrlSecrets(lines.replace(LOGGED_TEXT, `$1=${hidden}`)).replace(
-    /((?:token|secret|password)\w*=)\S+/gi,
+    /\b(?=\w*?(?:token|secret|password))(\w+=)\S+/gi,
     `$1${hidden}`,
   );

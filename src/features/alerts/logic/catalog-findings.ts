@@ -13,6 +13,7 @@ import type { HealthCheck, NodeService } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
 import { type Finding, type Found, plain, rankOf, wantedBy } from "./finding.ts";
+import { nameMatcher } from "./name-patterns.ts";
 import { findRoutes } from "./route-findings.ts";
 
 /** The rows that the model takes in one step. */
@@ -189,18 +190,17 @@ const isHidden = (service: Group): boolean =>
   (service.counts.hit > 0 && outOf(service) === sizeOf(service));
 
 /** Null if the receiver wants all services. */
-function patternOf({ services }: ReceiverConfig): RegExp | null {
-  const sources = services.map((name) => name.replace(/[^\w*]/g, "\\$&").replace(/\*+/g, ".*"));
-  return sources.length === 0 ? null : new RegExp(`^(?:${sources.join("|")})$`, "is");
-}
+type Pattern = ((service: string) => boolean) | null;
 
-function findingOf(problem: Problem, patterns: ReadonlyMap<ReceiverConfig, RegExp | null>): Finding {
+const patternOf = ({ services }: ReceiverConfig): Pattern => (services.length === 0 ? null : nameMatcher(services));
+
+function findingOf(problem: Problem, patterns: ReadonlyMap<ReceiverConfig, Pattern>): Finding {
   const { name, view, summary, status, instances, outages, routes = [] } = problem;
   const isNode = view === "nodes";
   const services = isNode ? instances.map(({ service }) => service) : [name];
   const wanted = wantedBy([...patterns.keys()], (receiver) => {
     const pattern = patterns.get(receiver);
-    const isOwn = (service: string): boolean => pattern?.test(service) ?? true;
+    const isOwn = (service: string): boolean => pattern?.(service) ?? true;
     if (outages.some(isOwn)) return "outage";
     if (pattern === null || services.some(isOwn)) return status === "warning" ? "warning" : "critical";
     // It hears of another service only for what that does to the requests to its own.

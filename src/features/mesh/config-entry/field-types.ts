@@ -91,7 +91,7 @@ export const flag: Field = scalar(false, "bool", (value) => {
 function integer(min: number, max: number, expected: string): Field {
   return scalar(0, expected, (value) => {
     const number =
-      typeof value === "string" && !/^\s*[+-]?\d*\s*$/.test(value) ? Number.NaN : Math.trunc(Number(value));
+      typeof value === "string" && !/^[+-]?\d*$/.test(value.trim()) ? Number.NaN : Math.trunc(Number(value));
     return number >= min && number <= max ? number : null;
   });
 }
