@@ -87,8 +87,7 @@ function finishJson(source: string): string {
   let finished = { length: 0, closers: "{}" };
   let closers = "";
   let previous = "";
-  // A string may lack its end. Otherwise the search for that would start again at each escaped quote.
-  for (const { 0: token, index } of source.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"?|[\w.+-]+|\S/g)) {
+  for (const { 0: token, index } of source.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\w.+-]+|\S/g)) {
     if (token === "{" || token === "[") {
       closers = (token === "{" ? "}" : "]") + closers;
     } else {

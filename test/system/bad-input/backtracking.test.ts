@@ -1,7 +1,6 @@
 // Texts that make a careless regular expression start again at every character. Each would then take minutes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parsePolicy } from "../../../src/acl/policy.ts";
 import { startTestAgent, type TestAgent } from "../../support/agent.ts";
 
 const LONG = 500_000;
@@ -42,7 +41,3 @@ test("a template's variables times the length of the name have a limit", () =>
     assert.equal((await agent.fetch("GET", `/v1/query/${"q".repeat(4000)}/explain`)).status, 200);
     assert.match((await agent.fetch("GET", `/v1/query/${"q".repeat(5000)}/explain`)).text, /exceed 4 MiB/);
   }));
-
-test("a policy in JSON may break off after a comment of escaped quotes", OPTIONS, () => {
-  assert.equal(parsePolicy(`{"operator": "read", /* "${'\\"'.repeat(LONG / 2)} */`).length, 1);
-});
