@@ -269,9 +269,9 @@ export const catalogNodeByAddress: QueryEndpoint<string, Node | null> = {
   kind: "query",
   name: "catalog.node-by-address",
   needs: anyToken,
-  visible(first, rights, _address, state) {
-    if (first === null || seesNode(rights, first.Node)) return first;
-    return state.nodes().value.find((node) => node.Address === first.Address && seesNode(rights, node.Node)) ?? null;
+  visible(first, rights, address, state) {
+    const isVisible = ({ Node: name }: Node): boolean => seesNode(rights, name);
+    return first === null || isVisible(first) ? first : state.nodeByAddress(address, isVisible).value;
   },
   run: (state, address) => state.nodeByAddress(address),
   key: (address) => keyOf("catalog.node-by-address", address),
@@ -283,10 +283,9 @@ export const catalogServiceByAddress: QueryEndpoint<string, NodeService | null> 
   name: "catalog.service-by-address",
   ignoresFence: true,
   needs: anyToken,
-  visible(first, rights, _address, state) {
-    if (first === null || (seesNode(rights, first.Node) && seesService(rights, first.Service))) return first;
-    const all = state.serviceInstances().value;
-    return all.find((row) => row.Service.Address === first.Address && seesInstance(rights, row))?.Service ?? null;
+  visible(first, rights, address, state) {
+    const isVisible = (each: NodeService): boolean => seesNode(rights, each.Node) && seesService(rights, each.Service);
+    return first === null || isVisible(first) ? first : state.serviceByAddress(address, isVisible).value;
   },
   run: (state, address) => state.serviceByAddress(address),
   key: (address) => keyOf("catalog.service-by-address", address),

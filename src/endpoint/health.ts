@@ -3,7 +3,7 @@ import { checkFields, checkServiceNodeFields } from "../filter/record-fields.ts"
 import type { InstanceHealth, Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
 import { CHECKS_TOPIC, checkStateTopic } from "../state/tables/checks.ts";
-import { NODES_TOPIC } from "../state/tables/nodes.ts";
+import { nodeRecordTopic, NODES_TOPIC } from "../state/tables/nodes.ts";
 import type { HealthCheck, Node } from "../types/records.ts";
 import {
   connectNeeds,
@@ -74,9 +74,8 @@ function narrowedChecks(
   };
   const value = narrowed(state, read.value, args, checkFields, nodeOf);
   if (args.nodeMeta.length === 0) return { ...read, value };
-  // With a node-meta filter, the answer also depends on the nodes.
-  const all = state.nodes();
-  return { value, index: Math.max(read.index, all.index), topics: [...read.topics, ...all.topics] };
+  // With a node-meta filter, the answer also depends on the nodes of the checks.
+  return state.alsoOn({ ...read, value }, [...nodes.keys()].map(nodeRecordTopic));
 }
 
 function checksEndpoint(

@@ -1,7 +1,7 @@
 // Prepared queries: https://developer.hashicorp.com/consul/api-docs/query.
 import type { InstanceHealth, Read } from "../state/read-results.ts";
 import type { StateStore } from "../state/store.ts";
-import { COORDINATES_TOPIC } from "../state/topic.ts";
+import { coordinateTopic } from "../state/tables/coordinates.ts";
 import { OperationalError, refused } from "../types/error.ts";
 import type { PreparedQuery } from "../types/records.ts";
 import { isUuid } from "../util/bytes.ts";
@@ -183,7 +183,7 @@ export const queryExecute: QueryEndpoint<ExecuteArgs, QueryExecution> = {
     if (from !== "") {
       nodes = byDistance(state, nodes, from, (row) => row.Node.Node);
       // The order of a cached answer is valid only until the coordinates change.
-      topics.push(COORDINATES_TOPIC);
+      for (const node of new Set([from, ...nodes.map((row) => row.Node.Node)])) topics.push(coordinateTopic(node));
     }
     return {
       value: { query, nodes, sorted: from !== "", elsewhere: null },

@@ -3,7 +3,7 @@
 import { type ChangeOf, TABLE_BY_NAME, type TableName } from "./schema.ts";
 import type { RowChange } from "./table-descriptor.ts";
 import { kv } from "./tables/kv.ts";
-import { type ServiceName, SERVICES_TOPIC } from "./tables/services.ts";
+import { type ServiceName, serviceNameTopic, SERVICES_TOPIC } from "./tables/services.ts";
 import { kvTopic } from "./topic.ts";
 
 /** One row created, replaced or removed. The derived table `service-names` is neither hashed nor stored. */
@@ -18,7 +18,7 @@ export function topicsOf(change: Change): string[] {
 }
 
 function listedTopics(change: Change): string[] {
-  if (change.table === "service-names") return [SERVICES_TOPIC];
+  if (change.table === "service-names") return [SERVICES_TOPIC, serviceNameTopic(change.key)];
   return TABLE_BY_NAME.get(change.table)!.topics(change);
 }
 

@@ -41,17 +41,17 @@ import { CHECKS_TOPIC } from "./tables/checks.ts";
 import { CONFIG_TOPIC, configEntryTopic, configKindTopic, configTermTopic } from "./tables/config.ts";
 import { coordinateTopic } from "./tables/coordinates.ts";
 import { NODES_TOPIC } from "./tables/nodes.ts";
-import { isTemplate, QUERIES_TOPIC, queryTopic } from "./tables/queries.ts";
+import { isTemplate, QUERIES_TOPIC, queryNameTopic, queryTopic, templateTopics } from "./tables/queries.ts";
 import { INSTANCES_TOPIC } from "./tables/services.ts";
 import { nodeSessionsTopic, SESSIONS_TOPIC, sessionTopic } from "./tables/sessions.ts";
 import type { Timeline } from "./tables/timeline.ts";
 import { VIRTUAL_IP_RANGE_TOPIC } from "./tables/virtual-ip-range.ts";
 import { type VirtualIp, virtualIpTopic } from "./tables/virtual-ips.ts";
 import { timelineRestored } from "./backup-timeline.ts";
-import { connectTopic, COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic, wholeOf } from "./topic.ts";
+import { COORDINATES_TOPIC, KV_TOPIC, kvPrefixTopic, wholeOf } from "./topic.ts";
 import { Transaction } from "./command-in-progress.ts";
 import { runTxn, type TxnOperation, type TxnOutcome } from "./txn.ts";
-import { isInMesh } from "./virtual-ip.ts";
+import { inMeshTopics, isInMesh } from "./virtual-ip.ts";
 
 /** The outcome of applying a command. */
 export interface Applied<V = CommandValues[Command["type"]]> {
@@ -266,15 +266,16 @@ export class StateStore extends AclReads {
     const { queries } = this.tables;
     const byId = queries.get(idOrName);
     if (byId !== undefined) return this.read(byId, queryTopic(idOrName));
-    return this.read(queries.named(idOrName) ?? null, QUERIES_TOPIC);
+    const named = queries.named(idOrName) ?? null;
+    return this.read(named, queryTopic(idOrName), named === null ? queryNameTopic(idOrName) : queryTopic(named.ID));
   }
   /** Finds a query by ID, then by exact name, then by the longest matching template prefix. */
   queryResolve(idOrName: string): Read<ResolvedQuery | null> {
     const { queries } = this.tables;
-    const byId = queries.get(idOrName);
-    const query = byId ?? queries.named(idOrName) ?? queries.templateFor(idOrName);
-    if (query === undefined) return this.read(null, QUERIES_TOPIC);
-    return this.read({ query, template: isTemplate(query), byId: query === byId }, QUERIES_TOPIC);
+    const exact = this.query(idOrName);
+    const query = exact.value ?? queries.templateFor(idOrName);
+    const value = query ? { query, template: isTemplate(query), byId: query === queries.get(idOrName) } : null;
+    return this.alsoOn({ ...exact, value }, exact.value ? [] : templateTopics(idOrName, query?.Name.length ?? 0));
   }
 
   // Configuration and coordinates.
@@ -316,8 +317,8 @@ export class StateStore extends AclReads {
   }
   /** True if the service lacks a virtual IP only because the range is not set yet. */
   awaitsVirtualIp(service: string): Read<boolean> {
-    const awaits = this.virtualIpRange === null && isInMesh(this.tables, service);
-    return this.read(awaits, VIRTUAL_IP_RANGE_TOPIC, CONFIG_TOPIC, connectTopic(service));
+    if (this.virtualIpRange !== null) return this.read(false, VIRTUAL_IP_RANGE_TOPIC);
+    return this.read(isInMesh(this.tables, service), VIRTUAL_IP_RANGE_TOPIC, ...inMeshTopics(service));
   }
   ca(): Read<CaRecord | null> {
     return this.read(this.tables.ca.record, CA_TOPIC);

@@ -10,10 +10,10 @@ import type { CommandDescriptor } from "./command-descriptor.ts";
 import { sameData } from "./deep-equal.ts";
 import { fold, isKeyPart, keyOf } from "./row-key.ts";
 import type { Tables } from "./tables.ts";
-import { linkedServices } from "./tables/config.ts";
+import { configEntryTopic, configTermTopic, linkedServices, linkTerm } from "./tables/config.ts";
 import { cidrForm } from "./tables/virtual-ip-range.ts";
 import type { VirtualIp } from "./tables/virtual-ips.ts";
-import { connectTarget } from "./topic.ts";
+import { connectTarget, connectTopic } from "./topic.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
 /** An entry of one of these kinds puts the service of the same name in the mesh. */
@@ -38,10 +38,17 @@ export function isInMesh({ services, config }: Tables, service: string): boolean
   if (services.targeting(service).length > 0) return true;
   const entries = [
     ...SERVICE_KINDS.flatMap((kind) => config.get(kind, service) ?? []),
-    ...config.ofKind("terminating-gateway"),
+    ...config.withAny("terminating-gateway", [linkTerm(service)]),
   ];
   return entries.flatMap(servicesOf).some((name) => fold(name) === fold(service));
 }
+
+/** The topics that `isInMesh` depends on. */
+export const inMeshTopics = (service: string): string[] => [
+  connectTopic(service),
+  ...SERVICE_KINDS.map((kind) => configEntryTopic(kind, service)),
+  configTermTopic("terminating-gateway", linkTerm(service)),
+];
 
 /** Sets the range, and assigns addresses to the services that are already in the mesh. False if it was set before. */
 export const virtualIpStartCommand: CommandDescriptor<{ type: "virtual-ip.start"; cidr: string }, boolean> = {

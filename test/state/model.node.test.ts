@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { type Change, topicsOf } from "../../src/state/change.ts";
 import type { Read } from "../../src/state/read-results.ts";
 import { StateStore } from "../../src/state/store.ts";
+import { wholeOf } from "../../src/state/topic.ts";
 import { Watches } from "../../src/state/topic-waiters.ts";
 import type { HealthCheck } from "../../src/types/records.ts";
 import { canonical, freeze, random } from "./fixtures.ts";
@@ -381,12 +382,12 @@ function run(seed: number, steps: number): void {
     const records = changes.filter(({ table }) => table !== "service-names").length;
     if (records < 2) assert.equal(store.hash() === hashBefore, records === 0, where);
     watches.notify(topics, index);
-    checkAnswers(`${where}: ${canonical(command)}`, false);
+    checkAnswers(`${where}: ${canonical(command)}`, false, topics);
     if (step % 50 === 49) checkTables(where);
     if (step % 100 === 99) checkRestore(where);
   }
 
-  function checkAnswers(where: string, reap: boolean): void {
+  function checkAnswers(where: string, reap: boolean, touched: readonly string[] = []): void {
     for (const waiter of waiting) {
       const { name } = waiter.question;
       const before = waiter.read;
@@ -398,7 +399,11 @@ function run(seed: number, steps: number): void {
       if (answer !== waiter.text) {
         assert.ok(waiter.woken, `${where}: ${name}: changed, and its waiter was not woken`);
         assert.equal(read.index, index, `${where}: ${name}: changed at this index`);
-      } else if (!waiter.woken && !reap) {
+      } else if (
+        !waiter.woken &&
+        !reap &&
+        !read.topics.some((topic) => wholeOf(topic) !== topic && touched.includes(wholeOf(topic)))
+      ) {
         assert.equal(read.index, before.index, `${where}: ${name}: the index moved without a wake`);
       }
       waiter.read = read;

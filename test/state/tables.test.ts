@@ -16,6 +16,7 @@ import type { StateMark } from "../../src/state/store-metadata.ts";
 import { StateRestorer, StateStore } from "../../src/state/store.ts";
 import type { StateStorage } from "../../src/state/stored-tables.ts";
 import { Tables } from "../../src/state/tables.ts";
+import { wholeOf } from "../../src/state/topic.ts";
 import { topicExists } from "../../src/state/topic-exists.ts";
 import { LEVELS } from "../../src/version.ts";
 import { FakeStorage } from "../runtimes/cloudflare/fake-storage.ts";
@@ -139,8 +140,9 @@ for (const table of TABLES) {
     assert.equal(tables.hash.toString(), emptyHash);
     assert.deepEqual([...tables.open(table).snapshot().scan()], []);
     assert.deepEqual(storage.dump(), []);
-    // KV topics have their own tombstones, and the standard check states are never reaped.
-    const reapable = topics.filter((topic) => topic.includes(":") && !/^(kv|check-state):/.test(topic));
+    for (const topic of topics) assert.ok(topics.includes(wholeOf(topic)), `${topic} is touched without its whole`);
+    // KV topics have their own tombstones, parts are not stored, and the standard check states are never reaped.
+    const reapable = topics.filter((topic) => topic.includes(":") && !/^(kv|part|check-state):/.test(topic));
     assert.deepEqual(
       reapable.filter((topic) => topicExists(tables, topic)),
       [],

@@ -17,12 +17,12 @@ const table: [name: string, change: Change, topics: string[]][] = [
   [
     "a node",
     { table: "nodes", key: "n", before: null, after: { ...node("N"), ...at }, concerns: ["service:web"] },
-    ["nodes", "service:web", "node:n"],
+    ["nodes", "service:web", "node:n", "part:nodes name:n", "part:nodes address:10.0.0.1"],
   ],
   [
     "an instance that becomes a proxy",
     { table: "services", key: "n\u0000w", before: web, after: proxy },
-    ["instances", "node:n", "service:web", "service:p", "connect:db"],
+    ["instances", "node:n", "service:web", "service:p", "connect:db", "part:instances typical"],
   ],
   [
     "a check that goes critical",
@@ -37,7 +37,7 @@ const table: [name: string, change: Change, topics: string[]][] = [
   [
     "a query",
     { table: "queries", key: "q", before: null, after: { ...query("Q", "x"), ...at } },
-    ["queries", "query:q"],
+    ["queries", "query:q", "part:queries name:x"],
   ],
   [
     "a config entry",
@@ -57,7 +57,7 @@ const table: [name: string, change: Change, topics: string[]][] = [
   [
     "the names of services",
     { table: "service-names", key: "web", before: null, after: { Name: "Web", Tags: [] } },
-    ["services"],
+    ["services", "part:services web"],
   ],
 ];
 

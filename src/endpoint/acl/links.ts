@@ -3,8 +3,8 @@
 import { normalizeIdentities } from "../../acl/identities.ts";
 import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
-import { ACL_POLICIES_TOPIC } from "../../state/tables/acl-policies.ts";
-import { ACL_ROLES_TOPIC } from "../../state/tables/acl-roles.ts";
+import { ACL_POLICIES_TOPIC, aclPolicyTopic } from "../../state/tables/acl-policies.ts";
+import { ACL_ROLES_TOPIC, aclRoleTopic } from "../../state/tables/acl-roles.ts";
 import type { AclGrants, AclLink } from "../../types/acl.ts";
 import { refused } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
@@ -62,11 +62,20 @@ export function withCurrentLinks<T extends LinkedGrants>(state: StateStore, row:
   return copy;
 }
 
-/** Builds an answer from `read`, and makes it depend on policies and roles too. */
-export function linkedRead<T>(state: StateStore, read: Read<unknown>, value: T): Read<T> {
-  const topics = [...new Set([...read.topics, ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC])];
-  return { value, topics, index: Math.max(...topics.map((topic) => state.topicIndex(topic))) };
-}
+/** Builds an answer from a whole table, and makes it depend on all policies and roles too. */
+export const linkedRead = <T>(state: StateStore, read: Read<unknown>, value: T): Read<T> =>
+  state.alsoOn({ ...read, value }, [ACL_POLICIES_TOPIC, ACL_ROLES_TOPIC]);
+
+/** The topics of the policies and roles that stored rows link to. Missing ones count, as replication may bring them. */
+export const linkedTopics = (rows: readonly (LinkedGrants | null)[]): string[] =>
+  rows.flatMap((row) => [
+    ...(row?.Policies ?? []).map(({ ID }) => aclPolicyTopic(ID)),
+    ...(row?.Roles ?? []).map(({ ID }) => aclRoleTopic(ID)),
+  ]);
+
+/** Builds an answer from one part of a table, whose stored rows are `rows`. */
+export const linkedPart = <T>(state: StateStore, part: string, rows: readonly LinkedGrants[], value: T): Read<T> =>
+  state.alsoOn({ value, index: 1, topics: [] }, [part, ...linkedTopics(rows)]);
 
 /** Builds a list filter for links to `id`. The empty ID matches everything. @throws OperationalError `refused` */
 export function linksTo(id: string, noun: string): (links: readonly AclLink[] | undefined) => boolean {

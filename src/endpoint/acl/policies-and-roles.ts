@@ -4,11 +4,13 @@ import { builtinPolicies } from "../../acl/builtin.ts";
 import { policyHash, roleHash } from "../../acl/hash.ts";
 import { validatePolicyName, validateRoleName } from "../../acl/name-rules.ts";
 import { parsePolicy } from "../../acl/policy.ts";
+import { aclPartTopic } from "../../state/acl/grant-form.ts";
+import { ACL_ROLES_TOPIC } from "../../state/tables/acl-roles.ts";
 import type { AclPolicy, AclRole } from "../../types/acl.ts";
 import { refused } from "../../types/error.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint.ts";
 import { aclCommand, aclQuery, requireAclId } from "./endpoint.ts";
-import { linkedRead, linksTo, resolveGrants, withCurrentLinks } from "./links.ts";
+import { linkedPart, linkedRead, linkedTopics, linksTo, resolveGrants, withCurrentLinks } from "./links.ts";
 
 /** Selects a policy or a role. */
 export type IdOrName = { id: string } | { name: string };
@@ -72,15 +74,20 @@ export const aclPolicyDelete: CommandEndpoint<{ id: string }, true> = aclCommand
 /** One role. */
 export const aclRoleGet: QueryEndpoint<IdOrName, AclRole | null> = aclQuery("acl.role-get", (state, args) => {
   const read = "id" in args ? state.aclRole(requireAclId(args.id, "Role")) : state.aclRoleNamed(args.name);
-  return linkedRead(state, read, read.value && withCurrentLinks(state, read.value));
+  return state.alsoOn(
+    { ...read, value: read.value && withCurrentLinks(state, read.value) },
+    linkedTopics([read.value]),
+  );
 });
 
 /** All roles, or those that link to a policy. */
 export const aclRoleList: QueryEndpoint<{ policy: string }, AclRole[]> = aclQuery("acl.role-list", (state, args) => {
   const hasPolicy = linksTo(args.policy, "Policy");
   const read = state.aclRoles();
-  const roles = read.value.map((role) => withCurrentLinks(state, role)).filter((role) => hasPolicy(role.Policies));
-  return linkedRead(state, read, roles);
+  const stored = read.value.filter((role) => hasPolicy(role.Policies));
+  const roles = stored.map((role) => withCurrentLinks(state, role)).filter((role) => hasPolicy(role.Policies));
+  if (args.policy === "") return linkedRead(state, read, roles);
+  return linkedPart(state, aclPartTopic(ACL_ROLES_TOPIC, "policy", args.policy), stored, roles);
 });
 
 /** Creates or replaces a role. */

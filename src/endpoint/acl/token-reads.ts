@@ -3,16 +3,18 @@
 import { policyHash } from "../../acl/hash.ts";
 import type { Rights } from "../../acl/rights.ts";
 import { previewTemplate } from "../../acl/templates.ts";
+import { aclPartTopic } from "../../state/acl/grant-form.ts";
 import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
+import { ACL_TOKENS_TOPIC } from "../../state/tables/acl-tokens.ts";
 import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../endpoint.ts";
 import type { ForPrimary } from "../federation.ts";
 import { aclQuery, requireAclId } from "./endpoint.ts";
-import { linkedRead, linksTo, withCurrentLinks } from "./links.ts";
+import { linkedPart, linkedRead, linkedTopics, linksTo, withCurrentLinks } from "./links.ts";
 
 /** A token. If requested, it includes the policies and roles that its rules come from. */
 export type TokenDetails = AclToken & { ExpandedPolicies?: AclPolicy[]; ExpandedRoles?: AclRole[] };
@@ -39,7 +41,9 @@ export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
   ...aclQuery("acl.token-get", (state, args: GetArgs) => {
     const read = state.aclToken(requireAclId(args.id, "Accessor"));
     const token = isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null;
-    return linkedRead(state, read, token !== null && args.expanded ? expand(state, token) : token);
+    if (token === null || !args.expanded) return state.alsoOn({ ...read, value: token }, linkedTopics([read.value]));
+    const roles = (token.Roles ?? []).map(({ ID }) => state.aclRole(ID).value);
+    return state.alsoOn({ ...read, value: expand(state, token) }, linkedTopics([read.value, ...roles]));
   }),
   acl: { readsTokens: true },
   visible: (token, rights) => (token === null || seesSecrets(rights) ? token : hidden(token)),
@@ -55,7 +59,8 @@ export const aclTokenSelf: QueryEndpoint<ForPrimary & { secret: string }, AclTok
   visible: everything,
   run(state, args) {
     const read = state.aclTokenBySecret(args.secret);
-    return linkedRead(state, read, isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null);
+    const value = isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null;
+    return state.alsoOn({ ...read, value }, linkedTopics([read.value]));
   },
   key: () => null,
 };
@@ -71,12 +76,21 @@ export const aclTokenList: QueryEndpoint<TokenFilters, AclToken[]> = {
     const [hasPolicy, hasRole] = [linksTo(args.policy, "Policy"), linksTo(args.role, "Role")];
     const [method, service] = [fold(args.authMethod), fold(args.serviceName)];
     const read = state.aclTokens();
-    const tokens = read.value
+    const matches = (token: AclToken): boolean => hasPolicy(token.Policies) && hasRole(token.Roles);
+    const stored = read.value
       .filter((token) => isInReach(token, args) && (method === "" || fold(token.AuthMethod ?? "") === method))
       .filter((token) => service === "" || servicesOf(token).includes(service))
-      .map((token) => withCurrentLinks(state, token))
-      .filter((token) => hasPolicy(token.Policies) && hasRole(token.Roles));
-    return linkedRead(state, read, tokens);
+      .filter(matches);
+    const tokens = stored.map((token) => withCurrentLinks(state, token)).filter(matches);
+    const filters = [
+      ["policy", args.policy],
+      ["role", args.role],
+      ["method", method],
+      ["service", service],
+    ] as const;
+    const by = filters.find(([, name]) => name);
+    if (by === undefined) return linkedRead(state, read, tokens);
+    return linkedPart(state, aclPartTopic(ACL_TOKENS_TOPIC, by[0], by[1]), stored, tokens);
   }),
   acl: { readsTokens: true },
   visible: (tokens, rights) => (seesSecrets(rights) ? tokens : tokens.map(hidden)),

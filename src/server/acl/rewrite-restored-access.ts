@@ -23,6 +23,7 @@ import { TABLE_BY_NAME } from "../../state/schema.ts";
 import type { SnapshotRecord } from "../../state/snapshot.ts";
 import { StateHash } from "../../state/state-hash.ts";
 import type { StateStore } from "../../state/store.ts";
+import { wholeOf } from "../../state/topic.ts";
 import type { AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { AccessReport } from "../../types/restore-access.ts";
@@ -114,7 +115,7 @@ export class AccessRewrite {
         if (before !== null) hash.subtract(name, key, before, table.hash);
         if (after !== null) hash.add(name, key, after, table.hash);
         count += Number(after !== null) - Number(before !== null);
-        for (const topic of table.topics({ key, before, after })) topics.add(topic);
+        for (const topic of table.topics({ key, before, after })) topics.add(wholeOf(topic));
       }
     }
     // A later record of a topic replaces the earlier one.

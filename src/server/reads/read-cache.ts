@@ -143,7 +143,7 @@ export class ReadCache {
   #keep<R>(key: string, kept: CachedRead<R>): CachedRead<R> {
     const { topics, beside } = kept.read;
     // An answer must not outlive its index, or a client could get a lower one here than from another server.
-    const raising = beside === undefined ? topics.map(wholeOf) : [beside.all];
+    const raising = beside === undefined ? [...new Set(topics.map(wholeOf))] : [beside.all];
     kept.handle = this.#watches.onTouch(raising, () => kept.drop());
     this.#kept.set(key, kept);
     return kept;

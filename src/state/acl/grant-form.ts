@@ -2,6 +2,8 @@
 
 import type { AclGrants, AclLink, AclServiceIdentity, AclTemplatedPolicy } from "../../types/acl.ts";
 import { type Fields, type Form, list, optional, record, text } from "../../util/shape-check.ts";
+import { fold } from "../row-key.ts";
+import { partOf } from "../topic.ts";
 
 const Datacenters = optional(list(text));
 
@@ -24,3 +26,21 @@ export const GRANT_FIELDS: Fields<AclGrants> = {
     ),
   ),
 };
+
+/** The rows of a table, named by its topic, that have this name or link to this record. */
+export const aclPartTopic = (
+  table: string,
+  by: "name" | "policy" | "role" | "method" | "service",
+  name: string,
+): string => partOf(table, `${by}:${fold(name)}`);
+
+/** The parts of its table that a token or a role is in, by its links. */
+export function linkTopics(table: string, row: (AclGrants & { Roles?: AclLink[] }) | null): string[] {
+  const { Policies = [], Roles = [], ServiceIdentities = [], TemplatedPolicies = [] } = row ?? {};
+  return [
+    ...Policies.map(({ ID }) => aclPartTopic(table, "policy", ID)),
+    ...Roles.map(({ ID }) => aclPartTopic(table, "role", ID)),
+    ...ServiceIdentities.map(({ ServiceName }) => aclPartTopic(table, "service", ServiceName)),
+    ...TemplatedPolicies.map(({ TemplateVariables }) => aclPartTopic(table, "service", TemplateVariables?.name ?? "")),
+  ];
+}

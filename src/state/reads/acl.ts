@@ -3,6 +3,7 @@
 
 import type { AclAuthMethod, AclBindingRule, AclPolicy, AclRole, AclToken } from "../../types/acl.ts";
 import type { Invitation } from "../../types/invitation.ts";
+import { aclPartTopic } from "../acl/grant-form.ts";
 import {
   aclDigest,
   aclPages,
@@ -49,7 +50,7 @@ export class AclReads extends FederationReads {
     return this.read(this.tables.aclRow("aclPolicies", id), aclPolicyTopic(id));
   }
   aclPolicyNamed(name: string): Read<AclPolicy | null> {
-    return this.read(this.tables.aclPolicies.named(name), ACL_POLICIES_TOPIC);
+    return this.read(this.tables.aclPolicies.named(name), aclPartTopic(ACL_POLICIES_TOPIC, "name", name));
   }
   aclPolicies(): Read<readonly AclPolicy[]> {
     return this.read(this.tables.aclPolicies.all(), ACL_POLICIES_TOPIC);
@@ -59,7 +60,7 @@ export class AclReads extends FederationReads {
     return this.read(this.tables.aclRow("aclRoles", id), aclRoleTopic(id));
   }
   aclRoleNamed(name: string): Read<AclRole | null> {
-    return this.read(this.tables.aclRoles.named(name), ACL_ROLES_TOPIC);
+    return this.read(this.tables.aclRoles.named(name), aclPartTopic(ACL_ROLES_TOPIC, "name", name));
   }
   aclRoles(): Read<readonly AclRole[]> {
     return this.read(this.tables.aclRoles.all(), ACL_ROLES_TOPIC);
@@ -99,6 +100,7 @@ export class AclReads extends FederationReads {
   /** The rules of one auth method, or all rules if `method` is empty. */
   aclBindingRules(method: string): Read<readonly AclBindingRule[]> {
     const rules = this.tables.aclBindingRules;
-    return this.read(method === "" ? rules.all() : rules.ofMethod(method), ACL_BINDING_RULES_TOPIC);
+    if (method === "") return this.read(rules.all(), ACL_BINDING_RULES_TOPIC);
+    return this.read(rules.ofMethod(method), aclPartTopic(ACL_BINDING_RULES_TOPIC, "method", method));
   }
 }

@@ -32,6 +32,16 @@ export class BaseReads {
     return this.topics.has(topic);
   }
 
+  /** A read that also depends on more topics. */
+  alsoOn<T>({ value, index, topics }: Read<T>, more: Iterable<string>): Read<T> {
+    const all = new Set(topics);
+    for (const topic of more) {
+      if (!all.has(topic)) index = Math.max(index, this.topicIndex(topic));
+      all.add(topic);
+    }
+    return { value, index, topics: [...all] };
+  }
+
   protected read<T>(value: T, ...topics: string[]): Read<T> {
     let index = 1;
     for (const topic of topics) index = Math.max(index, this.topicIndex(topic));

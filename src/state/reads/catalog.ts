@@ -7,9 +7,16 @@ import { fold } from "../row-key.ts";
 import type { InstanceHealth, NodeServices, Read, ServiceInstance, ServiceOptions } from "../read-results.ts";
 import type { Tables } from "../tables.ts";
 import { CHECKS_TOPIC, checkStateTopic, nodeChecksTopic } from "../tables/checks.ts";
-import { configKindTopic, linkedServices } from "../tables/config.ts";
-import { mayBeIdPrefix, NODES_TOPIC } from "../tables/nodes.ts";
-import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../tables/services.ts";
+import { configTermTopic, linkedServices, linkTerm } from "../tables/config.ts";
+import { mayBeIdPrefix, nodeAddressTopic, nodeIdTopic, NODES_TOPIC } from "../tables/nodes.ts";
+import {
+  downstreamsTopic,
+  INSTANCES_TOPIC,
+  serviceAddressTopic,
+  serviceNameTopic,
+  SERVICES_TOPIC,
+  TYPICAL_NAMES_TOPIC,
+} from "../tables/services.ts";
 import { connectTopic, nodeTopic, serviceTopic } from "../topic.ts";
 import { KVReads } from "./kv.ts";
 
@@ -63,6 +70,20 @@ export class CatalogReads extends KVReads {
     const value = serviceInstances(this.tables, this.tables.services.allByName());
     return this.read(value, INSTANCES_TOPIC, NODES_TOPIC);
   }
+  /** Whether a service has an instance. */
+  hasService(name: string): Read<boolean> {
+    return this.read(this.tables.servicesNamed(name).length > 0, serviceNameTopic(name));
+  }
+  /** The names of the instances that are neither proxies nor gateways, in order and in every spelling. */
+  typicalNames(): Read<string[]> {
+    const names = new Set<string>();
+    for (const { Kind, Service } of this.tables.services.allByName()) if (Kind === "") names.add(Service);
+    return this.read([...names], TYPICAL_NAMES_TOPIC);
+  }
+  /** The proxies that have a service as an upstream. */
+  downstreamProxies(service: string): Read<readonly NodeService[]> {
+    return this.read(this.tables.services.withUpstream(service).slice(), downstreamsTopic(service));
+  }
   /** The instances of a service, sorted by node and service ID. */
   serviceNodes(name: string, options: ServiceOptions = {}): Read<readonly ServiceInstance[]> {
     if (options.connect !== true)
@@ -82,13 +103,13 @@ export class CatalogReads extends KVReads {
     const { value, index, topics } = this.serviceNodes(name, options);
     return { value: instanceHealth(this.tables, value), index, topics };
   }
-  /** The first node, by name, that has the address. */
-  nodeByAddress(address: string): Read<Node | null> {
-    return this.read(this.tables.nodes.byAddress(address) ?? null, NODES_TOPIC);
+  /** The first node, by name, that has the address and passes the test. */
+  nodeByAddress(address: string, passes: (node: Node) => boolean = () => true): Read<Node | null> {
+    return this.read(this.tables.nodes.withAddress(address).find(passes) ?? null, nodeAddressTopic(address));
   }
-  /** The first service instance, by node and service ID, that has the address as its own. */
-  serviceByAddress(address: string): Read<NodeService | null> {
-    return this.read(this.tables.services.byAddress(address) ?? null, INSTANCES_TOPIC);
+  /** The first service instance, by node and service ID, that has the address as its own and passes the test. */
+  serviceByAddress(address: string, passes: (service: NodeService) => boolean = () => true): Read<NodeService | null> {
+    return this.read(this.tables.services.withAddress(address).find(passes) ?? null, serviceAddressTopic(address));
   }
 
   // Checks.
@@ -125,18 +146,19 @@ function findNode(tables: Tables, nameOrId: string): { node: Node | null; topics
   if (named !== undefined || !mayBeIdPrefix(nameOrId)) {
     return { node: named ?? null, topics: [nodeTopic(nameOrId)] };
   }
-  // Any node could later take this name or an ID with this prefix, so the answer depends on all nodes.
+  // A node could later take this name, or an ID with this prefix.
+  const topics = [nodeTopic(nameOrId), nodeIdTopic(nameOrId)];
   const byId = tables.nodes.byIdPrefix(nameOrId);
-  if (byId === undefined) return { node: null, topics: [NODES_TOPIC] };
-  return { node: byId, topics: [NODES_TOPIC, nodeTopic(byId.Node)] };
+  return byId === undefined ? { node: null, topics } : { node: byId, topics: [...topics, nodeTopic(byId.Node)] };
 }
 
 /** A service's proxies and native instances, then its terminating gateways, with the topics that they depend on. */
 function meshInstances(tables: Tables, name: string): { found: readonly NodeService[]; topics: Set<string> } {
   const own = tables.services.targeting(name);
-  const topics = new Set([connectTopic(name), configKindTopic("terminating-gateway")]);
+  const terms = [linkTerm(name), linkTerm("*")];
+  const topics = new Set([connectTopic(name), ...terms.map((term) => configTermTopic("terminating-gateway", term))]);
   let found = own;
-  for (const entry of tables.config.ofKind("terminating-gateway")) {
+  for (const entry of tables.config.withAny("terminating-gateway", terms)) {
     const linked = linkedServices(entry).map(fold);
     const hasWildcard = linked.includes("*") && fold(name) !== "consul";
     if (hasWildcard) topics.add(serviceTopic(name));

@@ -3,6 +3,7 @@
 import type { AclBindingRule } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Form, optional, record, text } from "../../util/shape-check.ts";
+import { aclPartTopic } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -43,6 +44,10 @@ export const aclBindingRules: TableDescriptor<AclBindingRule, BindingRuleTable> 
   form: withIndexes(aclBindingRuleForm),
   key: (row) => fold(row.ID),
   create: () => new BindingRuleTable(),
-  topics: ({ key }) => [ACL_BINDING_RULES_TOPIC, aclBindingRuleTopic(key)],
+  topics: ({ key, before, after }) => [
+    ACL_BINDING_RULES_TOPIC,
+    aclBindingRuleTopic(key),
+    ...[before, after].flatMap((row) => (row ? aclPartTopic(ACL_BINDING_RULES_TOPIC, "method", row.AuthMethod) : [])),
+  ],
   topicExists: { "acl-binding-rule": (table, key) => table.records.has(key) },
 };

@@ -3,6 +3,7 @@
 import type { AclPolicy } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Form, list, optional, record, text } from "../../util/shape-check.ts";
+import { aclPartTopic } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -42,6 +43,10 @@ export const aclPolicies: TableDescriptor<AclPolicy, PolicyTable> = {
   form: withIndexes(aclPolicyForm),
   key: (row) => fold(row.ID),
   create: () => new PolicyTable(),
-  topics: ({ key }) => [ACL_POLICIES_TOPIC, aclPolicyTopic(key)],
+  topics: ({ key, before, after }) => [
+    ACL_POLICIES_TOPIC,
+    aclPolicyTopic(key),
+    ...[before, after].flatMap((row) => (row ? aclPartTopic(ACL_POLICIES_TOPIC, "name", row.Name) : [])),
+  ],
   topicExists: { "acl-policy": (table, key) => table.records.has(key) },
 };

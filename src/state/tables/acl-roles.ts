@@ -3,7 +3,7 @@
 import type { AclRole } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { type Form, record, text } from "../../util/shape-check.ts";
-import { GRANT_FIELDS } from "../acl/grant-form.ts";
+import { aclPartTopic, GRANT_FIELDS, linkTopics } from "../acl/grant-form.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
@@ -42,6 +42,12 @@ export const aclRoles: TableDescriptor<AclRole, RoleTable> = {
   form: withIndexes(aclRoleForm),
   key: (row) => fold(row.ID),
   create: () => new RoleTable(),
-  topics: ({ key }) => [ACL_ROLES_TOPIC, aclRoleTopic(key)],
+  topics: ({ key, before, after }) => [
+    ACL_ROLES_TOPIC,
+    aclRoleTopic(key),
+    ...[before, after].flatMap((row) =>
+      row ? [aclPartTopic(ACL_ROLES_TOPIC, "name", row.Name), ...linkTopics(ACL_ROLES_TOPIC, row)] : [],
+    ),
+  ],
   topicExists: { "acl-role": (table, key) => table.records.has(key) },
 };

@@ -6,7 +6,7 @@ import type { Unindexed } from "../../types/records.ts";
 import { encodeBase64 } from "../../util/base64.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { flag, type Form, integer, number, optional, record, text } from "../../util/shape-check.ts";
-import { GRANT_FIELDS, linksForm } from "../acl/grant-form.ts";
+import { aclPartTopic, GRANT_FIELDS, linksForm, linkTopics } from "../acl/grant-form.ts";
 import { fold, join, prefixEnd, under } from "../row-key.ts";
 import { collect, createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { StoredMap } from "../stored-map.ts";
@@ -116,6 +116,10 @@ export const aclTokens: TableDescriptor<AclToken, TokenTable> = {
     ACL_TOKENS_TOPIC,
     aclTokenTopic(key),
     ...((after ?? before)?.Local === true ? [] : [ACL_GLOBAL_TOKENS_TOPIC]),
+    ...[before, after].flatMap((row) => [
+      ...linkTopics(ACL_TOKENS_TOPIC, row),
+      ...(row?.AuthMethod ? [aclPartTopic(ACL_TOKENS_TOPIC, "method", row.AuthMethod)] : []),
+    ]),
   ],
   topicExists: { "acl-token": (table, key) => table.records.has(key) },
 };

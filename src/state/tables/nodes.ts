@@ -9,10 +9,25 @@ import { fold, prefixEnd } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
-import { type AffectsServices, nodeTopic } from "../topic.ts";
+import { type AffectsServices, nodeTopic, partOf } from "../topic.ts";
 
 /** All node records. */
 export const NODES_TOPIC = "nodes";
+
+/** One node's record, without its services. */
+export const nodeRecordTopic = (node: string): string => partOf(NODES_TOPIC, "name:" + fold(node));
+
+/** The nodes that have an address. */
+export const nodeAddressTopic = (address: string): string => partOf(NODES_TOPIC, "address:" + fold(address));
+
+/** A change of an ID touches its prefixes of these lengths. */
+const PREFIX_LENGTHS = [2, 4, 8, 36];
+
+/** The IDs that have this prefix, or a slightly shorter one. */
+export function nodeIdTopic(prefix: string): string {
+  const length = PREFIX_LENGTHS.findLast((each) => each <= prefix.length);
+  return partOf(NODES_TOPIC, "id:" + fold(prefix.slice(0, length)));
+}
 
 /** The form of a node in a command. */
 export const nodeForm: Form<Unindexed<Node>> = formOf(NODE_FIELDS);
@@ -61,13 +76,13 @@ export class NodeTable extends RowTable<Node> {
     return count === 1 ? found : undefined;
   }
 
-  /** The first node, by name, that has the address. */
-  byAddress(address: string): Node | undefined {
-    return this.#byAddress.list(fold(address))[0];
+  /** The nodes that have the address, by name. */
+  withAddress(address: string): readonly Node[] {
+    return this.#byAddress.list(fold(address));
   }
 }
 
-/** True if the text could be an ID prefix. A lookup of such a text depends on all nodes. */
+/** True if the text could be an ID prefix. */
 export function mayBeIdPrefix(text: string): boolean {
   return ID_PREFIX.test(text);
 }
@@ -82,8 +97,12 @@ export const nodes: TableDescriptor<Node, NodeTable, AffectsServices> = {
   create: () => new NodeTable(),
   topics(change) {
     const topics = [NODES_TOPIC, ...change.concerns];
-    if (change.before !== null) topics.push(nodeTopic(change.before.Node));
-    if (change.after !== null) topics.push(nodeTopic(change.after.Node));
+    for (const node of [change.before, change.after]) {
+      if (node === null) continue;
+      topics.push(nodeTopic(node.Node), nodeRecordTopic(node.Node), nodeAddressTopic(node.Address));
+      if (node.ID !== "" && change.before?.ID !== change.after?.ID)
+        for (const length of PREFIX_LENGTHS) topics.push(nodeIdTopic(node.ID.slice(0, length)));
+    }
     return topics;
   },
   topicExists: { node: (table, name) => table.records.has(name) },

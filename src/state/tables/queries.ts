@@ -6,6 +6,7 @@ import { GroupIndex } from "../group-index.ts";
 import { fold } from "../row-key.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
+import { partOf } from "../topic.ts";
 
 /** All prepared queries. */
 export const QUERIES_TOPIC = "queries";
@@ -13,6 +14,23 @@ export const QUERIES_TOPIC = "queries";
 /** One prepared query, by ID. */
 export function queryTopic(id: string): string {
   return "query:" + fold(id);
+}
+
+/** The query that has this name. */
+export const queryNameTopic = (name: string): string => partOf(QUERIES_TOPIC, "name:" + fold(name));
+
+/** Longer prefixes share the topic of their beginning, so that a long name does not make a long list of topics. */
+const PREFIX_CHARS_MAX = 64;
+
+const templateTopic = (prefix: string): string =>
+  partOf(QUERIES_TOPIC, "template:" + fold(prefix.slice(0, PREFIX_CHARS_MAX)));
+
+/** The templates that match a name with a prefix of at least this length. */
+export function templateTopics(name: string, lengthMin: number): string[] {
+  const [topics, last] = [[] as string[], Math.min(name.length, PREFIX_CHARS_MAX)];
+  for (let length = Math.min(lengthMin, last); length <= last; length++)
+    topics.push(templateTopic(name.slice(0, length)));
+  return topics;
 }
 
 /** The form of a prepared query in a command. */
@@ -128,8 +146,13 @@ export const queries: TableDescriptor<PreparedQuery, QueryTable> = {
   key: (query) => fold(query.ID),
   create: () => new QueryTable(),
   topics(change) {
-    const query = change.after ?? change.before;
-    return query === null ? [] : [QUERIES_TOPIC, queryTopic(query.ID)];
+    const topics = [QUERIES_TOPIC];
+    for (const query of [change.before, change.after]) {
+      if (query === null) continue;
+      topics.push(queryTopic(query.ID), queryNameTopic(query.Name));
+      if (isTemplate(query)) topics.push(templateTopic(query.Name));
+    }
+    return topics;
   },
   topicExists: { query: (table, id) => table.records.has(id) },
 };

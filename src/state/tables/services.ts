@@ -11,13 +11,33 @@ import { fold, keyOf } from "../row-key.ts";
 import { createOrderedMap, type OrderedMap } from "../ordered-map.ts";
 import { RowTable } from "../row-table.ts";
 import { type TableDescriptor, withIndexes } from "../table-descriptor.ts";
-import { connectTarget, instanceTopics, nodeTopic } from "../topic.ts";
+import { connectTarget, instanceTopics, nodeTopic, partOf } from "../topic.ts";
 
 /** Only the names and tags of services. */
 export const SERVICES_TOPIC = "services";
 
 /** All service instances, with every field. */
 export const INSTANCES_TOPIC = "instances";
+
+/** Whether a service has any instance, and which tags. */
+export const serviceNameTopic = (service: string): string => partOf(SERVICES_TOPIC, fold(service));
+
+/** The names of the instances that are neither proxies nor gateways. */
+export const TYPICAL_NAMES_TOPIC: string = partOf(INSTANCES_TOPIC, "typical");
+
+/** The instances that have an address as their own. */
+export const serviceAddressTopic = (address: string): string => partOf(INSTANCES_TOPIC, "address:" + fold(address));
+
+/** The proxies that have a service as an upstream. */
+export const downstreamsTopic = (service: string): string => partOf(INSTANCES_TOPIC, "upstream:" + fold(service));
+
+/** The services that a proxy's registration lists as upstreams. The store does not check that field. */
+export function upstreamNames({ Proxy: proxy }: NodeService): string[] {
+  const list: unknown = proxy["Upstreams"];
+  if (!Array.isArray(list)) return [];
+  const names = list.map((each: { DestinationName?: unknown } | null) => each?.DestinationName);
+  return names.filter((name): name is string => typeof name === "string" && name !== "");
+}
 
 /** The form of a service instance in a command. */
 export const serviceForm: Form<Unindexed<NodeService>> = formOf({ Node: string, ...SERVICE_FIELDS, PeerName: string });
@@ -43,6 +63,8 @@ export class ServiceTable extends RowTable<NodeService> {
   readonly #byTarget: GroupIndex<NodeService> = new GroupIndex();
   /** Only instances that have their own address. */
   readonly #byAddress: GroupIndex<NodeService> = new GroupIndex();
+  /** Null until it is first searched. */
+  #byUpstream: GroupIndex<NodeService> | null = null;
   readonly #tags: Map<string, TagCounts> = new Map();
   readonly #kinds: Map<string, number> = new Map();
   #billable = 0;
@@ -68,6 +90,8 @@ export class ServiceTable extends RowTable<NodeService> {
     const target = connectTarget(service);
     if (target !== null) this.#byTarget.set(fold(target), key, service);
     if (service.Address !== "") this.#byAddress.set(fold(service.Address), key, service);
+    if (this.#byUpstream !== null)
+      for (const name of upstreamNames(service)) this.#byUpstream.set(fold(name), key, service);
     this.#count(service, 1);
   }
 
@@ -78,6 +102,7 @@ export class ServiceTable extends RowTable<NodeService> {
     const target = connectTarget(service);
     if (target !== null) this.#byTarget.delete(fold(target), key);
     if (service.Address !== "") this.#byAddress.delete(fold(service.Address), key);
+    if (this.#byUpstream !== null) for (const name of upstreamNames(service)) this.#byUpstream.delete(fold(name), key);
     this.#count(service, -1);
   }
 
@@ -143,9 +168,20 @@ export class ServiceTable extends RowTable<NodeService> {
     return all;
   }
 
-  /** The first instance, by node and ID, that has the address. */
-  byAddress(address: string): NodeService | undefined {
-    return this.#byAddress.list(fold(address))[0];
+  /** The instances that have the address, by node and ID. */
+  withAddress(address: string): readonly NodeService[] {
+    return this.#byAddress.list(fold(address));
+  }
+
+  /** The proxies that have the upstream, by node and ID. */
+  withUpstream(service: string): readonly NodeService[] {
+    if (this.#byUpstream === null) {
+      const index = (this.#byUpstream = new GroupIndex<NodeService>());
+      this.records.visit(null, null, (each, key) => {
+        for (const name of upstreamNames(each)) index.set(fold(name), key, each);
+      });
+    }
+    return this.#byUpstream.list(fold(service));
   }
 
   /** Instance counts by kind, plus `connect-native`. */
@@ -167,6 +203,8 @@ function withUnreadTags(Name: string, instances: () => readonly NodeService[]): 
     },
   };
 }
+
+const typicalName = (service: NodeService | null): string | null => (service?.Kind === "" ? service.Service : null);
 
 function isBillable(service: NodeService): boolean {
   return service.Kind === "" && service.Service !== "consul";
@@ -192,10 +230,15 @@ export const services: TableDescriptor<NodeService, ServiceTable> = {
   form: withIndexes(serviceForm),
   key: (service) => keyOf(service.Node, service.ID),
   create: () => new ServiceTable(),
-  topics(change) {
+  topics({ before, after }) {
     const topics = [INSTANCES_TOPIC];
-    for (const service of [change.before, change.after])
-      if (service !== null) topics.push(nodeTopic(service.Node), ...instanceTopics(service));
+    for (const service of [before, after]) {
+      if (service === null) continue;
+      topics.push(nodeTopic(service.Node), ...instanceTopics(service));
+      if (service.Address !== "") topics.push(serviceAddressTopic(service.Address));
+      for (const name of upstreamNames(service)) topics.push(downstreamsTopic(name));
+    }
+    if (typicalName(before) !== typicalName(after)) topics.push(TYPICAL_NAMES_TOPIC);
     return topics;
   },
   topicExists: {

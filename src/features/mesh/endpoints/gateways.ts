@@ -5,9 +5,10 @@ import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { HealthServiceArgs } from "../../../endpoint/health.ts";
 import { byDistance } from "../../../endpoint/filter-and-sort.ts";
 import { keep, seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
-import { fold } from "../../../state/row-key.ts";
 import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
+import { linkTerm } from "../../../state/tables/config.ts";
+import type { ConfigEntry } from "../../../types/records.ts";
 import { mergedHealth } from "./central-config.ts";
 
 /** A service that a gateway's configuration entry lists, by name or through `*`. */
@@ -44,9 +45,14 @@ interface Listener {
   Services: NamedService[] | null;
 }
 
-/** Lists the services of all gateways. A `*` excludes services that are also listed by name. */
-export function gatewayLinks(state: StateStore): Read<GatewayLink[]> {
-  const [ingress, terminating] = [state.configEntries("ingress-gateway"), state.configEntries("terminating-gateway")];
+/** Lists the services of one gateway, or of all. A `*` excludes services that are also listed by name. */
+export function gatewayLinks(state: StateStore, only?: string): Read<GatewayLink[]> {
+  const entries = (kind: GatewayLink["kind"]): Read<readonly ConfigEntry[]> => {
+    if (only === undefined) return state.configEntries(kind);
+    const read = state.configEntry(kind, only);
+    return { ...read, value: read.value?.Name === only ? [read.value] : [] };
+  };
+  const [ingress, terminating] = [entries("ingress-gateway"), entries("terminating-gateway")];
   let everything: Read<string[]> | null = null;
   const links: GatewayLink[] = [];
   const link = (gateway: string, kind: GatewayLink["kind"], listener: Listener): void => {
@@ -72,9 +78,8 @@ export function gatewayLinks(state: StateStore): Read<GatewayLink[]> {
 
 /** Expands `*` to all services except `consul`, proxies and gateways. */
 export function typicalServices(state: StateStore): Read<string[]> {
-  const instances = state.serviceInstances();
-  const names = instances.value.filter(({ Service }) => Service.Kind === "").map(({ Service }) => Service.Service);
-  return { ...instances, value: [...new Set(names)].filter((name) => name !== "consul") };
+  const names = state.typicalNames();
+  return { ...names, value: names.value.filter((name) => name !== "consul") };
 }
 
 /** A gateway's services in the API's format, sorted by name and port. */
@@ -84,26 +89,36 @@ export const catalogGatewayServices: QueryEndpoint<string, readonly ShownLink[]>
   needs: (gateway) => [toRead("service", gateway)],
   visible: (links, rights) => keep(links, ({ Service }) => seesService(rights, Service.Name)),
   run(state, gateway) {
-    const links = gatewayLinks(state);
-    const own = links.value.filter((each) => each.gateway === gateway);
-    own.sort((a, b) => (a.service === b.service ? a.port - b.port : a.service < b.service ? -1 : 1));
-    const hasKinds = own.some(({ kind }) => kind === "terminating-gateway");
-    const reads = hasKinds ? [state.services(), state.configEntries("service-defaults")] : [];
+    const links = gatewayLinks(state, gateway);
+    const own = links.value.sort((a, b) =>
+      a.service === b.service ? a.port - b.port : a.service < b.service ? -1 : 1,
+    );
+    const topics: string[] = [];
     const rows = own.map((each) => ({
       ...linkShape(each),
-      ServiceKind: serviceKind(state, each),
+      ServiceKind: serviceKind(state, each, topics),
       AutoHostRewrite: each.rewritesHost || undefined,
     }));
-    return joined(rows, links, ...reads);
+    return state.alsoOn({ ...links, value: rows }, topics);
   },
   key: (gateway) => keyOf("catalog.gateway-services", gateway),
 };
 
-/** Whether a terminating gateway leads to registered instances, or to the addresses in `service-defaults`. */
-function serviceKind(state: StateStore, { kind, service }: GatewayLink): string | undefined {
+/**
+ * Whether a terminating gateway leads to registered instances, or to the addresses in `service-defaults`.
+ * @param topics receives what that depends on.
+ */
+function serviceKind(
+  state: StateStore,
+  { kind, service, isFromWildcard }: GatewayLink,
+  topics: string[],
+): string | undefined {
   if (kind !== "terminating-gateway") return undefined;
-  if (state.countInstances(service, false) > 0) return "service";
-  return state.configEntry("service-defaults", service).value?.["Destination"] ? "destination" : undefined;
+  if (isFromWildcard) return "service";
+  const [registered, defaults] = [state.hasService(service), state.configEntry("service-defaults", service)];
+  topics.push(...registered.topics, ...defaults.topics);
+  if (registered.value) return "service";
+  return defaults.value?.["Destination"] ? "destination" : undefined;
 }
 
 const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromWildcard }: GatewayLink): ShownLink => ({
@@ -117,6 +132,19 @@ const linkShape = ({ gateway, service, kind, port, protocol, hosts, tls, isFromW
   ...(isFromWildcard ? { FromWildcard: true } : {}),
 });
 
+/** The names of the ingress gateways that offer a service, by name or through `*`. */
+function ingressGateways(state: StateStore, service: string): Read<string[]> {
+  const listing = (...names: string[]): Read<string[]> => {
+    const read = state.configEntriesWith("ingress-gateway", ...names.map(linkTerm));
+    return { ...read, value: read.value.map(({ Name }) => Name) };
+  };
+  const [all, wildcards] = [listing(service, "*"), listing("*")];
+  if (wildcards.value.length === 0) return all;
+  const own = state.serviceNodes(service);
+  const isTypical = own.value.some(({ Service }) => Service.Kind === "" && Service.Service !== "consul");
+  return joined(isTypical ? all.value : service === "*" ? [] : listing(service).value, all, own);
+}
+
 /** The instances of the ingress gateways that offer a service, with their checks. */
 export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHealth[]> = {
   kind: "query",
@@ -127,17 +155,12 @@ export const healthIngress: QueryEndpoint<HealthServiceArgs, readonly InstanceHe
     return visibleAmong(rows, whole.value, (row) => seesInstance(rights, row));
   },
   run(state, args) {
-    const links = gatewayLinks(state);
-    const gateways = new Set(
-      links.value
-        .filter(({ kind, service }) => kind === "ingress-gateway" && fold(service) === fold(args.service))
-        .map(({ gateway }) => gateway),
-    );
-    const reads = [...gateways].map((service) => mergedHealth.run(state, { ...args, service, near: "" }));
+    const gateways = ingressGateways(state, args.service);
+    const reads = gateways.value.map((service) => mergedHealth.run(state, { ...args, service, near: "" }));
     const instances = reads.flatMap(({ value }) => value);
     return joined(
       args.near === "" ? instances : byDistance(state, instances, args.near, (each) => each.Node.Node),
-      links,
+      gateways,
       ...reads,
     );
   },

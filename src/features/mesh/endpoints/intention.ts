@@ -7,7 +7,7 @@ import { compileFilter } from "../../../filter/filter.ts";
 import { fold } from "../../../state/row-key.ts";
 import { joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
-import { intentionIdTerm, sourceTerm } from "../../../state/tables/config.ts";
+import { configEntryTopic, intentionIdTerm, sourceTerm } from "../../../state/tables/config.ts";
 import { OperationalError } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
@@ -29,7 +29,8 @@ export interface ServicePair {
 
 type Selects = (source: IntentionSource) => boolean;
 const anySource: Selects = () => true;
-const from =
+/** Selects the sources that match a local service. */
+export const fromSource =
   (source: string): Selects =>
   ({ Name, Peer }) =>
     Peer === undefined && (Name === source || Name === WILDCARD);
@@ -71,11 +72,10 @@ const inOrder = (entries: Read<readonly ConfigEntry[]>, selects: Selects): Read<
 });
 
 /** All intentions, highest precedence first. */
-export const allIntentions = (state: StateStore): Read<Intention[]> =>
-  inOrder(state.configEntries(INTENTIONS), anySource);
+const allIntentions = (state: StateStore): Read<Intention[]> => inOrder(state.configEntries(INTENTIONS), anySource);
 
 /** The intentions that apply to a destination, highest precedence first. */
-function intentionsTo(state: StateStore, destination: string, selects = anySource): Read<Intention[]> {
+export function intentionsTo(state: StateStore, destination: string, selects: Selects = anySource): Read<Intention[]> {
   const reads = [...new Set([destination, WILDCARD])].map((name) => state.configEntry(INTENTIONS, name));
   return inOrder(
     joined(
@@ -86,9 +86,20 @@ function intentionsTo(state: StateStore, destination: string, selects = anySourc
   );
 }
 
+/** The intentions whose destination is `*` or is spelled as one of these, highest precedence first. */
+export function intentionsToAny(state: StateStore, destinations: ReadonlySet<string>): Read<Intention[]> {
+  const names = [...new Set([...destinations, WILDCARD])].sort((a, b) => byText(fold(a), fold(b)));
+  const entries = names.flatMap((name) => {
+    const entry = state.configEntry(INTENTIONS, name).value;
+    return entry?.Name === name ? [entry] : [];
+  });
+  const topics = names.map((name) => configEntryTopic(INTENTIONS, name));
+  return inOrder(state.alsoOn({ value: entries, index: 1, topics: [] }, topics), anySource);
+}
+
 /** The intentions that apply to a source, highest precedence first. */
 const intentionsFrom = (state: StateStore, source: string): Read<Intention[]> =>
-  inOrder(state.configEntriesWith(INTENTIONS, sourceTerm(source), sourceTerm(WILDCARD)), from(source));
+  inOrder(state.configEntriesWith(INTENTIONS, sourceTerm(source), sourceTerm(WILDCARD)), fromSource(source));
 
 const isFrom = ({ SourceName, SourcePeer }: Intention, source: string): boolean =>
   SourcePeer === undefined && (SourceName === source || SourceName === WILDCARD);
@@ -197,7 +208,7 @@ export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = 
   ],
   visible: everything,
   run(state, { source, destination }) {
-    const read = intentionsTo(state, destination, from(source));
+    const read = intentionsTo(state, destination, fromSource(source));
     return { ...read, value: read.value[0] ?? null };
   },
   key: ({ source, destination }) => keyOf("intention.authorize", source, destination),

@@ -4,12 +4,13 @@ import type { Rights } from "../../../acl/rights.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
 import { seesInstance, seesService } from "../../../endpoint/acl-filter.ts";
 import { type Shown, shownRows } from "../../../endpoint/wide-reads.ts";
-import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
 import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
+import { keyOf } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { CHECKS_TOPIC } from "../../../state/tables/checks.ts";
 import { NODES_TOPIC } from "../../../state/tables/nodes.ts";
 import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../../../state/tables/services.ts";
+import { connectTopic, serviceTopic } from "../../../state/topic.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
 
@@ -19,12 +20,17 @@ export const CATALOG_TOPICS: readonly string[] = [NODES_TOPIC, INSTANCES_TOPIC, 
 /** The `rows` of such a read. */
 export const catalogRows = (state: StateStore): number => state.catalogRows("nodes", "services", "checks");
 
+type Instances = { instances(): Iterable<InstanceHealth> };
+
+/** More instances than this are not collected in one turn. They are taken from a snapshot of the whole catalog. */
+const COLLECTED_MAX = 2048;
+
 /** The instances and gateway links at one index. */
 export class CatalogView {
-  readonly #catalog: CatalogSnapshot;
+  readonly #catalog: Instances;
   readonly #links: readonly GatewayLink[];
 
-  private constructor(catalog: CatalogSnapshot, links: readonly GatewayLink[]) {
+  private constructor(catalog: Instances, links: readonly GatewayLink[]) {
     this.#catalog = catalog;
     this.#links = links;
   }
@@ -32,6 +38,16 @@ export class CatalogView {
   static read(state: StateStore): Read<CatalogView> {
     const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS), gatewayLinks(state)];
     return joined(new CatalogView(catalog.value, links.value), catalog, links);
+  }
+
+  /** A view that has at least the instances of these services and their proxies, and depends only on them. */
+  static of(state: StateStore, services: ReadonlySet<string>, links: readonly GatewayLink[]): Read<CatalogView> {
+    const names = [...services];
+    const count = (name: string): number => 1 + state.countInstances(name, false) + state.countInstances(name, true);
+    const isSmall = names.reduce((sum, name) => sum + count(name), 0) <= COLLECTED_MAX;
+    const catalog = isSmall ? collected(state, names) : state.catalogSnapshot(...CATALOG_TOPICS).value;
+    const topics = names.flatMap((name) => [serviceTopic(name), connectTopic(name)]);
+    return state.alsoOn({ value: new CatalogView(catalog, links), index: 1, topics: [] }, topics);
   }
 
   /** The links whose both ends the asker may see. */
@@ -54,4 +70,14 @@ export class CatalogView {
     }
     return isFiltered;
   }
+}
+
+/** The instances of the services and of their proxies, in the order of a snapshot. */
+function collected(state: StateStore, services: readonly string[]): Instances {
+  const found = new Map<string, InstanceHealth>();
+  for (const name of services)
+    for (const connect of [false, true])
+      for (const each of state.healthService(name, { connect }).value)
+        found.set(keyOf(each.Service.Node, each.Service.ID), each);
+  return { instances: () => [...found.keys()].sort().map((key) => found.get(key)!) };
 }

@@ -6,12 +6,19 @@ import { proxied } from "../../../endpoint/api-format.ts";
 import { keep, seesService } from "../../../endpoint/acl-filter.ts";
 import { type Shown, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { sameData } from "../../../state/deep-equal.ts";
-import { joined } from "../../../state/read-results.ts";
+import { joined, type Read } from "../../../state/read-results.ts";
+import { upstreamNames } from "../../../state/tables/services.ts";
 import type { Intention } from "../../../types/intention.ts";
-import type { NodeService, UserMap } from "../../../types/records.ts";
+import type { UserMap } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
-import { allIntentions, decidingIntention, seesIntention } from "../../mesh/endpoints/intention.ts";
+import {
+  decidingIntention,
+  fromSource,
+  intentionsTo,
+  intentionsToAny,
+  seesIntention,
+} from "../../mesh/endpoints/intention.ts";
 import { catalogRows, CatalogView } from "./catalog-view.ts";
 import { type ServiceSummary, Summaries } from "./service-summary.ts";
 
@@ -29,16 +36,17 @@ export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
   ...wideQuery<string, GatewayServices>({
     rows: catalogRows,
     read(state, gateway, rights) {
-      const view = CatalogView.read(state);
-      return { ...view, value: shownBehind(view.value, gateway, rights) };
+      const links = gatewayLinks(state, gateway);
+      const view = CatalogView.of(state, new Set(links.value.map(({ service }) => service)), links.value);
+      return joined(shownBehind(view.value, rights), view, links);
     },
   }),
   key: (gateway) => keyOf("ui.gateway-services", gateway),
 };
 
-function* shownBehind(view: CatalogView, gateway: string, rights: Rights): Work<Shown<GatewayServices>> {
-  const whole = yield* servicesBehind(view, gateway, ALL_RIGHTS);
-  const shown = rights === ALL_RIGHTS ? whole : yield* servicesBehind(view, gateway, rights);
+function* shownBehind(view: CatalogView, rights: Rights): Work<Shown<GatewayServices>> {
+  const whole = yield* servicesBehind(view, ALL_RIGHTS);
+  const shown = rights === ALL_RIGHTS ? whole : yield* servicesBehind(view, rights);
   if (sameData(shown, whole)) return { value: whole, isFiltered: false };
   // As in Consul, a service is left out if it has instances and all of them are hidden.
   const running = new Set(whole.services.filter(({ InstanceCount }) => InstanceCount > 0).map(({ Name }) => Name));
@@ -46,8 +54,8 @@ function* shownBehind(view: CatalogView, gateway: string, rights: Rights): Work<
   return { value: { ...shown, services }, isFiltered: true };
 }
 
-function* servicesBehind(view: CatalogView, gateway: string, rights: Rights): Work<GatewayServices> {
-  const links = (yield* view.links(rights)).value.filter((each) => each.gateway === gateway);
+function* servicesBehind(view: CatalogView, rights: Rights): Work<GatewayServices> {
+  const links = (yield* view.links(rights)).value;
   const wanted = new Set(links.map(({ service }) => service));
   const summaries = new Summaries();
   for (const service of wanted) summaries.of(service);
@@ -64,13 +72,10 @@ export const uiGatewayIntentions: QueryEndpoint<string, readonly Intention[]> = 
   needs: (gateway) => [toRead("service", gateway)],
   visible: (rows, rights) => keep(rows, (row) => seesIntention(rights, row)),
   run(state, gateway) {
-    const [links, all] = [gatewayLinks(state), allIntentions(state)];
-    const services = new Set(links.value.filter((each) => each.gateway === gateway).map(({ service }) => service));
-    const rows =
-      services.size === 0
-        ? []
-        : all.value.filter(({ DestinationName }) => DestinationName === "*" || services.has(DestinationName));
-    return joined(rows, links, all);
+    const links = gatewayLinks(state, gateway);
+    if (links.value.length === 0) return { ...links, value: [] };
+    const rules = intentionsToAny(state, new Set(links.value.map(({ service }) => service)));
+    return joined(rules.value, links, rules);
   },
   key: (gateway) => keyOf("ui.gateway-intentions", gateway),
 };
@@ -105,13 +110,17 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
   ...wideQuery<string, ServiceTopology>({
     rows: catalogRows,
     read(state, service, rights) {
-      const [view, rules] = [CatalogView.read(state), allIntentions(state)];
+      const [own, callers] = [state.serviceNodes(service, { connect: true }), state.downstreamProxies(service)];
+      const upstreams = new Set(own.value.flatMap(({ Service }) => (proxied(Service) ? upstreamNames(Service) : [])));
+      const view = CatalogView.of(state, new Set([service, ...upstreams, ...callers.value.map(proxied)]), []);
+      const rules = new Map([...upstreams].map((name) => [name, intentionsTo(state, name, fromSource(service))]));
+      rules.set(service, intentionsTo(state, service));
       const defaults = state.configEntry("service-defaults", service);
       const proxyDefaults = state.configEntry("proxy-defaults", "global");
       const config = (proxyDefaults.value?.["Config"] ?? {}) as UserMap<unknown>;
       const protocol = ((defaults.value?.["Protocol"] || config["protocol"]) ?? "tcp") as string;
-      const mesh = { view: view.value, rules: rules.value, protocol };
-      return joined(shownTopology(mesh, service, rights), view, rules, defaults, proxyDefaults);
+      const mesh = { view: view.value, rules, protocol };
+      return joined(shownTopology(mesh, service, rights), view, callers, defaults, proxyDefaults, ...rules.values());
     },
   }),
   key: (service) => keyOf("ui.service-topology", service),
@@ -120,7 +129,8 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
 /** What a topology is computed from. */
 interface Mesh {
   readonly view: CatalogView;
-  readonly rules: readonly Intention[];
+  /** By destination. */
+  readonly rules: ReadonlyMap<string, Read<readonly Intention[]>>;
   readonly protocol: string;
 }
 
@@ -161,17 +171,12 @@ function* topologyOf({ view, rules, protocol }: Mesh, service: string, rights: R
   };
 }
 
-function upstreamNames({ Proxy: proxy }: NodeService): string[] {
-  const list = (proxy["Upstreams"] ?? []) as { DestinationName?: string }[];
-  return list.map(({ DestinationName }) => DestinationName ?? "").filter((name) => name !== "");
-}
-
 /**
  * Applies the matching intention with the highest precedence. If none matches, the result is "allowed" until
  * `withDefaultIntention` replaces it with the configured default.
  */
-function decision(rules: readonly Intention[], source: string, destination: string): TopologyService["Intention"] {
-  const rule = decidingIntention(rules, source, destination);
+function decision(rules: Mesh["rules"], source: string, destination: string): TopologyService["Intention"] {
+  const rule = decidingIntention(rules.get(destination)!.value, source, destination);
   return {
     ...(rule === undefined ? { isDefault: true } : {}),
     DefaultAllow: true,
