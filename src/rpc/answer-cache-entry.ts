@@ -81,6 +81,8 @@ export class KeptAnswer<R> {
   readonly #host: KeptAnswerHost;
   readonly #canFollow: boolean;
   readonly #waiting = new Set<Waiting>();
+  /** What ends the open blocking query. */
+  readonly #gone = new Set<() => void>();
   #answer: Answer<R> | null = null;
   /** When the answer was last known to be current. */
   #trueAtMs = 0;
@@ -129,9 +131,10 @@ export class KeptAnswer<R> {
     return this.#isSimple ? now : now.then((answer) => (answer.index > index ? answer : this.#newer(options)));
   }
 
-  /** Retires the entry and releases its waiters. */
+  /** Retires the entry, ends its blocking query and releases its waiters. */
   drop(): void {
     this.#isDropped = true;
+    for (const gone of this.#gone) gone();
     for (const waiting of this.#waiting) waiting.end();
   }
 
@@ -186,12 +189,16 @@ export class KeptAnswer<R> {
   #follow(): Promise<void> {
     const { timers, now } = this.#host;
     this.#isFollowed = true;
+    const onGone = (gone: () => void): (() => void) => {
+      this.#gone.add(gone);
+      return () => this.#gone.delete(gone);
+    };
     return follow({
       index: this.#hasFailed ? 0 : (this.#answer?.index ?? 0),
       isOver: () => this.#isDropped || now() - this.#usedMs >= FOLLOWED_MS,
       read: async (index) => {
         const fingerprint = this.#answer?.shared.fingerprint;
-        const options = { consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0 } as const;
+        const options = { consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0, onGone } as const;
         const answer = await this.#askServers(options);
         this.#take(answer);
         return answer.index;
@@ -215,7 +222,8 @@ export class KeptAnswer<R> {
     if (this.#pace?.limit !== limit) this.#pace = { limit, bucket: new TokenBucket(limit.rate, limit.burst, now()) };
     const delayMs = this.#pace.bucket.reserve(now());
     if (delayMs === 0) return this.#question.ask(options);
-    return timers.sleep(delayMs).then(() => this.#question.ask(options));
+    // An entry that was dropped meanwhile must not start to block.
+    return timers.sleep(delayMs).then(() => this.#question.ask(this.#isDropped ? { ...options, index: 0 } : options));
   }
 
   #take(answer: Answer<R>): void {
@@ -238,9 +246,12 @@ export class KeptAnswer<R> {
   }
 
   /** Returns the answer once it is newer than the request's index, or when the wait expires. */
-  #newer({ index, waitMs, onGone }: QueryOptions): Answer<R> | Promise<Answer<R>> {
+  #newer(options: QueryOptions): Answer<R> | Promise<Answer<R>> {
+    // Without an entry, as for an answer that is too large for the cache, only a server can wait.
+    if (this.#isDropped) return this.#question.ask(options);
+    const { index, waitMs, onGone } = options;
     const seen = (this.#answer as Answer<R>).index;
-    if (seen > index || this.#isDropped) return this.#shown;
+    if (seen > index) return this.#shown;
     const { timers } = this.#host;
     return new Promise((resolve, reject) => {
       let timer: Timer | null = null;

@@ -11,6 +11,7 @@ import type { Callee } from "./action.ts";
 import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
 import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
+import { HANG_UP, hangUp } from "./hang-up.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
@@ -65,7 +66,7 @@ export interface WireRequest {
   level?: number;
   /** Set on a command or an action that only reads. Any server may answer it. */
   local?: boolean;
-  /** Identifies this call, so that a duplicate gets the same reply. */
+  /** Identifies this call, so that a duplicate gets the same reply, or so that its caller can hang up. */
   id?: RequestId;
   write?: WriteName;
   /** The source of a write. `agent` also names the reader of a page that one server gets from another. */
@@ -106,7 +107,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
   call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
   const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
-  let reply = replyOf(await send(target, call, timeoutMs + blockedMs));
+  let reply = replyOf(await sendQuery(target, call, timeoutMs + blockedMs, request.read));
   let rest: PageReader | undefined;
   const { value, more } = reply;
   if (more !== undefined) {
@@ -137,6 +138,25 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
       lastContactMs: reply.lastContactMs ?? 0,
     };
   });
+}
+
+/** Sends a query, and hangs up if its caller leaves while it blocks. */
+function sendQuery(
+  target: CallTarget,
+  call: WireRequest,
+  timeoutMs: number,
+  { index, onGone }: QueryOptions,
+): Promise<Uint8Array> {
+  const { client, peer } = target;
+  // A gateway's address may lead to another server the next time, or to a Worker that pays for each call.
+  if (index === 0 || onGone === undefined || peer.address.includes("://")) return send(target, call, timeoutMs);
+  const id = client.requestIds.next();
+  const reply = send(target, { ...call, id }, timeoutMs);
+  const forget = onGone(() =>
+    hangUp(client, peer, id, (args) => send(target, { name: HANG_UP, args }, QUERY_TIMEOUT_MS)),
+  );
+  reply.then(forget, forget);
+  return reply;
 }
 
 const sharesPages = (ask: (args: []) => Promise<Uint8Array>): Promise<boolean> =>

@@ -17,6 +17,7 @@ import { callAction, callCommand, callQuery, type CallTarget } from "./forward-r
 import type { DatacenterRouter } from "./datacenter-router.ts";
 import type { Gate } from "./acl-gate.ts";
 import { isSilence, type Question } from "./answer-cache-entry.ts";
+import { isHungUp } from "./hang-up.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
 import type { RequestLimits } from "./rate-limits.ts";
 import {
@@ -247,6 +248,10 @@ export class Route {
         if (isGone || answer.index > read.index || answer.shared.replaced === true || now() >= until) return answer;
         answer.shared.read.rest?.close();
       }
+    } catch (error) {
+      // As at the server itself, a caller that has left gets no answer.
+      if (isGone && isHungUp(error)) return new Promise(() => {});
+      throw error;
     } finally {
       forget?.();
     }
@@ -368,13 +373,14 @@ export class Route {
     const { isWrite, here, call } = handling;
     const { endpoint, read } = request;
     const { readReplicas } = options.upstream;
+    const failed = (peer: Peer, error: unknown): void => void (isHungUp(error) || options.callFailed?.(peer));
     const send = (peer: Peer): T | Promise<T> => {
       // A follower answers queries itself. It only needs to know a leader.
       if (server !== null && endpoint.kind === "query") return here(server);
       const holdMs = server !== null ? 0 : options.holdMs * (isRemote ? REMOTE_HOLDS : 1);
       const timeoutMs = server === null ? options.limits.settings.rpcClientTimeoutMs : 0;
       const reply = call({ client, peer, leaderOnly: server !== null, holdMs, timeoutMs }, request);
-      if (server === null) reply.catch(() => options.callFailed?.(peer));
+      if (server === null) reply.catch((error: unknown) => failed(peer, error));
       if (!isRemote) readReplicas?.bypassed(reply);
       if (endpoint.kind === "action" && endpoint.endsWithServer) return whileUpstream(options, peer, isWrite, reply);
       // Two cases skip `whileUpstream`. On a server, the batcher already watches the leader. And an action such as a
@@ -389,7 +395,7 @@ export class Route {
     const timeoutMs = options.limits.settings.rpcClientTimeoutMs;
     return readReplicas.read((peer, onlyIf) => {
       const reply = call({ client, peer, leaderOnly: false, holdMs: 0, timeoutMs, onlyIf }, request);
-      reply.catch(() => options.callFailed?.(peer));
+      reply.catch((error: unknown) => failed(peer, error));
       return reply;
     }, toUpstream);
   }

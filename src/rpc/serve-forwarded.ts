@@ -24,6 +24,7 @@ import {
 } from "./forward-request.ts";
 import { notLeader } from "./errors.ts";
 import type { Gate } from "./acl-gate.ts";
+import { HANG_UP, type OnGone, OpenQueries } from "./hang-up.ts";
 import { LEGACY_CALLS, LEGACY_LEADER_PATH, malformedCall } from "./legacy-calls.ts";
 import type { Peer, PeerClient, PeerDoor } from "./peer-door.ts";
 import { isRequestId, isWriteName, type RequestOutcomes } from "./deduplicate-commands.ts";
@@ -73,11 +74,18 @@ export interface CallServer {
 
 /** Serves forwarded requests and pings. */
 export function serveCalls(door: PeerDoor, host: CallServer): void {
+  const open = new OpenQueries();
   door.serve(PING_PATH, () => new Uint8Array(0));
   door.serve(FORWARD_PATH, (from, body) => {
     const call = readCall(body);
     if (call.name === PAGE) return answerPage(host, call, from.id);
-    return call.name === BATCH ? answerBatch(door, host, call) : answerCall(host, call, encode, from.id);
+    if (call.name === BATCH) return answerBatch(door, host, call);
+    if (call.name === HANG_UP) {
+      open.hangUp(from.id, call.args);
+      return encode({ value: null });
+    }
+    const answer = (onGone?: OnGone): Promise<Uint8Array> => answerCall(host, call, encode, from.id, onGone);
+    return call.options !== undefined && isRequestId(call.id) ? open.run(from.id, call.id, answer) : answer();
   });
   door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
@@ -181,6 +189,7 @@ async function answerCall(
   call: WireRequest,
   write: (reply: WireReply) => Uint8Array,
   agentId: string = "",
+  onGone?: OnGone,
 ): Promise<Uint8Array> {
   const { route, server, outcomes, drain } = host;
   const { name, id } = call;
@@ -190,7 +199,7 @@ async function answerCall(
   const waiting = host.ready?.(call.onlyIf);
   if (waiting !== undefined) await waiting;
   const answerer: Answerer = call.leaderOnly === true ? server.requests : route;
-  const request = requestOf(host, call);
+  const request = requestOf(host, call, onGone);
   const { endpoint } = request;
   const admitted = (): AnyRequest => {
     route.limits.admit(request);
@@ -225,7 +234,7 @@ async function answerCall(
 }
 
 /** @throws OperationalError if the call is incomplete, or its endpoint is not available to the caller. */
-function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyRequest {
+function requestOf({ endpoints, admits }: CallServer, call: WireRequest, onGone?: OnGone): AnyRequest {
   const { name, args, token = "", datacenter = "", hops = 0, write = null, options, level = 1 } = call;
   const at = typeof options?.at === "string" && name.endsWith(PAST_SUFFIX) ? options.at : undefined;
   const endpoint = endpoints.get(at === undefined ? name : name.slice(0, -PAST_SUFFIX.length));
@@ -238,6 +247,7 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest): AnyReq
     if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);
     read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
+    if (onGone !== undefined) read = { ...read, onGone };
     if (at !== undefined) read = { ...read, at };
     if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
     if (call.onlyIf !== undefined) read = { ...read, holdMs: 0, needsLeader: true };

@@ -1,0 +1,79 @@
+// Ends a forwarded blocking query whose caller has left. Calls share a connection, so the server cannot notice that by
+// itself. The query carries an id, and a second call names the ids that are no longer wanted. That call is only a hint:
+// if it is lost, or the server is too old for it, the query ends with its slice (`route.ts`).
+import { OperationalError } from "../types/error.ts";
+import type { QueryOptions } from "./answer.ts";
+import { isRequestId, type RequestId } from "./deduplicate-commands.ts";
+import type { Peer, PeerClient } from "./peer-door.ts";
+
+/** The name of the call whose arguments are the ids of abandoned queries. */
+export const HANG_UP = "hang-up";
+
+/** True for the reply to an abandoned query. It says nothing bad about the server. */
+export const isHungUp = (error: unknown): boolean => error instanceof OperationalError && error.subcode === "hung-up";
+
+/** The ids that each agent is about to send, by server. */
+const unsent = new WeakMap<PeerClient, Map<string, RequestId[]>>();
+
+/** Reports an abandoned query. Those that end together share one call. */
+export function hangUp(
+  client: PeerClient,
+  peer: Peer,
+  id: RequestId,
+  send: (ids: RequestId[]) => Promise<unknown>,
+): void {
+  const byServer = unsent.get(client) ?? new Map<string, RequestId[]>();
+  unsent.set(client, byServer);
+  if (byServer.get(peer.address)?.push(id) !== undefined) return;
+  const ids = [id];
+  byServer.set(peer.address, ids);
+  Promise.resolve()
+    .then(() => {
+      byServer.delete(peer.address);
+      return send(ids);
+    })
+    .catch(() => {});
+}
+
+/** Tells a query that its caller has left. */
+export type OnGone = NonNullable<QueryOptions["onGone"]>;
+
+/** The blocking queries that other agents have open at one server. */
+export class OpenQueries {
+  readonly #open = new Map<string, () => void>();
+
+  /**
+   * Runs a query until it ends or its caller hangs up.
+   * @throws OperationalError as `query`, or one for which `isHungUp` is true.
+   */
+  run<T>(from: string, id: RequestId, query: (onGone: OnGone) => Promise<T>): Promise<T> {
+    const key = keyOf(from, id);
+    return new Promise((resolve, reject) => {
+      const listeners = new Set<() => void>();
+      let isGone = false;
+      const forget = (): void => void (this.#open.get(key) === end && this.#open.delete(key));
+      const end = (): void => {
+        isGone = true;
+        forget();
+        for (const gone of listeners) gone();
+        reject(new OperationalError("refused", "the caller has left", { subcode: "hung-up" }));
+      };
+      this.#open.set(key, end);
+      const answer = query((gone) => {
+        listeners.add(gone);
+        // The query was held, for example for its token, and starts to wait only now.
+        if (isGone) void Promise.resolve().then(() => listeners.has(gone) && gone());
+        return () => void listeners.delete(gone);
+      });
+      answer.then(resolve, reject);
+      answer.then(forget, forget);
+    });
+  }
+
+  /** Ends the queries that the arguments of a `HANG_UP` call name. It ignores all else. */
+  hangUp(from: string, ids: unknown): void {
+    if (Array.isArray(ids)) for (const id of ids) if (isRequestId(id)) this.#open.get(keyOf(from, id))?.();
+  }
+}
+
+const keyOf = (from: string, [life, number]: RequestId): string => `${from} ${life} ${number}`;

@@ -1,0 +1,89 @@
+// A blocking query ends at every server on its way when its caller leaves, or when its cached answer is evicted.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { decode } from "../../src/codec/value.ts";
+import { decodeRequest, encodeError } from "../../src/rpc/envelope.ts";
+import { FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/forward-request.ts";
+import { HANG_UP, isHungUp, OpenQueries } from "../../src/rpc/hang-up.ts";
+import { Cluster, type Node } from "../server/cluster.ts";
+import { TestRequest } from "../support/agent.ts";
+
+const openAt = (server: Node): number => server.running!.agent.role.server!.blocked;
+
+/** Counts the hang-ups. With `isOld`, servers refuse them as released versions do. */
+function watchHangUps(cluster: Cluster, isOld = false): { calls: number } {
+  const seen = { calls: 0 };
+  const carry = cluster.carry.bind(cluster);
+  cluster.carry = (sender, address, path, bytes, timeoutMs) => {
+    const isHangUp = path === FORWARD_PATH && (decode(decodeRequest(bytes).body) as WireRequest).name === HANG_UP;
+    if (isHangUp) seen.calls += 1;
+    if (isHangUp && isOld) return Promise.resolve(encodeError(unknownEndpoint(HANG_UP)));
+    return carry(sender, address, path, bytes, timeoutMs);
+  };
+  return seen;
+}
+
+function block(node: Node, key: string, query = ""): TestRequest {
+  const request = new TestRequest("GET", `/v1/kv/${key}?index=1${query}`, undefined, {});
+  void node.running!.handle(request);
+  return request;
+}
+
+async function withClient(cluster: Cluster): Promise<Node> {
+  const client = await cluster.join("client");
+  await cluster.until(() => client.running!.agent.lan.servers.length > 0, "the client agent knows a server");
+  return client;
+}
+
+test("new names with ?cached leave no more open queries than the cache has answers", async (t) => {
+  const cluster = await Cluster.start(1);
+  t.after(() => cluster.stop());
+  const [server, client] = [await cluster.untilLeader(), await withClient(cluster)];
+  const read = (number: number) => client.fetch("GET", `/v1/health/service/s${number}?cached`);
+  for (let from = 0; from < 3000; from += 250)
+    await cluster.run(Promise.all(Array.from({ length: 250 }, (_, at) => read(from + at))));
+  await cluster.advance(100);
+  assert.equal(openAt(server), 2048);
+  assert.equal((await cluster.run(read(2999))).header("x-cache"), "HIT");
+  const metrics = await cluster.run(client.fetch("GET", "/v1/agent/metrics?format=prometheus"));
+  assert.doesNotMatch(metrics.text, /^consul_client_rpc_failed\S* [1-9]/m);
+});
+
+test("clients that leave together cost one call, and their queries end in another datacenter too", async (t) => {
+  const cluster = await Cluster.federate(["dc1", "dc2"], 1);
+  t.after(() => cluster.stop());
+  const [far, client] = [cluster.leaderOf("dc2")!, await withClient(cluster)];
+  const [before, seen] = [openAt(far), watchHangUps(cluster)];
+  const requests = Array.from({ length: 20 }, (_, at) => block(client, `k${at}`, "&dc=dc2"));
+  await cluster.until(() => openAt(far) === before + 20, "all queries wait");
+  for (const request of requests.slice(1)) request.leave();
+  await cluster.until(() => openAt(far) === before + 1, "only the wanted query waits", 1000);
+  assert.equal(seen.calls, 2);
+});
+
+test("at a server that knows no hang-up, an abandoned query ends with its slice", async (t) => {
+  const cluster = await Cluster.start(1);
+  t.after(() => cluster.stop());
+  const [server, client] = [await cluster.untilLeader(), await withClient(cluster)];
+  const seen = watchHangUps(cluster, true);
+  const request = block(client, "a");
+  await cluster.until(() => openAt(server) === 1, "the query waits");
+  request.leave();
+  await cluster.advance(33_000);
+  assert.deepEqual([openAt(server), seen.calls], [0, 1]);
+});
+
+test("only its caller can hang up on a query, and may do so before the query waits", async () => {
+  const open = new OpenQueries();
+  const id = ["0".repeat(24), 1] as const;
+  let listen: (gone: () => void) => unknown = () => {};
+  let error: unknown = null;
+  open.run("a", id, (onGone) => new Promise(() => (listen = onGone))).catch((thrown: unknown) => (error = thrown));
+  for (const ids of [null, "x", [null, [1, 2]]]) open.hangUp("a", ids);
+  open.hangUp("b", [id]);
+  await Promise.resolve();
+  assert.equal(error, null);
+  open.hangUp("a", [id]);
+  await new Promise<void>((gone) => listen(gone));
+  assert.ok(isHungUp(error));
+});
