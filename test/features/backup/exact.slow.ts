@@ -63,6 +63,13 @@ function site(t: TestContext) {
   return { path: dir.path, start, moveClock, folder: (name: string) => pathToFileURL(join(dir.path, name)).href };
 }
 
+/** The present time, once it has passed. A write in the same millisecond would count as made by then. */
+async function pastMoment(): Promise<string> {
+  const now = new Date();
+  await eventually("the next millisecond", () => Date.now() > now.getTime(), WAIT_MS);
+  return now.toISOString();
+}
+
 const command = (...words: string[]): Promise<string> => backupCommand(toolCommand("bun"), words);
 const archiveAt = async (url: string) => new Archive(await archiveAccess(url, "", process.env), "dc1");
 
@@ -137,12 +144,12 @@ test("a backup and ?at= resolve a timestamp to the same write after a clock jump
   const server = await start("a", { to: folder("archive") });
   for (const byMs of [2 * HOUR_MS, -2 * HOUR_MS]) {
     await server.put("a", "before");
-    const before = new Date().toISOString();
+    const before = await pastMoment();
     moveClock(byMs);
     const jumped = await server.put("a", "jumped");
     moveClock(0);
     const index = await server.put("a", "after");
-    const after = new Date().toISOString();
+    const after = await pastMoment();
     const last = await server.put("a", "last");
     const [time, value, from, to] = byMs > 0 ? [after, "after", index, last] : [before, "jumped", jumped, index];
     assert.equal(await server.value(`a?at=${time}`), value);
