@@ -4,6 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import type { Place } from "../../test/system/clusters/group.ts";
 import { processorMs } from "../agent/load.ts";
 import { freePort, RUN, root } from "../agent/servers.ts";
 import { profileFlags } from "../profile-flags.ts";
@@ -12,15 +13,26 @@ const SIZE = 3;
 const SETTLE_MS_MAX = 60_000;
 const KEYS = 100;
 
+/** How a group differs from the usual one. */
+export interface GroupOptions {
+  /** The folder for V8 profiles. */
+  profiles?: string | undefined;
+  hasReplica?: boolean;
+  /** A network namespace for each server. Without them, all are on loopback. */
+  places?: readonly Place[];
+  /** `performance.raft_multiplier`. The default is 1, which Consul advises for production. */
+  multiplier?: number;
+}
+
 /** One server. */
 export class Member {
   readonly base: string;
   readonly serverPort: number;
   readonly #child: ChildProcess;
 
-  constructor(child: ChildProcess, httpPort: number, serverPort: number) {
+  constructor(child: ChildProcess, address: string, httpPort: number, serverPort: number) {
     this.#child = child;
-    this.base = `http://127.0.0.1:${httpPort}`;
+    this.base = `http://${address}:${httpPort}`;
     this.serverPort = serverPort;
   }
 
@@ -39,6 +51,10 @@ export class Member {
     return (await answer.text()).trim() === "true";
   }
 
+  signal(signal: "SIGSTOP" | "SIGCONT"): void {
+    this.#child.kill(signal);
+  }
+
   async stop(signal: NodeJS.Signals): Promise<void> {
     if (this.#child.exitCode !== null || this.#child.signalCode !== null) return;
     const gone = new Promise((resolve) => this.#child.once("exit", resolve));
@@ -54,6 +70,7 @@ export class Group {
   readonly follower: Member;
   readonly replica: Member | undefined;
   readonly startMs: number;
+  isStopped = false;
   readonly #folder: string;
   readonly #isProfiled: boolean;
 
@@ -67,13 +84,10 @@ export class Group {
     this.#isProfiled = profiled;
   }
 
-  /** @param command null runs this version on the runtime `side`. @param profiles the folder for V8 profiles. */
-  static async start(
-    side: string,
-    command: string | null,
-    profiles: string | undefined,
-    hasReplica = false,
-  ): Promise<Group> {
+  /** @param command null runs this version on the runtime `side`. */
+  static async start(side: string, command: string | null, options: GroupOptions = {}): Promise<Group> {
+    const { profiles, hasReplica = false, places = [], multiplier = 1 } = options;
+    const addressOf = (at: number): string => places[at]?.address ?? "127.0.0.1";
     const folder = mkdtempSync(join(tmpdir(), "bench-cluster-"));
     const start = command?.split(" ") ?? [...(RUN[side] as string[]), join(root, "agent.ts")];
     const isProfiled = profiles !== undefined && (start[0] as string).endsWith("node");
@@ -89,7 +103,7 @@ export class Group {
         config,
         JSON.stringify({
           log_level: "warn",
-          performance: { raft_multiplier: 1 },
+          performance: { raft_multiplier: multiplier },
           limits: { http_max_conns_per_client: 4000 },
           disable_update_check: true,
           // Consul would open the same port in every server.
@@ -97,19 +111,18 @@ export class Group {
         }),
       );
       const profile = isProfiled ? profileFlags(profiles, `${side}-${at}`) : [];
+      const [program, ...first] = [...(places[at]?.enter ?? []), start[0] as string, ...profile];
       const child = spawn(
-        start[0] as string,
+        program as string,
         [
-          ...profile,
+          ...first,
           ...start.slice(1),
           "agent",
           "-server",
           at < SIZE ? `-bootstrap-expect=${SIZE}` : "-read-replica",
           `-node=s${at}`,
           `-data-dir=${join(home, "data")}`,
-          "-bind=127.0.0.1",
-          "-advertise=127.0.0.1",
-          "-client=127.0.0.1",
+          ...["bind", "advertise", "client"].map((flag) => `-${flag}=${addressOf(at)}`),
           `-http-port=${http}`,
           `-dns-port=${dns}`,
           `-server-port=${server}`,
@@ -117,12 +130,12 @@ export class Group {
           `-serf-wan-port=${wan}`,
           "-grpc-port=-1",
           `-config-file=${config}`,
-          ...ports.filter((_, other) => other !== at).map((others) => `-retry-join=127.0.0.1:${others[JOIN]}`),
+          ...ports.flatMap((others, other) => (other === at ? [] : `-retry-join=${addressOf(other)}:${others[JOIN]}`)),
           "-retry-interval=1s",
         ],
         { stdio: ["ignore", "ignore", "inherit"] },
       );
-      return new Member(child, http as number, server as number);
+      return new Member(child, addressOf(at), http as number, server as number);
     });
     try {
       const leader = await settled(servers);
@@ -135,18 +148,22 @@ export class Group {
     }
   }
 
-  /** Kills the leader. @returns milliseconds until another server acknowledges a write. */
-  async failover(): Promise<number> {
+  /**
+   * @param lose takes the leader away, by default with `kill -9`
+   * @returns milliseconds until another server acknowledges a write.
+   */
+  async failover(lose: () => unknown = () => this.leader.stop("SIGKILL")): Promise<number> {
+    const killed = lose();
     const started = performance.now();
-    const killed = this.leader.stop("SIGKILL");
     const others = this.servers.filter((server) => server !== this.leader);
-    await Promise.race(others.map((server) => written(server)));
+    await Promise.race(others.map((server) => written(server, this)));
     const ms = performance.now() - started;
     await killed;
     return ms;
   }
 
   async stop(): Promise<void> {
+    this.isStopped = true;
     // A process writes its profile only if it exits cleanly.
     for (const server of this.servers) await server.stop(this.#isProfiled ? "SIGINT" : "SIGKILL");
     rmSync(this.#folder, { recursive: true, force: true });
@@ -154,13 +171,13 @@ export class Group {
 }
 
 /** Writes until a write is acknowledged. */
-async function written(server: Member): Promise<void> {
+async function written(server: Member, group: Group): Promise<void> {
   const until = performance.now() + SETTLE_MS_MAX;
   while (performance.now() < until) {
-    if (await server.put("/v1/kv/failover", "1").catch(() => false)) return;
+    if (group.isStopped || (await server.put("/v1/kv/failover", "1").catch(() => false))) return;
     await sleep(5);
   }
-  throw new Error(`no write in ${SETTLE_MS_MAX} ms after the leader was killed`);
+  throw new Error(`no write in ${SETTLE_MS_MAX} ms after the leader was lost`);
 }
 
 /** Index of the LAN gossip port, which `retry_join` uses, in a server's port list. */

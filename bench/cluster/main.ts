@@ -24,7 +24,7 @@ const cpuMs = ({ servers }: Group): number => servers.reduce((sum, server) => su
 const groups = new Map<string, Group>();
 try {
   for (const [side, command] of sidesOf(flags))
-    groups.set(side, await Group.start(side, command, flags.profile, flags["read-replica"]));
+    groups.set(side, await Group.start(side, command, { profiles: flags.profile, hasReplica: flags["read-replica"] }));
   const turns = new Turns(groups, Number(flags.rounds));
   await turns.once("start to the first write, ms", ({ startMs }) => startMs);
   for (const [row, { via, script }] of Object.entries(ROWS)) {
