@@ -11,12 +11,14 @@ import type { CloudQuery } from "./config/cloud-join.ts";
 import type { ListenAddress, StatsdAddress } from "./config/config-types.ts";
 import type { Entry, HardState } from "./raft/types.ts";
 import type { TableStorage } from "./state/stored-tables.ts";
+import type { HostFacts } from "./types/host-facts.ts";
 import type { ArchiveAccess, ArchiveKey } from "./types/object-storage.ts";
 import type { QuotaReport } from "./types/usage.ts";
 import type { MemoryBudget } from "./util/memory-budget.ts";
 
 export type { RotatedFileOptions } from "./config/audit.ts";
 export type { StoredTable, TableStorage } from "./state/stored-tables.ts";
+export type { EngineFacts, HeapUse, HostFacts, HostUsage } from "./types/host-facts.ts";
 
 /** Everything outside an agent. Times are milliseconds. */
 export interface Platform {
@@ -45,6 +47,12 @@ export interface Platform {
   random(length: number): Uint8Array<ArrayBuffer>;
   /** The transport for calls to other agents. */
   readonly peers: Peers;
+  /**
+   * Opens a new connection to another server, sends nothing, and closes it after `holdMs`. Until then, `told` gets true
+   * when it is accepted, and false when it fails or the peer closes it. Absent without sockets: a stalled server then
+   * counts as dead.
+   */
+  knock?(address: string, holdMs: number, told: (isOpen: boolean) => void): void;
   /** Sends outbound HTTP requests, for HTTP checks and watch handlers. */
   fetch(request: Request): Promise<Response>;
   readonly log: LogStore;
@@ -434,49 +442,6 @@ export interface ProfileOrder {
   readonly durationMs: number;
   /** Ends the profile early. */
   readonly signal: AbortSignal;
-}
-
-/** Host information. Each call reads the current values. */
-export interface HostFacts {
-  readonly hostname: string;
-  facts(): Record<string, unknown>;
-  /** The architecture, CPU count, operating system and runtime version. */
-  runtime?(): Record<string, string | number>;
-  /** Resident memory and heap, in bytes. */
-  memory(): { rss: number; heapUsed: number; heapTotal: number };
-  /** How many files the process may open, or null if that is not known. */
-  openFilesMax?(): number | null;
-  heap?(): HeapUse;
-  /** Absent if the runtime does not measure these things. */
-  readonly engine?: EngineFacts | undefined;
-  /** Reads the machine's resource usage. The disk is the one that holds `directory`. */
-  usage?(directory: string): Promise<HostUsage>;
-  /** Where connections seem to come from if a host publishes a port of this container or virtual machine. */
-  forwardingAddresses?(): readonly string[];
-}
-
-/** The heap's use, and the size at which the process runs out of memory, in bytes. */
-export interface HeapUse {
-  readonly used: number;
-  readonly limit: number;
-}
-
-/** Measurements of the JavaScript engine. */
-export interface EngineFacts {
-  /** Calls `paused` after each garbage collection. Returns a function that cancels this. */
-  onCollection(paused: (ms: number) => void): () => void;
-  /** The event loop's total milliseconds in each state. */
-  eventLoop(): { active: number; idle: number };
-}
-
-/** A machine's resource usage. Sizes are in bytes. */
-export interface HostUsage {
-  readonly uptimeSeconds: number;
-  readonly memory: { total: number; available: number; free: number };
-  /** Each core's time since boot, in any one unit. Only Linux has `iowait`. */
-  readonly cores: readonly { user: number; system: number; idle: number; iowait?: number; all: number }[];
-  /** Null if it cannot be read. */
-  readonly disk: { size: number; used: number; available: number; inodes: number; inodesUsed: number } | null;
 }
 
 export type LogLevel = "trace" | "debug" | "info" | "warn" | "error";

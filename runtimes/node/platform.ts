@@ -37,6 +37,7 @@ import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
 import { httpProbeBy } from "./checks/http-transport.ts";
+import { knock } from "./dialler.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./forwarding-addresses.ts";
@@ -106,6 +107,7 @@ export class NodePlatform implements Platform {
       throw readableError(path, error, true);
     }
   };
+  readonly knock: typeof knock = knock;
   readonly accepted: () => number = acceptedCount;
   readonly systemCheck: typeof systemCheck = systemCheck;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;

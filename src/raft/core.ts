@@ -5,6 +5,7 @@ import { Random } from "../util/random.ts";
 import { ConfigurationHistory, findServer, isVoter, NO_SERVERS } from "./configuration.ts";
 import type { Leadership } from "./leader-state.ts";
 import { Log } from "./log.ts";
+import type { Silence } from "./patience.ts";
 import { Persistence } from "./persistence.ts";
 import type { VoteTally } from "./quorum.ts";
 import type {
@@ -63,6 +64,8 @@ export class RaftCore {
   lastHeardMs: number = -Infinity;
   /** No vote is granted before this time, except in a transfer. The leader's lease depends on this promise. */
   promiseUntilMs: number = -Infinity;
+  /** The latest silence of each peer that this server has waited for in its present role. */
+  readonly silences: Map<string, Silence> = new Map();
 
   effects: RaftEffect[] = [];
   readonly dropped: Record<DropReason, number> = {

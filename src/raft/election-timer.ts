@@ -1,6 +1,7 @@
 // When a server campaigns: the randomized election timeout, the retries of a campaign, and the promise not to vote.
 import type { RaftCore } from "./core.ts";
 import { LEASE_SHARE } from "./options.ts";
+import { knockAtMs, patientUntilMs } from "./patience.ts";
 
 /** The first campaign gets a quarter to half of the election timeout. Each retry doubles that. */
 const FIRST_CAMPAIGN_DIVISOR = 8;
@@ -28,6 +29,17 @@ export function setElectionDeadline(core: RaftCore, atMs: number): void {
   core.electionDeadlineMs = Math.max(atMs, core.promiseUntilMs);
   core.wasPutOff = false;
 }
+
+/** When a server that does not lead will campaign. The random part of its timeout also follows a patient wait. */
+export function campaignAtMs(core: RaftCore): number {
+  if (core.leader === null) return core.electionDeadlineMs;
+  const randomMs = core.electionTimeoutMs - core.timings.electionTimeoutMs;
+  return Math.max(core.electionDeadlineMs, patientUntilMs(core, core.leader, core.lastHeardMs) + randomMs);
+}
+
+/** When such a server next knocks or campaigns. */
+export const followerDeadlineMs = (core: RaftCore): number =>
+  Math.min(campaignAtMs(core), core.leader === null ? Infinity : knockAtMs(core, core.leader, core.lastHeardMs));
 
 /** Records contact with the current leader, and promises not to vote until its lease has expired. */
 export function heardLeader(core: RaftCore, leaseMs: number): void {

@@ -1,9 +1,10 @@
 // Elections (thesis §3.4), with pre-vote (§9.6), leader stickiness (§6.2) and leadership transfer (§3.10).
 import { isWitness } from "./configuration.ts";
 import type { RaftCore } from "./core.ts";
-import { restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
+import { campaignAtMs, followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import { Leadership } from "./leader-state.ts";
 import { hearsQuorum } from "./lease.ts";
+import { accepted, attend, giveUp, patientUntilMs } from "./patience.ts";
 import { becomeCandidate, becomeFollower, becomePreCandidate } from "./role.ts";
 import { broadcast } from "./sending.ts";
 import type { RequestVote, Server, TimeoutNow, VoteResponse } from "./types.ts";
@@ -17,8 +18,23 @@ const LISTEN_DIVISOR = 5;
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
 
-/** Handles an election timeout. */
-export function onElectionTimeout(core: RaftCore): void {
+/** Handles the timer of a server that does not lead. */
+export function onFollowerTimeout(core: RaftCore): void {
+  if (core.leader !== null) attend(core, core.leader, core.lastHeardMs, core.now - followerDeadlineMs(core));
+  if (core.now >= campaignAtMs(core)) onElectionTimeout(core);
+}
+
+/** Handles the result of a knock. */
+export function onKnocked(core: RaftCore, peer: string, isOpen: boolean): void {
+  if (!isOpen) return giveUp(core, peer);
+  accepted(core, peer);
+  // The leader's process exists, but it may have stepped down or restarted. Only then does it answer a pre-vote.
+  if (peer === core.leader && core.isVoter && isPatient(core)) {
+    core.send(peer, voteRequest(core, core.term + 1, true, false));
+  }
+}
+
+function onElectionTimeout(core: RaftCore): void {
   // If the process stalled, messages from the leader may be queued behind this timer. That can happen even if the timer
   // is on time, when the stall has only just ended. So wait briefly before campaigning, and longer if the timer is
   // late.
@@ -28,7 +44,7 @@ export function onElectionTimeout(core: RaftCore): void {
     return;
   }
   const { heartbeatMs } = core.timings;
-  const isLate = core.now - core.electionDeadlineMs > heartbeatMs;
+  const isLate = core.now - campaignAtMs(core) > heartbeatMs;
   if ((isLate || core.role === "follower") && !core.wasPutOff && !core.isSoleVoter) {
     setElectionDeadline(core, core.now + (isLate ? heartbeatMs : heartbeatMs / LISTEN_DIVISOR));
     core.wasPutOff = true;
@@ -166,6 +182,11 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
     core.drop("empty-log");
     return;
   }
+  if (from === core.leader && term > core.term) giveUp(core, from);
+  if (preVote && isPatient(core)) {
+    core.drop("leader-alive");
+    return;
+  }
   if (!message.transfer && isLeaderAlive(core)) {
     core.drop("leader-alive");
     return;
@@ -209,6 +230,15 @@ function isLeaderAlive(core: RaftCore): boolean {
   return core.leadership === null ? core.now < core.promiseUntilMs : hearsQuorum(core, core.leadership);
 }
 
+/**
+ * True if a follower still waits for a slow leader. A leader always counts: after a stall it reads pre-votes before it
+ * has heard its quorum again, and its next heartbeat decides whether it steps down.
+ */
+function isPatient(core: RaftCore): boolean {
+  if (core.leadership !== null) return true;
+  return core.leader !== null && core.now < patientUntilMs(core, core.leader, core.lastHeardMs);
+}
+
 /** A granted vote is sent only once it is durable. A pre-vote promises nothing. */
 function answer(core: RaftCore, to: string, term: number, preVote: boolean, granted: boolean): void {
   const response: VoteResponse = { type: "vote-response", term, preVote, granted };
@@ -219,6 +249,7 @@ function answer(core: RaftCore, to: string, term: number, preVote: boolean, gran
 export function onVoteResponse(core: RaftCore, from: string, message: VoteResponse): void {
   const { term, preVote, granted } = message;
   if (isWitness(core.configuration, from)) core.witnessAsks = 0;
+  if (from === core.leader) giveUp(core, from);
   if (term > core.term && !(preVote && granted)) {
     becomeFollower(core, term, null);
     return;

@@ -7,6 +7,7 @@
 // TimeoutNow gives up its lease for the rest of its term.
 import type { RaftCore } from "./core.ts";
 import type { Leadership } from "./leader-state.ts";
+import { attend, knockIntervalMs, patientUntilMs } from "./patience.ts";
 import type { Progress } from "./progress.ts";
 import { graceMs } from "./witness.ts";
 
@@ -30,8 +31,26 @@ export function canReadLocally(core: RaftCore, now: number): boolean {
   return core.deliveredIndex === core.commitIndex && holdsLease(core, lead, now);
 }
 
-/** False when a majority of voters has been silent for an election timeout: check-quorum (thesis §6.2). */
+const contactOf = (core: RaftCore, lead: Leadership, progress: Progress): number =>
+  progress.lastContactMs + graceMs(core, lead, progress);
+
+/**
+ * False when a majority of voters has been silent for an election timeout, or for longer if they are only slow:
+ * check-quorum (thesis §6.2).
+ */
 export function hearsQuorum(core: RaftCore, lead: Leadership): boolean {
-  const contactOf = (progress: Progress): number => progress.lastContactMs + graceMs(core, lead, progress);
-  return core.now - lead.reached(core, core.now, contactOf) < core.timings.electionTimeoutMs;
+  const awaitedUntil = (progress: Progress): number =>
+    Math.max(
+      contactOf(core, lead, progress) + core.timings.electionTimeoutMs,
+      patientUntilMs(core, progress.id, progress.lastContactMs),
+    );
+  return core.now < lead.reached(core, Infinity, awaitedUntil);
+}
+
+/** Knocks at the silent voters, if there is no quorum without them. */
+export function attendQuorum(core: RaftCore, lead: Leadership, lateMs: number): void {
+  const heardMs = lead.reached(core, core.now, (progress) => contactOf(core, lead, progress));
+  if (core.now - heardMs < knockIntervalMs(core)) return;
+  for (const { id, lastContactMs } of lead.progress.values())
+    if (core.members.voters.includes(id)) attend(core, id, lastContactMs, lateMs);
 }

@@ -5,10 +5,11 @@ import { advanceCommit } from "./commit.ts";
 import type { PlacedConfiguration } from "./configuration.ts";
 import { decodeConfiguration, encodeConfiguration, isConfiguration, makeConfiguration } from "./configuration.ts";
 import { RaftCore } from "./core.ts";
-import { restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
+import { followerDeadlineMs, restartElectionTimer, setElectionDeadline } from "./election-timer.ts";
 import {
   campaign,
-  onElectionTimeout,
+  onFollowerTimeout,
+  onKnocked,
   onRequestVote,
   onTimeoutNow,
   onVoteDurable,
@@ -16,7 +17,7 @@ import {
   resumeTerm,
 } from "./election.ts";
 import { onAppendEntries } from "./follower.ts";
-import { canReadLocally, hearsQuorum } from "./lease.ts";
+import { attendQuorum, canReadLocally, hearsQuorum } from "./lease.ts";
 import { onChange } from "./membership.ts";
 import { isWellFormed, isWellFormedSnapshot } from "./message-check.ts";
 import { checkOptions } from "./options.ts";
@@ -118,6 +119,8 @@ export class Raft {
         return;
       case "unreachable":
         return onUnreachable(core, input.peer);
+      case "knocked":
+        return onKnocked(core, input.peer, input.isOpen);
       default:
         return unreachable(input);
     }
@@ -152,7 +155,7 @@ export class Raft {
   #timeout(): void {
     const core = this.#core;
     if (core.leadership !== null) this.#leaderTimeout();
-    else if (core.isTimed && core.now >= core.electionDeadlineMs) onElectionTimeout(core);
+    else if (core.isTimed) onFollowerTimeout(core);
   }
 
   #leaderTimeout(): void {
@@ -165,6 +168,7 @@ export class Raft {
     // After a stall, replies may be queued behind this timeout. Process them before deciding to step down.
     const isStalled = lateMs > core.timings.heartbeatMs && !lead.wasStalled;
     lead.wasStalled = isStalled;
+    attendQuorum(core, lead, lateMs);
     if (!isStalled && !hearsQuorum(core, lead)) {
       becomeFollower(core, core.term, null);
       return;
@@ -262,7 +266,7 @@ export class Raft {
     let at = core.transfer?.deadlineMs ?? Infinity;
     if (core.persistence.hasBacklog) at = Math.min(at, core.persistence.blockedUntilMs);
     if (lead === null) {
-      if (core.isStarted && core.isTimed) at = Math.min(at, core.electionDeadlineMs);
+      if (core.isStarted && core.isTimed) at = Math.min(at, followerDeadlineMs(core));
     } else if (lead.progress.size > 0) {
       at = Math.min(at, lead.heartbeatDeadlineMs, lead.notifyDeadlineMs);
     }

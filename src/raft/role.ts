@@ -11,6 +11,7 @@ export function becomeFollower(core: RaftCore, term: number, leader: string | nu
   core.role = "follower";
   core.votes = null;
   core.leader = leader;
+  core.silences.clear();
   if (leader !== null) core.campaigns = 0;
   // A newer term alone does not postpone the next campaign. Only leader contact or a granted vote does.
   if (!wasTimed || leader !== null) restartElectionTimer(core);

@@ -60,6 +60,11 @@ export interface RaftTimings {
    */
   electionTimeoutMs: number;
   /**
+   * The longest wait for a silent server that still accepts connections, in place of T (patience.ts). Absent, or at
+   * most T: no longer than for a dead one.
+   */
+  patienceMs?: number;
+  /**
    * How long the leader may read locally, from the start of a round that a quorum acknowledged. At most 0.9 T. 0
    * disables the lease.
    */
@@ -226,7 +231,9 @@ export type RaftInput =
   /** Send pending commit notices now, because a request on a follower is waiting for one. */
   | { type: "notice" }
   /** A message to this peer was probably lost. */
-  | { type: "unreachable"; peer: string };
+  | { type: "unreachable"; peer: string }
+  /** The connection of a `knock` was accepted, or the peer refused or closed it. Silence is not reported. */
+  | { type: "knocked"; peer: string; isOpen: boolean };
 
 // ---------------------------------------------------------------------------------------------------------- effects
 
@@ -266,6 +273,8 @@ export type RaftEffect =
     }
   /** Send now; the message depends on no pending write. It may be lost, duplicated or delayed. */
   | { type: "send"; to: string; message: Message }
+  /** Open a new connection to this peer, send nothing, and close it after `holdMs`. Report with `knocked`. */
+  | { type: "knock"; peer: string; holdMs: number }
   /**
    * The proposal or change `refs[i]` got index `index + i`. It succeeds if `commit` delivers it with this term. It may
    * instead be `truncated`, or its outcome may never be known.

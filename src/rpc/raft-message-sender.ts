@@ -2,9 +2,10 @@
 // carries entries, so the follower receives them in order. The other carries heartbeats, votes and responses, so they
 // never wait behind entries. The peer's immediate responses come back in the reply. A failed call is reported to the
 // Raft machine, which resends what it still needs. If a call hangs (a lost packet, a dead connection), the next one is
-// sent in parallel.
+// sent in parallel. After timeouts, calls get more time, or a starved server's replies would all come too late.
 import { decodeBatch, encodeBatch, encodeMessage } from "../codec/raft-message.ts";
 import type { Message } from "../raft/types.ts";
+import { OperationalError } from "../types/error.ts";
 import type { PeerClient } from "./peer-door.ts";
 
 /** The path for Raft messages. The request and the reply each hold one batch. */
@@ -36,6 +37,8 @@ export interface LaneLimits {
 
 /** The maximum number of calls in flight per lane. All but the newest are hanging. */
 const CALLS_MAX = 4;
+/** The limits of a lane double with each timeout, up to this many milliseconds for a call. */
+const STRETCHED_MAX_MS = 1000;
 
 /** The size limit of a batch. A larger message is sent alone. */
 const CALL_BYTES_MAX = 4 * 1024 * 1024;
@@ -114,6 +117,8 @@ class Lane {
   #startedMs = 0;
   /** The newest call holds one oversized message, such as a restored state, and is expected to be slow. */
   #isLarge = false;
+  /** The factor by which the limits have grown. */
+  #stretch = 1;
   #stopped = false;
   /** The lowest `prevIndex` that is queued or in flight, or Infinity if there is none. */
   startsAt: number = Number.POSITIVE_INFINITY;
@@ -140,7 +145,7 @@ class Lane {
 
   get #isHanging(): boolean {
     if (this.#isLarge || this.#calls >= CALLS_MAX) return false;
-    return this.#options.now() - this.#startedMs >= this.#limits.hangsMs;
+    return this.#options.now() - this.#startedMs >= this.#limits.hangsMs * this.#stretch;
   }
 
   /** Queues a heartbeat, replacing a queued one with the same term and `prevIndex`. */
@@ -200,13 +205,17 @@ class Lane {
     const { client, address, unreachable, received } = this.#options;
     const id = this.#id;
     const at = address(id);
-    const timeoutMs = this.#limits.timeoutMs * Math.max(1, batch.length / CALL_BYTES_MAX);
+    const timeoutMs = this.#limits.timeoutMs * Math.max(this.#stretch, batch.length / CALL_BYTES_MAX);
     let messages: readonly Message[] | null = null;
     if (at !== null) {
       try {
         messages = decodeBatch(await client.call({ id, address: at }, MESSAGE_PATH, batch, timeoutMs));
-        if (entries !== null) this.#options.replicated?.(id, entries, this.#options.now() - startedMs);
+        const tookMs = this.#options.now() - startedMs;
+        if (tookMs < this.#limits.hangsMs) this.#stretch = Math.max(1, this.#stretch / 2);
+        if (entries !== null) this.#options.replicated?.(id, entries, tookMs);
       } catch (error) {
+        const isTimeout = error instanceof OperationalError && error.code === "timeout";
+        if (isTimeout && 2 * this.#stretch * this.#limits.timeoutMs <= STRETCHED_MAX_MS) this.#stretch *= 2;
         // After any error, treat the messages as lost.
         if (!this.#stopped) this.#options.failed?.(id, error);
       }

@@ -47,6 +47,10 @@ export async function openLog(host: LogHost): Promise<Consensus> {
         for (const part of parts) part.groupChanged?.();
       },
       send: (to, message) => transport.send(to, message),
+      knock: (other, holdMs, told) => {
+        const address = server.addressOf(other);
+        if (address !== null) platform.knock?.(address, holdMs, told);
+      },
       sendSnapshot: (to, term) => transport.sendSnapshot(to, term),
       install: (point) => install(host, point),
       snapshotRefused: (index) => transport.refused(index),

@@ -54,6 +54,7 @@ test("a client agent has the expected defaults", () => {
   assert.deepEqual(config.raft, {
     multiplier: 5,
     heartbeatTimeoutMs: 5000,
+    silenceMs: 0,
     electionTimeoutMs: 5000,
     leaderLeaseTimeoutMs: 2500,
     snapshotThreshold: 16_384,
@@ -379,6 +380,14 @@ const refusals: readonly [string, Given, string][] = [
     client({ performance: { raft_multiplier: 20 } }),
     "performance.raft_multiplier cannot be 20. Must be between 1 and 10",
   ],
+  ...["499ms", "11s", "-1s"].map(
+    (election_timeout) =>
+      [
+        `election_timeout ${election_timeout}`,
+        client({ performance: { election_timeout } }),
+        "performance.election_timeout must be between 500ms and 10s",
+      ] as const,
+  ),
   [
     "an encrypt key that is not base64",
     client({ encrypt: "this is not a valid key" }),

@@ -88,7 +88,7 @@ export class Chaos extends Group {
   constructor(seed: number, options: GroupOptions = {}) {
     super({
       ...options,
-      timings: { commitNotifyMs: (seed % 3) * 4, ...options.timings },
+      timings: { commitNotifyMs: (seed % 3) * 4, patienceMs: (seed % 7) * 40, ...options.timings },
       limits: {
         maxEntriesPerMessage: [4, 8, 16, 64, 1024][seed % 5]!,
         maxEntriesPerCommit: [1, 3, 1024][seed % 3]!,
@@ -218,6 +218,9 @@ export class Chaos extends Group {
     if (this.#happens(faults.wipe)) this.#wipe(machine);
     if (this.#happens(100)) this.read(member);
     if (this.#happens(5)) member.step({ type: "unreachable", peer: this.#pick([...this.members.keys()])! });
+    // Safety must not depend on what a knock says.
+    if (this.#happens(200))
+      member.step({ type: "knocked", peer: this.#pick([...this.members.keys()])!, isOpen: this.#happens(900) });
   }
 
   #partition(): void {

@@ -58,6 +58,8 @@ export interface NetworkOptions {
 /** Calls to these paths are safe to repeat, so a transport may duplicate them. */
 const REPEATABLE = /^\/(raft|gossip)\//;
 const SNAPSHOT_PATH = "/raft/1/snapshot";
+/** What rules see as the path of a knock. */
+const KNOCK = "knock";
 const GARBAGE = 0x7f;
 
 /** A call that an agent is serving. It breaks if the agent dies. */
@@ -156,6 +158,20 @@ export class Network {
           answer(reply);
         };
         target.serve({ broken: () => refuse("outcome-unknown", "connection reset") }, path, bytes, from.host, answered);
+      });
+    });
+  }
+
+  /** `Platform.knock`. The kernel accepts a connection for a process that is frozen. */
+  knock(from: SimAgent, address: string, holdMs: number, told: (isOpen: boolean) => void): void {
+    const { events, agentAt } = this.#options;
+    const { life } = from;
+    const host = hostOf(address);
+    const untilMs = events.now + holdMs;
+    this.#send(from.host, host, false, KNOCK, null, () => {
+      const isOpen = agentAt(host)?.listens(address) === true;
+      this.#send(host, from.host, true, KNOCK, null, () => {
+        if (events.now <= untilMs) from.run(life, () => told(isOpen));
       });
     });
   }

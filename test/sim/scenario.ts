@@ -29,6 +29,8 @@ export interface Settings {
   snapshotIntervalMs: number;
   trailingLogs: number;
   electionTimeoutMs: number;
+  /** For how many election timeouts servers wait for a stalled one. Absent: no longer than for a dead one. */
+  patience?: number;
   /** How many times slower gossip runs than in a `-dev` agent, which probes ten times a second. The default is 1. */
   gossipStretch?: number;
   /** The same factor for the WAN pool. */
@@ -158,6 +160,8 @@ const TURN_ROWS = [2, 4, 16];
 const FAR_CLIENTS = [0, 0, 0, 0, 0, 1, 1, 2];
 /** The first is the agent's default. Longer timeouts spend less CPU time on heartbeats. */
 const ELECTION_TIMEOUTS = [500, 1000, 2000, 3000];
+/** An agent's is 10. With the shorter ones, frozen leaders are replaced more often. */
+const PATIENCES = [2, 4, 10];
 /** These range from a `-dev` agent's rate to Consul's default. Most are slow, or probes would dominate the run time. */
 const GOSSIP_STRETCHES = [1, 4, 10, 10, 10, 10, 10, 10];
 const WAN_STRETCHES = [2, 5, 10, 10, 10, 10, 10, 10];
@@ -308,5 +312,6 @@ function makeSettings(random: Random): Settings {
     electionTimeoutMs: pick(random, ELECTION_TIMEOUTS),
     gossipStretch: pick(random, GOSSIP_STRETCHES),
     joining,
+    patience: pick(random, PATIENCES),
   };
 }

@@ -362,6 +362,7 @@ class LifePlatform implements Platform {
   readonly log: Platform["log"];
   readonly blobs: Platform["blobs"];
   readonly peers: Platform["peers"];
+  readonly knock: NonNullable<Platform["knock"]>;
   readonly turnRows?: number;
   readonly http?: NonNullable<Platform["http"]>;
   readonly openArchive: () => Promise<ArchivePlace>;
@@ -384,6 +385,9 @@ class LifePlatform implements Platform {
     const own = agent.isReleased ? forReleased : <T>(part: T): T => part;
     this.log = own(stores.log);
     this.blobs = own(stores.blobs);
+    this.knock = (address, holdMs, told) => {
+      if (agent.life === life) network.knock(agent, address, holdMs, told);
+    };
     this.peers = own({
       call: (address, path, body, timeoutMs) =>
         // A dead process neither sends nor receives.

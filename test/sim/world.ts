@@ -409,6 +409,7 @@ export class World implements Sim {
     const { gossipLan } = this.#base;
     const { gossipStretch = 1 } = settings;
     const others = this.servers.filter((other) => other !== agent && !other.retired);
+    const electionTimeoutMs = this.raftChanges.electionTimeoutMs ?? settings.electionTimeoutMs;
     return {
       ...this.#base,
       acl: aclConfigOf(this.#base.acl, this.scenario.acl),
@@ -425,7 +426,8 @@ export class World implements Sim {
       raft: {
         ...this.#base.raft,
         // The agent derives its timings from this, at 100 ms per unit.
-        multiplier: (this.raftChanges.electionTimeoutMs ?? settings.electionTimeoutMs) / MULTIPLIER_MS,
+        multiplier: electionTimeoutMs / MULTIPLIER_MS,
+        heartbeatTimeoutMs: electionTimeoutMs * (settings.patience ?? 1),
         snapshotThreshold: settings.snapshotThreshold,
         snapshotIntervalMs: settings.snapshotIntervalMs,
         trailingLogs: settings.trailingLogs,

@@ -2,6 +2,9 @@
 import { type Block, block, bool, duration, int, type Row, type RowContext, shown } from "./row.ts";
 
 const MULTIPLIER_MAX = 10;
+const ELECTION_TIMEOUT_MIN_MS = 500;
+/** Consul's largest. */
+const ELECTION_TIMEOUT_MAX_MS = 10_000;
 
 /** Servers. */
 export class ServerRows {
@@ -42,10 +45,18 @@ class PerformanceRows {
 
 /** Raft. Its timings are already multiplied. */
 class RaftRows {
-  /** The election timeout in units of 100 ms, up to 10. Values below 5 act as 5. */
+  /**
+   * After about how many seconds a stalled leader is replaced, up to 10. Servers wait a tenth of that for a dead one,
+   * and at least 500 ms.
+   */
   multiplier: Row<number> = int("performance.raft_multiplier", { default: 5, dev: 1, map: multiplier });
-  // These three are only shown, as Consul's. The real ones are in server/consensus/election-timeout.ts.
+  /**
+   * How long servers wait for a dead or unreachable server, from 500ms to 10s. By default it follows `raft_multiplier`.
+   * Not in Consul.
+   */
+  silenceMs: Row<number> = duration("performance.election_timeout", { map: electionTimeout });
   heartbeatTimeoutMs: Row<number> = scaled("ConsulRaftHeartbeatTimeout", 1000, 35);
+  // These two are only shown, as Consul's. The real ones are in server/consensus/election-timeout.ts.
   electionTimeoutMs: Row<number> = scaled("ConsulRaftElectionTimeout", 1000, 52);
   leaderLeaseTimeoutMs: Row<number> = scaled("ConsulRaftLeaderLeaseTimeout", 500, 20);
   /** The number of log entries between snapshots. */
@@ -101,6 +112,12 @@ function timing(name: string, ms: number, devMs: number = ms): Row<number> {
 function scaled(name: string, ms: number, devMs: number): Row<number> {
   const base = timing(name, ms, devMs);
   return { ...base, read: (context) => base.read(context) * context.reader.number("performance.raft_multiplier") };
+}
+
+function electionTimeout(ms: number, { reader }: RowContext, path: string): number {
+  if (ms !== 0 && (ms < ELECTION_TIMEOUT_MIN_MS || ms > ELECTION_TIMEOUT_MAX_MS))
+    reader.errors.push(`${path} must be between 500ms and 10s`);
+  return ms;
 }
 
 function multiplier(given: number, { reader }: RowContext, path: string): number {

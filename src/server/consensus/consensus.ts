@@ -23,6 +23,7 @@ import { isOverQuota, OperationalError } from "../../types/error.ts";
 import { assert, unreachable } from "../../util/assert.ts";
 import type { ConsensusHost, Proposal } from "./consensus-host.ts";
 import { GroupCommit } from "./group-commit.ts";
+import { LogCompactor } from "./log-compactor.ts";
 import { MessageReply } from "./message-reply.ts";
 import { diskFull, outcomeUnknown, rejection, shuttingDown } from "./proposal-errors.ts";
 
@@ -33,8 +34,6 @@ export interface ConsensusOptions extends Pick<RaftOptions, "id" | "seed" | "sna
 
 /** How long a proposal waits for its outcome after leadership is lost. */
 const FATE_MS = 2000;
-/** The retry delay for a compaction on a full disk. Entries wait longer, so the compaction is written on its own. */
-const COMPACT_AGAIN_MS = 100;
 
 /** One server's Raft instance. */
 export class Consensus {
@@ -53,14 +52,12 @@ export class Consensus {
   /** The reply to entries that are being written. */
   #heldReply: MessageReply | null = null;
   readonly #commits: GroupCommit;
+  readonly #compactor: LogCompactor;
   #fateTimer: Timer | null = null;
   /** True if the last write failed because the disk was full. */
   isDiskFull = false;
   /** Set if a write was refused because of a quota. The machine takes that for a full disk. */
   #overQuota: OperationalError | null = null;
-  /** The highest compaction that failed because the disk was full. */
-  #refusedCompaction: { index: number; term: number } | null = null;
-  #compactTimer: Timer | null = null;
   #ref = 0;
 
   constructor(host: ConsensusHost, options: ConsensusOptions) {
@@ -85,6 +82,10 @@ export class Consensus {
       timeout: { type: "timeout" },
       perform: (effect) => this.#carryOut(effect),
       failed: (error) => this.#stopped(error),
+    });
+    this.#compactor = new LogCompactor(host, {
+      write: (write, done, refused) => this.#write(write, done, refused),
+      isStopped: () => this.#driver.stopped,
     });
     this.#commits = new GroupCommit({
       timers: host.timers,
@@ -166,7 +167,7 @@ export class Consensus {
   stop(): void {
     this.#driver.stop();
     this.#host.timers.cancel(this.#fateTimer);
-    this.#host.timers.cancel(this.#compactTimer);
+    this.#compactor.stop();
     this.#failAll(shuttingDown());
   }
 
@@ -307,10 +308,15 @@ export class Consensus {
         this.#host.configurationChanged(effect.configuration);
         return;
       case "compact":
-        this.#compact(effect.index, effect.term);
+        this.#compactor.compact(effect.index, effect.term);
         return;
       case "send":
         this.#send(effect.to, effect.message);
+        return;
+      case "knock":
+        this.#host.knock?.(effect.peer, effect.holdMs, (isOpen) =>
+          this.#driver.dispatch({ type: "knocked", peer: effect.peer, isOpen }),
+        );
         return;
       case "send-snapshot":
         this.#host.sendSnapshot(effect.to, effect.term);
@@ -417,28 +423,6 @@ export class Consensus {
       () => {
         this.#driver.dispatch({ type: "persist-refused", token });
         this.#commits.release();
-      },
-    );
-  }
-
-  /**
-   * A failed compaction is safe: the log just stays longer. It is still retried until it succeeds, because it frees
-   * space. A full disk may have refused it only because of the entries written before it.
-   */
-  #compact(index: number, term: number): void {
-    const { platform, metrics } = this.#host;
-    const startedMs = platform.now();
-    this.#write(
-      () => this.#log.compact(index, term),
-      () => metrics?.compaction.add(platform.now() - startedMs),
-      () => {
-        if (index > (this.#refusedCompaction?.index ?? 0)) this.#refusedCompaction = { index, term };
-        if (this.#compactTimer?.pending === true || this.#driver.stopped) return;
-        this.#compactTimer = this.#host.timers.after(COMPACT_AGAIN_MS, () => {
-          const refused = this.#refusedCompaction;
-          this.#refusedCompaction = null;
-          if (refused !== null && !this.#driver.stopped) this.#compact(refused.index, refused.term);
-        });
       },
     );
   }

@@ -5,23 +5,29 @@ import type { RaftTimings } from "../../raft/types.ts";
 
 /**
  * The election timeout for each unit of `performance.raft_multiplier`. A multiplier below Consul's default counts as
- * the default. docs/differences.md explains why the timeout is a tenth of Consul's.
+ * the default. It is a tenth of Consul's timeout, which applies only to a server that is stalled.
  */
 const ELECTION_TIMEOUT_MS = 100;
 const MULTIPLIER_MIN = 5;
+/** The random wait before a campaign takes the rest, so a stalled leader is replaced at about Consul's timeout. */
+const PATIENCE_SHARE = 0.9;
 /** How many heartbeats a leader sends within an election timeout. */
 const HEARTBEATS_PER_TIMEOUT = 10;
 /** An idle follower learns of a commit after this delay. A follower with waiting reads learns of it at once. */
 const COMMIT_NOTIFY_MS = 5;
 
-/** The timings for `performance.raft_multiplier`. */
-export function raftTimings({ multiplier }: RaftConfig): RaftTimings {
-  const electionTimeoutMs = Math.max(MULTIPLIER_MIN, multiplier) * ELECTION_TIMEOUT_MS;
+/** The timings for `performance.raft_multiplier` and `performance.election_timeout`. */
+export function raftTimings({ multiplier, silenceMs, heartbeatTimeoutMs }: RaftConfig): RaftTimings {
+  const usualMs = Math.max(MULTIPLIER_MIN, multiplier) * ELECTION_TIMEOUT_MS;
+  const electionTimeoutMs = silenceMs > 0 ? silenceMs : usualMs;
+  // The lease does not grow with `election_timeout`, because a restarted server promises only its own timeout.
+  const baseMs = Math.min(usualMs, electionTimeoutMs);
   return {
     electionTimeoutMs,
-    heartbeatMs: electionTimeoutMs / HEARTBEATS_PER_TIMEOUT,
+    patienceMs: heartbeatTimeoutMs * PATIENCE_SHARE,
+    heartbeatMs: baseMs / HEARTBEATS_PER_TIMEOUT,
     // The longest lease that the margin for clock drift allows: see raft/DESIGN.md.
-    leaseMs: electionTimeoutMs * LEASE_SHARE,
+    leaseMs: baseMs * LEASE_SHARE,
     commitNotifyMs: COMMIT_NOTIFY_MS,
   };
 }

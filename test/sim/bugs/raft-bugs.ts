@@ -166,6 +166,17 @@ export const RAFT_BUGS: readonly Bug[] = [
     edits: [edit("lease.ts", "+ core.timings.leaseMs;", "+ 4 * core.timings.electionTimeoutMs;")],
   },
   {
+    name: "lease-while-patient",
+    what: "a leader that waits for slow followers goes on reading from its lease",
+    edits: [
+      edit(
+        "lease.ts",
+        "return now < lead.reached(core, now, ackedRoundOf) + core.timings.leaseMs;",
+        "return hearsQuorum(core, lead);",
+      ),
+    ],
+  },
+  {
     name: "lease-from-answer",
     what: "the lease counts from when the answer comes, not from when the question went out",
     edits: [
@@ -197,6 +208,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     what: "a server that hears its leader gives its vote to another one",
     edits: [
       edit("election.ts", "if (!message.transfer && isLeaderAlive(core)) {", "if (core.leadership !== null) {"),
+      edit("election.ts", "if (preVote && isPatient(core)) {", "if (core.leadership !== null) {"),
       edit("election.ts", "  if (core.now < core.promiseUntilMs || core.persistence", "  if (core.persistence"),
     ],
   },

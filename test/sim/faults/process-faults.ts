@@ -41,6 +41,34 @@ function freeze(world: World, agent: SimAgent | null, name: string): EndFault {
   };
 }
 
+/** Lets a process run only in short slices, with pauses of up to `pauseMs`. Returns what ends that. */
+export function starve(world: World, agent: SimAgent, random: Random, pauseMs: number): () => void {
+  let isOver = false;
+  let isPaused = false;
+  const resume = (): void => {
+    if (isPaused) agent.thaw();
+    isPaused = false;
+  };
+  const pause = (): void => {
+    if (isOver) return;
+    // Another fault may hold it already.
+    isPaused = agent.up && !agent.frozen;
+    if (isPaused) {
+      world.fire("starve");
+      agent.freeze();
+    }
+    world.events.after(between(random, 0, pauseMs), () => {
+      resume();
+      world.events.after(between(random, 5, 100), pause);
+    });
+  };
+  pause();
+  return () => {
+    isOver = true;
+    resume();
+  };
+}
+
 export const processFaults: readonly FaultKind[] = [
   {
     name: "crash",
@@ -87,6 +115,18 @@ export const processFaults: readonly FaultKind[] = [
     everyMs: 25_000,
     lastsMs: [100, 5000],
     begin: (world) => freeze(world, world.leader, "freeze-leader"),
+  },
+  {
+    name: "starve",
+    what: "one server or all of them get the processor only now and then",
+    everyMs: 60_000,
+    lastsMs: [2000, 15_000],
+    begin(world, random) {
+      const agents = chance(random, 0.5) ? world.servers : [victim(world, random)];
+      const pauseMs = pick(random, [200, 700, 2000]);
+      const ends = agents.filter((agent) => agent !== null).map((agent) => starve(world, agent, random, pauseMs));
+      return () => ends.forEach((end) => end());
+    },
   },
   {
     name: "restart-storm",

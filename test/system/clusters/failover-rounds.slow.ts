@@ -1,4 +1,4 @@
-// A short run of failover-rounds.ts. The limits are three times the targets in docs/performance.md. Only the best round
+// A short run of failover-rounds.ts. The limits are up to three times the aims in bench/README.md. Only the best round
 // counts, because a busy machine slows some rounds, while a real regression slows all of them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -6,7 +6,7 @@ import { failoverRounds, type Kind, quantile } from "./failover-rounds.ts";
 import { type Gap, lengthOf, longestGap, type SteadyWriter } from "./steady-writer.ts";
 
 const LIMITS: readonly (readonly [kind: Kind, rounds: number, gapMs: number])[] = [
-  ["stop", 2, 4500],
+  ["stop", 2, 9000],
   ["transfer", 3, 750],
 ];
 

@@ -1,0 +1,80 @@
+// Tells a slow server from a dead one (DESIGN.md, "Patience"). A stalled process still accepts connections, a killed
+// one refuses them, and a lost machine answers nothing. So a server knocks before it gives up on a silent peer.
+//
+// Patience only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
+import { isWitness } from "./configuration.ts";
+import type { RaftCore } from "./core.ts";
+
+/** A peer gets a knock after half an election timeout of silence, so that the answer is there before the timeout. */
+const KNOCK_SHARE = 1 / 2;
+/** An accepted knock counts for this many election timeouts, in case the next ones are late. */
+const ACCEPTED_TIMEOUTS = 2;
+
+/** What is known about one stretch of a peer's silence. */
+export interface Silence {
+  /** When the peer was last heard. Hearing it again ends this silence. */
+  readonly sinceMs: number;
+  /** When to knock next. Infinity once the peer is known not to be stalled. */
+  knockAtMs: number;
+  /** There is reason to wait until this time, but never beyond `limitMs`. */
+  reasonUntilMs: number;
+  limitMs: number;
+}
+
+/** The time from the start of a silence to the first knock, and between knocks. */
+export const knockIntervalMs = (core: RaftCore): number => KNOCK_SHARE * core.timings.electionTimeoutMs;
+
+function silenceOf(core: RaftCore, peer: string, sinceMs: number): Silence | null {
+  const silence = core.silences.get(peer);
+  return silence?.sinceMs === sinceMs ? silence : null;
+}
+
+/** When `attend` is next due for a peer that was last heard at `sinceMs`. Infinity if never. */
+export function knockAtMs(core: RaftCore, peer: string, sinceMs: number): number {
+  const { patienceMs = 0, electionTimeoutMs } = core.timings;
+  // A witness has no port of its own: the platform in front of it accepts every connection.
+  if (patienceMs <= electionTimeoutMs || core.isWitness || isWitness(core.configuration, peer)) return Infinity;
+  return silenceOf(core, peer, sinceMs)?.knockAtMs ?? sinceMs + knockIntervalMs(core);
+}
+
+/** Until when to wait for a peer that was last heard at `sinceMs`. */
+export function patientUntilMs(core: RaftCore, peer: string, sinceMs: number): number {
+  const silence = silenceOf(core, peer, sinceMs);
+  return silence === null ? -Infinity : Math.min(silence.reasonUntilMs, silence.limitMs);
+}
+
+/**
+ * Knocks at a silent peer if that is due.
+ * @param lateMs how late this server's own timer fired
+ */
+export function attend(core: RaftCore, peer: string, sinceMs: number, lateMs: number): void {
+  const dueMs = knockAtMs(core, peer, sinceMs);
+  const intervalMs = knockIntervalMs(core);
+  if (dueMs === Infinity || core.now < sinceMs + intervalMs) return;
+  const { patienceMs = 0, electionTimeoutMs, heartbeatMs } = core.timings;
+  let silence = silenceOf(core, peer, sinceMs);
+  if (silence === null) {
+    silence = { sinceMs, knockAtMs: dueMs, reasonUntilMs: -Infinity, limitMs: sinceMs + patienceMs };
+    core.silences.set(peer, silence);
+  }
+  // A server that was itself stalled has heard nothing for its own reasons.
+  if (lateMs > heartbeatMs) silence.reasonUntilMs = Math.max(silence.reasonUntilMs, core.now + intervalMs);
+  if (lateMs > electionTimeoutMs) silence.limitMs += lateMs;
+  if (core.now < dueMs) return;
+  silence.knockAtMs = core.now + intervalMs;
+  core.emit({ type: "knock", peer, holdMs: intervalMs });
+}
+
+/** Records that a silent peer has accepted a connection. */
+export function accepted(core: RaftCore, peer: string): void {
+  const silence = core.silences.get(peer);
+  if (silence !== undefined) silence.reasonUntilMs = core.now + ACCEPTED_TIMEOUTS * core.timings.electionTimeoutMs;
+}
+
+/** Stops waiting for a silent peer, because its process has ended or no longer leads. */
+export function giveUp(core: RaftCore, peer: string): void {
+  const silence = core.silences.get(peer);
+  if (silence === undefined) return;
+  silence.knockAtMs = Infinity;
+  silence.limitMs = Math.min(silence.limitMs, core.now);
+}
