@@ -32,7 +32,7 @@ import { cachedReply, cacheUse } from "./cache-control.ts";
 import { HttpError } from "./error-replies.ts";
 import { decodeBody, decodeLongBody, isLong, stepOf } from "./json-body.ts";
 import { asIs, type Encoding } from "./json-encoding.ts";
-import { inParts, isHuge, isTooLarge, requireRoom } from "./large-value.ts";
+import { inParts, isTooLarge, requireRoom } from "./large-value.ts";
 import { LongList } from "./long-list.ts";
 import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./blocking-and-consistency.ts";
@@ -312,7 +312,7 @@ export class Context implements Origin {
     const { parts } = encoding;
     const rows = listIn(read.value, encoding.list);
     if (parts === undefined || read.rest !== undefined) requireRoom(this, read.value, rows);
-    else if (isTooLarge(this, read.value, rows) || (encoding.mayBeHuge && isHuge(read.value))) {
+    else if (isTooLarge(this, read.value, rows) || encoding.isHuge?.(read.value) === true) {
       encodings.set("streamed", null);
       const streamed: Encoding<R> = { form: "", encode: (value, headers) => inParts(this, parts(value), headers) };
       return this.#withAge(answer, streamed, asked, { ...options, shared: false }, wasAsked);

@@ -11,8 +11,8 @@ export interface Encoding<R> {
   encode(value: R, headers: readonly string[]): Reply;
   /** What `encode` writes as JSON, for a value that is too large to encode at once (`large-value.ts`). */
   parts?(this: void, value: R): unknown;
-  /** The value can be too large for one turn although it is no long list. It is then sent in `parts`. */
-  readonly mayBeHuge?: true;
+  /** True if the value is too large for one turn, and not by its count of rows. It is then sent in `parts`. */
+  isHuge?(this: void, value: R): boolean;
 }
 
 /** Shapes one record of a value. For a large value, that is put off until the record is written. */

@@ -4,9 +4,11 @@ import { turnsOf } from "../host/long-work-turns.ts";
 import { gzipChunks } from "../server/snapshots/gzip-chunks.ts";
 import { OperationalError } from "../types/error.ts";
 import { utf8 } from "../util/bytes.ts";
+import type { Work } from "../util/interruptible-work.ts";
 import { stringifyJson } from "../util/json.ts";
 import { cacheSize, heapBytes } from "../util/memory-budget.ts";
 import { acceptsGzip } from "./gzip.ts";
+import { asIs, type Encoding } from "./json-encoding.ts";
 import { type ListRequest, nextPiece, type Text } from "./long-list.ts";
 import { jsonReply, readable, type Reply } from "./reply.ts";
 
@@ -14,7 +16,7 @@ import { jsonReply, readable, type Reply } from "./reply.ts";
 const PART_BYTES = 32 * 1024;
 /** This much is encoded in about 10 ms. */
 const HUGE_BYTES = 2 * 1024 * 1024;
-const ROW_CHARS = 1024;
+const ROW_CHARS = 256;
 const FIELD_BYTES = 24;
 const INDENT = "    ";
 const REFUSAL =
@@ -58,21 +60,32 @@ export function isHuge(value: unknown): boolean {
   return huge.get(value)!;
 }
 
+/** Like `asIs`, for a value that can be huge without having many rows. */
+export const asIsInParts = (pretty: boolean): Encoding<unknown> => ({ ...asIs(pretty), isHuge });
+
 /** @throws OperationalError `refused` if the value, or one of its `rows`, cannot be encoded at once. */
 export function requireRoom(asked: ListRequest, value: unknown, rows: readonly unknown[] | null): void {
   if (isTooLarge(asked, value, rows) && exceeds(asked.agent.timers.memory!.cacheBytes, value, rows))
     throw new OperationalError("refused", REFUSAL, { status: 507 });
 }
 
+const isWork = (value: unknown): value is Work<unknown> =>
+  typeof (value as Partial<Work<unknown>> | null | undefined)?.next === "function";
+
 /**
- * The value's JSON in parts. A function stands for its result.
+ * The value's JSON in parts. A function stands for its result, which may be work that is yet to be done.
  * @param line what starts a line at this depth, or "" for compact JSON.
  */
-function* texts(given: unknown, line: string): Generator<Text> {
-  const value: unknown = typeof given === "function" ? given() : given;
+export function* jsonTexts(given: unknown, line = ""): Generator<Text> {
+  let value: unknown = typeof given === "function" ? given() : given;
+  if (isWork(value)) {
+    let step = value.next();
+    for (; step.done !== true; step = value.next()) yield ["", step.value];
+    value = step.value;
+  }
   if (!hasParts(value) || roomAfter(value, PART_BYTES) >= 0) {
     const text = stringifyJson(value ?? null, line !== "");
-    return yield [line === "" ? text : text.replaceAll("\n", line), text.length / ROW_CHARS];
+    return yield [line === "" ? text : text.replaceAll("\n", line), 1 + text.length / ROW_CHARS];
   }
   const isList = Array.isArray(value);
   const inner = line && line + INDENT;
@@ -80,7 +93,7 @@ function* texts(given: unknown, line: string): Generator<Text> {
   for (const [key, part] of isList ? value.entries() : Object.entries(value)) {
     if (!isList && part === undefined) continue;
     yield [before + inner + (isList ? "" : `${stringifyJson(key)}:${line && " "}`), 0];
-    yield* texts(part, inner);
+    yield* jsonTexts(part, inner);
     before = ",";
   }
   yield [(before === "," ? line : before) + (isList ? "]" : "}"), 0];
@@ -94,7 +107,7 @@ export function inParts(
   status = 200,
 ): Reply {
   async function* pieces(): AsyncGenerator<Uint8Array> {
-    for (const parts = texts(value, pretty ? "\n" : ""); ;) {
+    for (const parts = jsonTexts(value, pretty ? "\n" : ""); ;) {
       const piece = await turnsOf(agent.timers).run(nextPiece(parts), { asker, name: "encoding a large value" });
       if (piece.length === 0) break;
       yield piece;

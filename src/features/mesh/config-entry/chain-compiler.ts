@@ -22,7 +22,7 @@ import { quote } from "../../../util/quote.ts";
 import { userMap } from "../../../util/user-map.ts";
 import { type ChainReference, type EntryView, LAYER_7, protocolOf, remembered } from "./chain-rules.ts";
 import { items, WILDCARD } from "./rule-helpers.ts";
-import { textSize } from "./text-size.ts";
+import { ANSWER_MIB_MAX, textSize } from "./text-size.ts";
 
 /** Settings of one upstream that replace those of the entries. */
 export interface ChainOverrides {
@@ -80,8 +80,6 @@ const TENANCY = { Namespace: "default", Partition: "default" };
 /** Limits the splits of one splitter. Their number multiplies when nested splitters share targets. */
 const SPLITS_MAX = 10_000;
 const NESTING_MAX = 100;
-/** Subsets multiply with failover targets, and each of those repeats its filter and its names. */
-const CHAIN_MIB_MAX = 32;
 /** Building this much of a chain takes about as long as handling a row. */
 const ROW_CHARS = 128;
 /** The fields of a resolver that do not affect traffic. */
@@ -309,9 +307,10 @@ class Compiler {
     return part;
   }
 
+  /** Subsets multiply with failover targets, and each of those repeats its filter and its names. */
   #count(chars: number): void {
-    if ((this.#chars += chars) > CHAIN_MIB_MAX * 2 ** 20)
-      throw this.#fault(`is larger than ${CHAIN_MIB_MAX} MiB: route to fewer subsets, or fail over to fewer targets`);
+    if ((this.#chars += chars) > ANSWER_MIB_MAX * 2 ** 20)
+      throw this.#fault(`is larger than ${ANSWER_MIB_MAX} MiB: route to fewer subsets, or fail over to fewer targets`);
   }
 
   /** The rows of work since the last step. */

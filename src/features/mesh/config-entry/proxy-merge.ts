@@ -131,6 +131,10 @@ export function withProxyDefaults(
   return { ...instance, Proxy: layered(given, merged) };
 }
 
+/** The overrides of each entry, by destination. All proxies of a service share them. */
+const indexed = new WeakMap<Block, ReadonlyMap<string, Block>>();
+const NO_ENTRY: Block = {};
+
 function upstreamsOf(
   proxy: Block,
   { global, own, protocols }: ProxyDefaults,
@@ -140,7 +144,9 @@ function upstreamsOf(
   const common = block(block(own?.UpstreamConfig).Defaults);
   const overrides = upstreamOverrides(own);
   // The first override of a destination wins.
-  const overrideOf = new Map(overrides.map((each) => [overrideKey(each), each] as const).reverse());
+  const overrideOf =
+    indexed.get(own ?? NO_ENTRY) ?? new Map(overrides.map((each) => [overrideKey(each), each] as const).reverse());
+  indexed.set(own ?? NO_ENTRY, overrideOf);
   const listed = blocks(proxy.Upstreams);
   const protocolOf = new Map<unknown, string>(protocols);
   const merged = (upstream: Block): Block => {

@@ -1,5 +1,8 @@
 // Measures the parts of entries, so that limits and turns can count bytes and not only items.
 
+/** The limit on an answer in which the lists of entries multiply. */
+export const ANSWER_MIB_MAX = 32;
+
 /** A number, a flag, or the punctuation around a value. */
 const VALUE_CHARS = 4;
 /** A smaller part is measured again, which is cheaper than remembering it. */

@@ -1,9 +1,6 @@
-// Answers that are derived from configuration entries: https://developer.hashicorp.com/consul/api-docs/discovery-chain
-// and https://developer.hashicorp.com/consul/api-docs/exported-services.
-import { toRead } from "../../../acl/rights.ts";
+// Compiled chains: https://developer.hashicorp.com/consul/api-docs/discovery-chain.
 import { everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { Shown } from "../../../endpoint/wide-reads.ts";
-import { compileFilter } from "../../../filter/filter.ts";
 import { joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, configKindTopic } from "../../../state/tables/config.ts";
@@ -12,10 +9,7 @@ import { type ChainRequest, compileChainInSteps } from "../config-entry/chain-co
 import { chainRows, visitReach } from "../config-entry/chain-reach.ts";
 import { CHAIN_KINDS } from "../config-entry/chain-rules.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
-import { items, WILDCARD } from "../config-entry/rule-helpers.ts";
 import { textSize } from "../config-entry/text-size.ts";
-import { exportedServiceFields } from "./filter-fields.ts";
-import { typicalServices } from "./gateways.ts";
 
 /** Watching each entry of a chain with more would take too long, so any entry of its kinds wakes its readers. */
 const TOPICS_MAX = 8192;
@@ -61,26 +55,3 @@ function chainRead(state: StateStore, request: ChainRequest): Read<Work<Shown<ob
   const index = topics.reduce((most, topic) => Math.max(most, state.topicIndex(topic)), 1);
   return joined(work(), ips, { value: null, index, topics });
 }
-
-/** The services in the `exported-services` entry, with `*` expanded, sorted by name. Takes a filter. */
-export const exportedServiceList: QueryEndpoint<string, { Service: string; Consumers: { Peers: string[] } }[]> = {
-  kind: "query",
-  name: "mesh.exported-services",
-  needs: () => [toRead("mesh")],
-  visible: everything,
-  run(state, filter) {
-    const [entry, all] = [state.configEntry("exported-services", "default"), typicalServices(state)];
-    const peers = new Map<string, string[]>();
-    for (const { Name, Consumers = [] } of items<{ Name: string; Consumers?: { Peer: string }[] }>(
-      entry.value ?? {},
-      "Services",
-    ))
-      for (const service of Name === WILDCARD ? all.value : [Name])
-        peers.set(service, [...(peers.get(service) ?? []), ...Consumers.map(({ Peer }) => Peer)]);
-    const rows = [...peers.keys()]
-      .sort()
-      .map((Service) => ({ Service, Consumers: { Peers: [...new Set(peers.get(Service))].sort() } }));
-    return joined(filter ? rows.filter(compileFilter(filter, exportedServiceFields)) : rows, entry, all);
-  },
-  key: (filter) => keyOf("mesh.exported-services", filter),
-};

@@ -1,120 +1,63 @@
 // Maps gateways to their services, based on the gateways' configuration entries:
 // https://developer.hashicorp.com/consul/api-docs/catalog#list-services-for-gateway.
-import { toRead } from "../../../acl/rights.ts";
+import { type Rights, toRead } from "../../../acl/rights.ts";
 import { keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import type { HealthServiceArgs } from "../../../endpoint/health.ts";
 import { byDistance } from "../../../endpoint/filter-and-sort.ts";
-import { keep, seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
+import { seesInstance, seesService, visibleAmong } from "../../../endpoint/acl-filter.ts";
+import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { linkTerm } from "../../../state/tables/config.ts";
-import type { ConfigEntry } from "../../../types/records.ts";
+import { sorted, type Work } from "../../../util/interruptible-work.ts";
 import { mergedHealth } from "./central-config.ts";
+import { type GatewayLink, GatewayLinks } from "./gateway-links.ts";
 
-/** A service that a gateway's configuration entry lists, by name or through `*`. */
-export interface GatewayLink {
-  gateway: string;
-  kind: "ingress-gateway" | "terminating-gateway";
-  service: string;
-  /** Ingress gateways only. */
-  hosts: readonly string[];
-  protocol: string;
-  /** The listener's port; 0 for a terminating gateway. */
-  port: number;
-  isFromWildcard: boolean;
-  /** Whether a terminating gateway replaces the `Host` header. */
-  rewritesHost: boolean;
-  /** The TLS files and server name that a terminating gateway uses to connect to the service. */
-  tls: Partial<Record<"CAFile" | "CertFile" | "KeyFile" | "SNI", string>>;
-}
-
-interface NamedService {
-  Name?: string;
-  Hosts?: string[] | null;
-  CAFile?: string;
-  CertFile?: string;
-  KeyFile?: string;
-  SNI?: string;
-  DisableAutoHostRewrite?: boolean;
-}
 type ShownLink = { Service: { Name: string } } & Record<string, unknown>;
-
-interface Listener {
-  Port: number;
-  Protocol: string;
-  Services: NamedService[] | null;
-}
-
-/** Lists the services of one gateway, or of all. A `*` excludes services that are also listed by name. */
-export function gatewayLinks(state: StateStore, only?: string): Read<GatewayLink[]> {
-  const entries = (kind: GatewayLink["kind"]): Read<readonly ConfigEntry[]> => {
-    if (only === undefined) return state.configEntries(kind);
-    const read = state.configEntry(kind, only);
-    return { ...read, value: read.value?.Name === only ? [read.value] : [] };
-  };
-  const [ingress, terminating] = [entries("ingress-gateway"), entries("terminating-gateway")];
-  let everything: Read<string[]> | null = null;
-  const links: GatewayLink[] = [];
-  const link = (gateway: string, kind: GatewayLink["kind"], listener: Listener): void => {
-    const { Port: port, Protocol: protocol, Services } = listener;
-    const named = new Set((Services ?? []).map(({ Name = "" }) => Name));
-    for (const { Name = "", Hosts, CAFile, CertFile, KeyFile, SNI, DisableAutoHostRewrite } of Services ?? []) {
-      const isFromWildcard = Name === "*";
-      const names = isFromWildcard
-        ? (everything ??= typicalServices(state)).value.filter((name) => !named.has(name))
-        : [Name];
-      const tls = { CAFile, CertFile, KeyFile, SNI };
-      const rewritesHost = kind === "terminating-gateway" && !DisableAutoHostRewrite;
-      for (const service of names)
-        links.push({ gateway, kind, service, hosts: Hosts ?? [], protocol, port, isFromWildcard, rewritesHost, tls });
-    }
-  };
-  for (const { Name, Listeners } of ingress.value)
-    for (const listener of (Listeners ?? []) as Listener[]) link(Name, "ingress-gateway", listener);
-  for (const { Name, Services } of terminating.value)
-    link(Name, "terminating-gateway", { Port: 0, Protocol: "", Services: Services as NamedService[] | null });
-  return joined(links, ingress, terminating, ...(everything === null ? [] : [everything]));
-}
-
-/** Expands `*` to all services except `consul`, proxies and gateways. */
-export function typicalServices(state: StateStore): Read<string[]> {
-  const names = state.typicalNames();
-  return { ...names, value: names.value.filter((name) => name !== "consul") };
-}
 
 /** A gateway's services in the API's format, sorted by name and port. */
 export const catalogGatewayServices: QueryEndpoint<string, readonly ShownLink[]> = {
   kind: "query",
   name: "catalog.gateway-services",
   needs: (gateway) => [toRead("service", gateway)],
-  visible: (links, rights) => keep(links, ({ Service }) => seesService(rights, Service.Name)),
-  run(state, gateway) {
-    const links = gatewayLinks(state, gateway);
-    const own = links.value.sort((a, b) =>
-      a.service === b.service ? a.port - b.port : a.service < b.service ? -1 : 1,
-    );
-    const topics: string[] = [];
-    const rows = own.map((each) => ({
-      ...linkShape(each),
-      ServiceKind: serviceKind(state, each, topics),
-      AutoHostRewrite: each.rewritesHost || undefined,
-    }));
-    return state.alsoOn({ ...links, value: rows }, topics);
-  },
+  ...wideQuery<string, readonly ShownLink[]>({
+    rows: (state, gateway) => GatewayLinks.rows(state, gateway),
+    read(state, gateway, rights) {
+      const links = GatewayLinks.read(state, gateway);
+      const [topics, kinds] = [[] as string[], new Map<string, string | undefined>()];
+      for (const { kind, service } of links.value.gateways.flatMap(({ named }) => named))
+        if (kind === "terminating-gateway") kinds.set(service, serviceKind(state, service, topics));
+      return state.alsoOn({ ...links, value: shownLinks(links.value, kinds, rights) }, topics);
+    },
+  }),
   key: (gateway) => keyOf("catalog.gateway-services", gateway),
 };
+
+/** @param kinds the `ServiceKind` of each service that a terminating gateway names. */
+function* shownLinks(
+  links: GatewayLinks,
+  kinds: ReadonlyMap<string, string | undefined>,
+  rights: Rights,
+): Work<Shown<ShownLink[]>> {
+  const { value, isFiltered } = yield* shownRows(yield* links.each(), ({ service }) => seesService(rights, service));
+  const rows: ShownLink[] = [];
+  for (const link of yield* sorted(value, byServiceAndPort)) {
+    const { kind, service, isFromWildcard, rewritesHost } = link;
+    const ServiceKind = kind === "ingress-gateway" ? undefined : isFromWildcard ? "service" : kinds.get(service);
+    rows.push({ ...linkShape(link), ServiceKind, AutoHostRewrite: rewritesHost || undefined });
+    yield 1;
+  }
+  return { value: rows, isFiltered };
+}
+
+const byServiceAndPort = (a: GatewayLink, b: GatewayLink): number =>
+  a.service === b.service ? a.port - b.port : a.service < b.service ? -1 : 1;
 
 /**
  * Whether a terminating gateway leads to registered instances, or to the addresses in `service-defaults`.
  * @param topics receives what that depends on.
  */
-function serviceKind(
-  state: StateStore,
-  { kind, service, isFromWildcard }: GatewayLink,
-  topics: string[],
-): string | undefined {
-  if (kind !== "terminating-gateway") return undefined;
-  if (isFromWildcard) return "service";
+function serviceKind(state: StateStore, service: string, topics: string[]): string | undefined {
   const [registered, defaults] = [state.hasService(service), state.configEntry("service-defaults", service)];
   topics.push(...registered.topics, ...defaults.topics);
   if (registered.value) return "service";

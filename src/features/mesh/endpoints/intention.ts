@@ -2,15 +2,16 @@
 // They are stored as the sources of `service-intentions` entries.
 import { type Need, type Rights, toRead, toWrite } from "../../../acl/rights.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
-import { visibleAmong } from "../../../endpoint/acl-filter.ts";
+import { type Shown, shownRows, wideQuery } from "../../../endpoint/wide-reads.ts";
 import { compileFilter } from "../../../filter/filter.ts";
 import { fold } from "../../../state/row-key.ts";
 import { joined, type Read } from "../../../state/read-results.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configEntryTopic, intentionIdTerm, sourceTerm } from "../../../state/tables/config.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { OperationalError, refused } from "../../../types/error.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { ConfigEntry } from "../../../types/records.ts";
+import { finish, sorted, type Work } from "../../../util/interruptible-work.ts";
 import type { IntentionSource } from "../config-entry/intention-rules.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
 import { items, WILDCARD } from "../config-entry/rule-helpers.ts";
@@ -18,6 +19,11 @@ import { intentionFields } from "./filter-fields.ts";
 
 /** The kind of the entries that hold intentions. */
 export const INTENTIONS = "service-intentions";
+
+/** The names of one request multiply with the intentions of `*`. */
+const MATCHED_MAX = 200_000;
+/** Passing over this many sources takes about as long as handling a row. */
+const SOURCES_A_ROW = 32;
 
 /** Names an intention, or a connection. */
 export interface ServicePair {
@@ -35,31 +41,34 @@ export const fromSource =
   ({ Name, Peer }) =>
     Peer === undefined && (Name === source || Name === WILDCARD);
 
-function intentionsOf(entry: ConfigEntry, selects: Selects): Intention[] {
-  return items<IntentionSource>(entry, "Sources")
-    .filter(selects)
-    .map((source) => {
-      const { LegacyID: ID, LegacyCreateTime: CreatedAt, LegacyUpdateTime: UpdatedAt, Peer, Permissions } = source;
-      const Meta = source.LegacyMeta ?? (entry["Meta"] as Intention["Meta"]);
-      return {
-        ...(ID === undefined ? {} : { ID }),
-        Description: source.Description ?? "",
-        SourceNS: "default",
-        SourceName: source.Name,
-        ...(Peer === undefined ? {} : { SourcePeer: Peer }),
-        DestinationNS: "default",
-        DestinationName: entry.Name,
-        SourceType: source.Type,
-        Action: source.Action ?? "",
-        ...(Permissions === undefined ? {} : { Permissions }),
-        ...(Meta === undefined ? {} : { Meta }),
-        Precedence: source.Precedence,
-        ...(CreatedAt === undefined ? {} : { CreatedAt, UpdatedAt: UpdatedAt ?? CreatedAt }),
-        CreateIndex: entry.CreateIndex,
-        ModifyIndex: entry.ModifyIndex,
-      };
-    });
+function intentionOf(entry: ConfigEntry, source: IntentionSource): Intention {
+  const { LegacyID: ID, LegacyCreateTime: CreatedAt, LegacyUpdateTime: UpdatedAt, Peer, Permissions } = source;
+  const Meta = source.LegacyMeta ?? (entry["Meta"] as Intention["Meta"]);
+  return {
+    ...(ID === undefined ? {} : { ID }),
+    Description: source.Description ?? "",
+    SourceNS: "default",
+    SourceName: source.Name,
+    ...(Peer === undefined ? {} : { SourcePeer: Peer }),
+    DestinationNS: "default",
+    DestinationName: entry.Name,
+    SourceType: source.Type,
+    Action: source.Action ?? "",
+    ...(Permissions === undefined ? {} : { Permissions }),
+    ...(Meta === undefined ? {} : { Meta }),
+    Precedence: source.Precedence,
+    ...(CreatedAt === undefined ? {} : { CreatedAt, UpdatedAt: UpdatedAt ?? CreatedAt }),
+    CreateIndex: entry.CreateIndex,
+    ModifyIndex: entry.ModifyIndex,
+  };
 }
+
+const sourcesOf = (entry: ConfigEntry): IntentionSource[] => items(entry, "Sources");
+
+const intentionsOf = (entry: ConfigEntry, selects: Selects): Intention[] =>
+  sourcesOf(entry)
+    .filter(selects)
+    .map((source) => intentionOf(entry, source));
 
 const byPrecedence = (a: Intention, b: Intention): number =>
   b.Precedence - a.Precedence || byText(a.SourcePeer, b.SourcePeer) || byText(a.SourceName, b.SourceName);
@@ -71,20 +80,28 @@ const inOrder = (entries: Read<readonly ConfigEntry[]>, selects: Selects): Read<
   value: entries.value.flatMap((entry) => intentionsOf(entry, selects)).sort(byPrecedence),
 });
 
-/** All intentions, highest precedence first. */
-const allIntentions = (state: StateStore): Read<Intention[]> => inOrder(state.configEntries(INTENTIONS), anySource);
+/** Like `inOrder`. */
+function* inOrderInSteps(entries: readonly ConfigEntry[], selects: Selects): Work<Intention[]> {
+  const rows: Intention[] = [];
+  for (const entry of entries) {
+    const sources = sourcesOf(entry);
+    for (const source of sources.filter(selects)) if (rows.push(intentionOf(entry, source)) % 8 === 0) yield 8;
+    yield 1 + sources.length / SOURCES_A_ROW;
+  }
+  return yield* sorted(rows, byPrecedence);
+}
 
-/** The intentions that apply to a destination, highest precedence first. */
-export function intentionsTo(state: StateStore, destination: string, selects: Selects = anySource): Read<Intention[]> {
+function entriesTo(state: StateStore, destination: string): Read<readonly ConfigEntry[]> {
   const reads = [...new Set([destination, WILDCARD])].map((name) => state.configEntry(INTENTIONS, name));
-  return inOrder(
-    joined(
-      reads.flatMap(({ value }) => value ?? []),
-      ...reads,
-    ),
-    selects,
+  return joined(
+    reads.flatMap(({ value }) => value ?? []),
+    ...reads,
   );
 }
+
+/** The intentions that apply to a destination, highest precedence first. */
+export const intentionsTo = (state: StateStore, destination: string, selects: Selects = anySource): Read<Intention[]> =>
+  inOrder(entriesTo(state, destination), selects);
 
 /** The intentions whose destination is `*` or is spelled as one of these, highest precedence first. */
 export function intentionsToAny(state: StateStore, destinations: ReadonlySet<string>): Read<Intention[]> {
@@ -97,22 +114,21 @@ export function intentionsToAny(state: StateStore, destinations: ReadonlySet<str
   return inOrder(state.alsoOn({ value: entries, index: 1, topics: [] }, topics), anySource);
 }
 
-/** The intentions that apply to a source, highest precedence first. */
-const intentionsFrom = (state: StateStore, source: string): Read<Intention[]> =>
-  inOrder(state.configEntriesWith(INTENTIONS, sourceTerm(source), sourceTerm(WILDCARD)), fromSource(source));
+const entriesFrom = (state: StateStore, source: string): Read<readonly ConfigEntry[]> =>
+  state.configEntriesWith(INTENTIONS, sourceTerm(source), sourceTerm(WILDCARD));
 
-const isFrom = ({ SourceName, SourcePeer }: Intention, source: string): boolean =>
-  SourcePeer === undefined && (SourceName === source || SourceName === WILDCARD);
+/** The place of each local source's first intention in a list. */
+const placesIn = new WeakMap<readonly Intention[], ReadonlyMap<string, number>>();
 
-const isTo = ({ DestinationName }: Intention, destination: string): boolean =>
-  DestinationName === WILDCARD || fold(DestinationName) === fold(destination);
-
-/** The intention that decides a connection. `sorted` has the highest precedence first. */
-export const decidingIntention = (
-  sorted: readonly Intention[],
-  source: string,
-  destination: string,
-): Intention | undefined => sorted.find((row) => isFrom(row, source) && isTo(row, destination));
+/** The intention that decides a connection. @param rules those of its destination, highest precedence first. */
+export function decidingIntention(rules: readonly Intention[], source: string): Intention | undefined {
+  let places = placesIn.get(rules);
+  if (places === undefined) {
+    const local = rules.flatMap((row, at) => (row.SourcePeer === undefined ? [[row.SourceName, at] as const] : []));
+    placesIn.set(rules, (places = new Map(local.toReversed())));
+  }
+  return rules[Math.min(places.get(source) ?? Infinity, places.get(WILDCARD) ?? Infinity)];
+}
 
 /** Access to the source or destination is enough to read an intention. Local rules do not cover a peer's services. */
 const readNeed = ({ source, destination, peer }: ServicePair): Need =>
@@ -154,14 +170,21 @@ export const intentionList: QueryEndpoint<string, readonly Intention[]> = {
   kind: "query",
   name: "intention.list",
   needs: anyToken,
-  visible: (rows, rights, filter, state) =>
-    visibleAmong(rows, filter === "" ? null : allIntentions(state).value, (row) => seesIntention(rights, row)),
-  run(state, filter) {
-    const all = allIntentions(state);
-    if (filter === "") return all;
-    const matches = compileFilter(filter, intentionFields);
-    return { ...all, value: all.value.filter((row) => matches(row)) };
-  },
+  ...wideQuery<string, readonly Intention[]>({
+    rows(state, _filter, max) {
+      let rows = 0;
+      state.configEntries(INTENTIONS).value.some((entry) => (rows += sourcesOf(entry).length) >= max);
+      return rows;
+    },
+    read(state, filter, rights) {
+      const [entries, matches] = [state.configEntries(INTENTIONS), compileFilter(filter, intentionFields)];
+      function* work(): Work<Shown<Intention[]>> {
+        const all = yield* inOrderInSteps(entries.value, anySource);
+        return yield* shownRows(all, (row) => seesIntention(rights, row), matches);
+      }
+      return { ...entries, value: work() };
+    },
+  }),
   key: (filter) => keyOf("intention.list", filter),
 };
 
@@ -180,22 +203,48 @@ export const intentionGet: QueryEndpoint<string | ServicePair, Intention | null>
   key: (name) => keyOf("intention.get", JSON.stringify(name)),
 };
 
+type MatchArgs = { by: "source" | "destination"; names: readonly string[] };
+
 /** For each name, the intentions that have it as their source or destination, wildcards included. */
-export const intentionMatch: QueryEndpoint<{ by: "source" | "destination"; names: readonly string[] }, Intention[][]> =
-  {
-    kind: "query",
-    name: "intention.match",
-    needs: ({ names }, state) => names.flatMap((name) => storedEntryNeeds(state, INTENTIONS, name, "read")),
-    visible: everything,
-    run(state, { by, names }) {
-      const reads = names.map((name) => (by === "source" ? intentionsFrom(state, name) : intentionsTo(state, name)));
-      return joined(
-        reads.map(({ value }) => value),
-        ...reads,
-      );
+export const intentionMatch: QueryEndpoint<MatchArgs, Intention[][]> = {
+  kind: "query",
+  name: "intention.match",
+  needs: ({ names }, state) => names.flatMap((name) => storedEntryNeeds(state, INTENTIONS, name, "read")),
+  visible: everything,
+  run(state, args) {
+    const read = matchRead(state, args);
+    return { ...read, value: finish(read.value).value };
+  },
+  wide: {
+    isSameForAll: true,
+    rows(state, { by, names }, max) {
+      let rows = 0;
+      for (const name of names) {
+        for (const entry of (by === "source" ? entriesFrom : entriesTo)(state, name).value)
+          rows += 1 + sourcesOf(entry).length / (by === "source" ? SOURCES_A_ROW : 1);
+        if (rows >= max) break;
+      }
+      return rows;
     },
-    key: ({ by, names }) => keyOf("intention.match", by, ...names),
-  };
+    read: matchRead,
+  },
+  key: ({ by, names }) => keyOf("intention.match", by, ...names),
+};
+
+function matchRead(state: StateStore, { by, names }: MatchArgs): Read<Work<Shown<Intention[][]>>> {
+  const reads = names.map((name) => (by === "source" ? entriesFrom : entriesTo)(state, name));
+  function* work(): Work<Shown<Intention[][]>> {
+    const lists: Intention[][] = [];
+    let count = 0;
+    for (const [at, name] of names.entries()) {
+      if (count > MATCHED_MAX) throw refused(`These names match over ${MATCHED_MAX} intentions: ask for fewer names`);
+      lists.push(yield* inOrderInSteps(reads[at]!.value, by === "source" ? fromSource(name) : anySource));
+      count += lists[at]!.length;
+    }
+    return { value: lists, isFiltered: false };
+  }
+  return joined(work(), ...reads);
+}
 
 /** The intention that decides a connection, or null. The destination service calls this to authorize its clients. */
 export const intentionAuthorize: QueryEndpoint<ServicePair, Intention | null> = {

@@ -2,7 +2,7 @@
 // https://developer.hashicorp.com/consul/api-docs/discovery-chain
 import { record, tenancy } from "../../../http/body-decoders.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import { asIs } from "../../../http/json-encoding.ts";
+import { asIsInParts } from "../../../http/large-value.ts";
 import type { Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { newRequest, READ_STALE } from "../../../rpc/request.ts";
@@ -14,7 +14,8 @@ import { virtualIpEnsure } from "../actions/virtual-ips.ts";
 import type { ChainOverrides } from "../config-entry/chain-compiler.ts";
 import { meshGatewayMode } from "../config-entry/field-rules.ts";
 import { durationText, type Field, lowerText, struct, unknownKey } from "../config-entry/field-types.ts";
-import { discoveryChain, exportedServiceList } from "../endpoints/chains-and-exports.ts";
+import { discoveryChain } from "../endpoints/chains-and-exports.ts";
+import { exportedServiceList } from "../endpoints/exported-services.ts";
 import { virtualIpSet } from "../endpoints/virtual-ip.ts";
 import { withMesh } from "./settings.ts";
 
@@ -37,7 +38,7 @@ export const meshDataRoutes: readonly RouteRow[] = [
     path: "/v1/exported-services",
     params: ["filter", ...READ_PARAMS],
     summary: "Lists the services that the exported-services entry names",
-    handle: (c) => c.readJson(exportedServiceList, c.query.get("filter") ?? ""),
+    handle: (c) => c.read(exportedServiceList, c.query.get("filter") ?? "", asIsInParts(c.pretty)),
   },
   {
     method: "PUT",
@@ -84,7 +85,7 @@ async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const trustDomain = await trustDomainOf(c);
   const bound = c.query.has("bounded") && { failoversMax: FAILOVERS_MAX };
   const request = { service, datacenter, trustDomain, overrides, ...bound };
-  return c.read(discoveryChain, request, { ...asIs(c.pretty), mayBeHuge: true });
+  return c.read(discoveryChain, request, asIsInParts(c.pretty));
 }
 
 async function trustDomainOf(c: Context): Promise<string> {

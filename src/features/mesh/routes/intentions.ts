@@ -3,7 +3,8 @@
 import type { CommandEndpoint } from "../../../endpoint/endpoint.ts";
 import { indexes, noSamenessGroup, record } from "../../../http/body-decoders.ts";
 import type { Context } from "../../../http/handler-context.ts";
-import { jsonEncoding } from "../../../http/json-encoding.ts";
+import { shapeEncoding } from "../../../http/json-encoding.ts";
+import { isHuge } from "../../../http/large-value.ts";
 import { jsonReply, type Reply, textReply, TRUE } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { ANY_AGE } from "../../../rpc/answer.ts";
@@ -163,10 +164,11 @@ function match(c: Context): Reply | Promise<Reply> {
   if (by !== "source" && by !== "destination") throw refused("'by' parameter must be one of 'source' or 'destination'");
   required(c, "name");
   const given = c.query.all("name");
-  const byName = jsonEncoding<Intention[][]>("match", (lists, pretty) =>
-    stringifyJson(toUserMap(given.map((name, at) => [name, lists[at]] as const)), pretty),
+  const byName = shapeEncoding<Intention[][]>("match", (lists) =>
+    toUserMap(given.map((name, at) => [name, lists[at]] as const)),
   );
-  return c.read(intentionMatch, { by, names: given.map(serviceName) }, byName(c.pretty), { shared: false });
+  const encoding = { ...byName(c.pretty), isHuge };
+  return c.read(intentionMatch, { by, names: given.map(serviceName) }, encoding, { shared: false });
 }
 
 async function check(c: Context, { defaultAllow }: MeshSettings): Promise<Reply> {

@@ -3,7 +3,6 @@
 import type { Rights } from "../../../acl/rights.ts";
 import { proxied } from "../../../endpoint/api-format.ts";
 import { seesInstance, seesService } from "../../../endpoint/acl-filter.ts";
-import { type Shown, shownRows } from "../../../endpoint/wide-reads.ts";
 import { type InstanceHealth, joined, type Read } from "../../../state/read-results.ts";
 import { keyOf } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
@@ -12,7 +11,7 @@ import { NODES_TOPIC } from "../../../state/tables/nodes.ts";
 import { INSTANCES_TOPIC, SERVICES_TOPIC } from "../../../state/tables/services.ts";
 import { connectTopic, serviceTopic } from "../../../state/topic.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
-import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
+import { GatewayLinks } from "../../mesh/endpoints/gateway-links.ts";
 
 /** The topics of a read that joins all three tables. */
 export const CATALOG_TOPICS: readonly string[] = [NODES_TOPIC, INSTANCES_TOPIC, CHECKS_TOPIC];
@@ -27,35 +26,27 @@ const COLLECTED_MAX = 2048;
 
 /** The instances and gateway links at one index. */
 export class CatalogView {
+  readonly links: GatewayLinks;
   readonly #catalog: Instances;
-  readonly #links: readonly GatewayLink[];
 
-  private constructor(catalog: Instances, links: readonly GatewayLink[]) {
+  private constructor(catalog: Instances, links: GatewayLinks) {
     this.#catalog = catalog;
-    this.#links = links;
+    this.links = links;
   }
 
   static read(state: StateStore): Read<CatalogView> {
-    const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS), gatewayLinks(state)];
+    const [catalog, links] = [state.catalogSnapshot(SERVICES_TOPIC, ...CATALOG_TOPICS), GatewayLinks.read(state)];
     return joined(new CatalogView(catalog.value, links.value), catalog, links);
   }
 
   /** A view that has at least the instances of these services and their proxies, and depends only on them. */
-  static of(state: StateStore, services: ReadonlySet<string>, links: readonly GatewayLink[]): Read<CatalogView> {
+  static of(state: StateStore, services: ReadonlySet<string>, links: GatewayLinks): Read<CatalogView> {
     const names = [...services];
     const count = (name: string): number => 1 + state.countInstances(name, false) + state.countInstances(name, true);
     const isSmall = names.reduce((sum, name) => sum + count(name), 0) <= COLLECTED_MAX;
     const catalog = isSmall ? collected(state, names) : state.catalogSnapshot(...CATALOG_TOPICS).value;
     const topics = names.flatMap((name) => [serviceTopic(name), connectTopic(name)]);
     return state.alsoOn({ value: new CatalogView(catalog, links), index: 1, topics: [] }, topics);
-  }
-
-  /** The links whose both ends the asker may see. */
-  links(rights: Rights): Work<Shown<GatewayLink[]>> {
-    return shownRows(
-      this.#links,
-      ({ gateway, service }) => seesService(rights, gateway) && seesService(rights, service),
-    );
   }
 
   /** Visits the instances that the asker may see. Returns true if anything is hidden from it. */

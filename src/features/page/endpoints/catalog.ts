@@ -16,7 +16,8 @@ import type { CatalogSnapshot } from "../../../state/catalog-snapshot.ts";
 import { type InstanceHealth, joined } from "../../../state/read-results.ts";
 import { SERVICES_TOPIC } from "../../../state/tables/services.ts";
 import type { HealthCheck, Node, NodeService } from "../../../types/records.ts";
-import { sorted, type Work } from "../../../util/interruptible-work.ts";
+import { filtered, sorted, type Work } from "../../../util/interruptible-work.ts";
+import { GatewayLinks } from "../../mesh/endpoints/gateway-links.ts";
 import { CATALOG_TOPICS, catalogRows, CatalogView } from "./catalog-view.ts";
 import { type ServiceSummary, Summaries } from "./service-summary.ts";
 
@@ -115,7 +116,7 @@ export const uiServices: QueryEndpoint<string, readonly ListedService[]> = {
   name: "ui.services",
   needs: anyToken,
   ...wideQuery<string, readonly ListedService[]>({
-    rows: catalogRows,
+    rows: (state) => catalogRows(state) + GatewayLinks.rows(state),
     read(state, filter, rights) {
       requireRoomForTags(state);
       const view = CatalogView.read(state);
@@ -130,18 +131,12 @@ function* listServices(
   matches: (instance: InstanceHealth) => boolean,
   rights: Rights,
 ): Work<Shown<ListedService[]>> {
-  const links = yield* view.links(rights);
   const summaries = new Summaries();
   const hidesInstances = yield* view.visitInstances(rights, (instance) => {
     if (matches(instance)) summaries.add(instance);
   });
   const list = yield* summaries.list();
-  const [linkCounts, behindGateway] = [new Map<string, number>(), new Set<string>()];
-  for (const { gateway, service } of links.value) {
-    linkCounts.set(gateway, (linkCounts.get(gateway) ?? 0) + 1);
-    if (summaries.of(gateway).InstanceCount > 0) behindGateway.add(service);
-    yield 1;
-  }
+  const { linkCounts, behindGateway, hidesLinks } = yield* countLinks(view.links, rights, summaries);
   const value: ListedService[] = [];
   for (const summary of list) {
     const { Name, InstanceCount } = summary;
@@ -151,7 +146,40 @@ function* listServices(
       value.push({ ...summary, ConnectedWithProxy: summaries.hasProxy(Name), ConnectedWithGateway });
     yield 1;
   }
-  return { value, isFiltered: links.isFiltered || hidesInstances };
+  return { value, isFiltered: hidesLinks || hidesInstances };
+}
+
+/** Counts the links whose both ends the asker may see, without spelling out each `*`. */
+function* countLinks(
+  { gateways, typical }: GatewayLinks,
+  rights: Rights,
+  summaries: Summaries,
+): Work<{ linkCounts: Map<string, number>; behindGateway: Set<string>; hidesLinks: boolean }> {
+  const isVisible = (service: string): boolean => seesService(rights, service);
+  const visible = new Set(yield* filtered(typical, isVisible));
+  const [linkCounts, behindGateway] = [new Map<string, number>(), new Set<string>()];
+  let [hidesLinks, isAllBehind] = [false, false];
+  for (const { name, named, wildcards } of gateways) {
+    const hasTypical = wildcards.length > 0 && typical.length > 0;
+    if (!isVisible(name)) {
+      hidesLinks ||= named.length > 0 || hasTypical;
+      continue;
+    }
+    const own = yield* filtered(named, ({ service }) => isVisible(service));
+    hidesLinks ||= own.length < named.length || (hasTypical && visible.size < typical.length);
+    let count = own.length;
+    for (const except of wildcards) {
+      count += visible.size - [...except].filter((service) => visible.has(service)).length;
+      yield 1 + except.size / 8;
+    }
+    if (count === 0) continue;
+    linkCounts.set(name, (linkCounts.get(name) ?? 0) + count);
+    if (summaries.of(name).InstanceCount === 0) continue;
+    isAllBehind ||= hasTypical;
+    for (const { service } of own) behindGateway.add(service);
+  }
+  if (isAllBehind) for (const service of visible) behindGateway.add(service);
+  return { linkCounts, behindGateway, hidesLinks };
 }
 
 // -------------------------------------------------------------------------------------------------------- overview

@@ -10,8 +10,8 @@ import { joined, type Read } from "../../../state/read-results.ts";
 import { upstreamNames } from "../../../state/tables/services.ts";
 import type { Intention } from "../../../types/intention.ts";
 import type { UserMap } from "../../../types/records.ts";
-import type { Work } from "../../../util/interruptible-work.ts";
-import { type GatewayLink, gatewayLinks } from "../../mesh/endpoints/gateways.ts";
+import { filtered, type Work } from "../../../util/interruptible-work.ts";
+import { type GatewayLink, GatewayLinks } from "../../mesh/endpoints/gateway-links.ts";
 import {
   decidingIntention,
   fromSource,
@@ -34,10 +34,10 @@ export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
   name: "ui.gateway-services",
   needs: (gateway) => [toRead("service", gateway)],
   ...wideQuery<string, GatewayServices>({
-    rows: catalogRows,
+    rows: (state, gateway) => catalogRows(state) + GatewayLinks.rows(state, gateway),
     read(state, gateway, rights) {
-      const links = gatewayLinks(state, gateway);
-      const view = CatalogView.of(state, new Set(links.value.map(({ service }) => service)), links.value);
+      const links = GatewayLinks.read(state, gateway);
+      const view = CatalogView.of(state, links.value.services(), links.value);
       return joined(shownBehind(view.value, rights), view, links);
     },
   }),
@@ -45,20 +45,29 @@ export const uiGatewayServices: QueryEndpoint<string, GatewayServices> = {
 };
 
 function* shownBehind(view: CatalogView, rights: Rights): Work<Shown<GatewayServices>> {
-  const whole = yield* servicesBehind(view, ALL_RIGHTS);
-  const shown = rights === ALL_RIGHTS ? whole : yield* servicesBehind(view, rights);
-  if (sameData(shown, whole)) return { value: whole, isFiltered: false };
+  const links = yield* view.links.each();
+  const whole = yield* servicesBehind(view, links, ALL_RIGHTS);
+  const shown = rights === ALL_RIGHTS ? whole : yield* servicesBehind(view, links, rights);
+  if (shown.links.length === links.length && sameData(shown.services, whole.services))
+    return { value: whole, isFiltered: false };
   // As in Consul, a service is left out if it has instances and all of them are hidden.
   const running = new Set(whole.services.filter(({ InstanceCount }) => InstanceCount > 0).map(({ Name }) => Name));
   const services = shown.services.filter(({ Name, InstanceCount }) => InstanceCount > 0 || !running.has(Name));
   return { value: { ...shown, services }, isFiltered: true };
 }
 
-function* servicesBehind(view: CatalogView, rights: Rights): Work<GatewayServices> {
-  const links = (yield* view.links(rights)).value;
-  const wanted = new Set(links.map(({ service }) => service));
+function* servicesBehind(view: CatalogView, all: readonly GatewayLink[], rights: Rights): Work<GatewayServices> {
+  const wanted = new Set<string>();
+  const links = yield* filtered(all, ({ gateway, service }) => {
+    const isVisible = seesService(rights, gateway) && seesService(rights, service);
+    if (isVisible) wanted.add(service);
+    return isVisible;
+  });
   const summaries = new Summaries();
-  for (const service of wanted) summaries.of(service);
+  for (const service of wanted) {
+    summaries.of(service);
+    yield 1;
+  }
   yield* view.visitInstances(rights, (instance) => {
     if (wanted.has(instance.Service.Service)) summaries.add(instance);
   });
@@ -72,9 +81,10 @@ export const uiGatewayIntentions: QueryEndpoint<string, readonly Intention[]> = 
   needs: (gateway) => [toRead("service", gateway)],
   visible: (rows, rights) => keep(rows, (row) => seesIntention(rights, row)),
   run(state, gateway) {
-    const links = gatewayLinks(state, gateway);
-    if (links.value.length === 0) return { ...links, value: [] };
-    const rules = intentionsToAny(state, new Set(links.value.map(({ service }) => service)));
+    const links = GatewayLinks.read(state, gateway);
+    const services = links.value.services();
+    if (services.size === 0) return { ...links, value: [] };
+    const rules = intentionsToAny(state, services);
     return joined(rules.value, links, rules);
   },
   key: (gateway) => keyOf("ui.gateway-intentions", gateway),
@@ -112,7 +122,11 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
     read(state, service, rights) {
       const [own, callers] = [state.serviceNodes(service, { connect: true }), state.downstreamProxies(service)];
       const upstreams = new Set(own.value.flatMap(({ Service }) => (proxied(Service) ? upstreamNames(Service) : [])));
-      const view = CatalogView.of(state, new Set([service, ...upstreams, ...callers.value.map(proxied)]), []);
+      const view = CatalogView.of(
+        state,
+        new Set([service, ...upstreams, ...callers.value.map(proxied)]),
+        new GatewayLinks(),
+      );
       const rules = new Map([...upstreams].map((name) => [name, intentionsTo(state, name, fromSource(service))]));
       rules.set(service, intentionsTo(state, service));
       const defaults = state.configEntry("service-defaults", service);
@@ -176,7 +190,7 @@ function* topologyOf({ view, rules, protocol }: Mesh, service: string, rights: R
  * `withDefaultIntention` replaces it with the configured default.
  */
 function decision(rules: Mesh["rules"], source: string, destination: string): TopologyService["Intention"] {
-  const rule = decidingIntention(rules.get(destination)!.value, source, destination);
+  const rule = decidingIntention(rules.get(destination)!.value, source);
   return {
     ...(rule === undefined ? { isDefault: true } : {}),
     DefaultAllow: true,

@@ -1,10 +1,12 @@
 // /v1/internal/ui: the undocumented API that Consul's web UI and tools use.
 import type { Context } from "../../../http/handler-context.ts";
 import { type Encoding, jsonEncoding, shapeEncoding } from "../../../http/json-encoding.ts";
-import { jsonReply, type Reply } from "../../../http/reply.ts";
+import { isHuge } from "../../../http/large-value.ts";
+import type { Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { stringifyJson } from "../../../util/json.ts";
+import type { GatewayLink } from "../../mesh/endpoints/gateway-links.ts";
 import { meshSettingsOf } from "../../mesh/routes/settings.ts";
 import {
   type CatalogOverview,
@@ -140,24 +142,24 @@ function topology(defaultAllow: boolean): (pretty: boolean) => Encoding<ServiceT
 function gatewayServices(c: Context): Encoding<GatewayServices> {
   const { config, datacenter } = c.agent;
   const domains = [config.domain, config.altDomain].filter((domain) => domain !== "");
-  return {
-    form: `gateway-services:${c.pretty}`,
-    encode({ links, services: list }, headers) {
-      const shown = list.map((summary) => {
-        const Addresses = links
-          .filter(({ service, port }) => service === summary.Name && port > 0)
-          .flatMap(({ hosts, port }) => {
-            const names =
-              hosts.length > 0
-                ? hosts
-                : domains.map((domain) => `${summary.Name}.ingress.${datacenter}.${domain.replace(/\.$/, "")}.`);
-            return names.map((name) => `${name}:${port}`);
-          });
+  const addressesOf = ({ service, hosts, port }: GatewayLink): string[] => {
+    const names =
+      hosts.length > 0
+        ? hosts
+        : domains.map((domain) => `${service}.ingress.${datacenter}.${domain.replace(/\.$/, "")}.`);
+    return names.map((name) => `${name}:${port}`);
+  };
+  const encoding = shapeEncoding<GatewayServices>("gateway-services", ({ links, services: list }, shaped) => {
+    const listeners = new Map(list.map(({ Name }) => [Name, [] as GatewayLink[]]));
+    for (const link of links) if (link.port > 0) listeners.get(link.service)?.push(link);
+    return list.map((row) =>
+      shaped(row, (summary) => {
+        const Addresses = listeners.get(summary.Name)!.flatMap(addressesOf);
         return summaryShape(
           Addresses.length === 0 ? summary : { ...summary, GatewayConfig: { ...summary.GatewayConfig, Addresses } },
         );
-      });
-      return jsonReply(stringifyJson(shown, c.pretty), headers);
-    },
-  };
+      }),
+    );
+  });
+  return { ...encoding(c.pretty), isHuge };
 }
