@@ -1,16 +1,15 @@
 // 64-bit FNV-1a (Fowler, Noll, Vo; draft-eastlake-fnv): a small, portable hash for detecting changes. It is not
 // cryptographically secure.
 
-const OFFSET_HIGH = 0xcbf2_9ce4;
-const OFFSET_LOW = 0x8422_2325;
+const OFFSET = 0xcbf2_9ce4_8422_2325n;
 /** The prime is 2^40 + PRIME_LOW. */
 const PRIME_LOW = 0x1b3;
 const TWO_32 = 0x1_0000_0000;
 
-/** Returns the unsigned 64-bit hash of the bytes. */
-export function fnv1a64(bytes: Uint8Array): bigint {
-  let high = OFFSET_HIGH;
-  let low = OFFSET_LOW;
+/** Returns the unsigned 64-bit hash of the bytes. @param before the hash of the bytes that precede them. */
+export function fnv1a64(bytes: Uint8Array, before: bigint = OFFSET): bigint {
+  let high = Number(before >> 32n);
+  let low = Number(before & 0xffff_ffffn);
   for (const byte of bytes) {
     low = (low ^ byte) >>> 0;
     // (high·2^32 + low) · (2^40 + p), modulo 2^64; low·p stays below 2^53.

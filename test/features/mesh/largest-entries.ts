@@ -83,16 +83,22 @@ function nestedIn(value: unknown): number {
 /** The entry of a kind with this many items. */
 export const entryOf = (Kind: ConfigEntryKind, count: number): Entry => ({ Kind, Name: BIG, ...MAKERS[Kind]!(count) });
 
-/** The most items with which the entry of a kind is accepted. */
+const counts = new Map<ConfigEntryKind, number>();
+
+/** About the most items with which the entry of a kind is accepted. A hundredth more are not. */
 export function mostItems(kind: ConfigEntryKind): number {
-  let [fits, fails] = [1, (COUNTS_MAX[kind] ?? ITEMS_MAX) + 1];
-  while (fails - fits > 1) {
-    const count = (fits + fails) >>> 1;
-    const entry = entryOf(kind, count);
-    if (JSON.stringify(entry).length <= BYTES_MAX && nestedIn(entry) <= ITEMS_MAX) fits = count;
-    else fails = count;
-  }
-  return fits;
+  let count = counts.get(kind) ?? COUNTS_MAX[kind] ?? ITEMS_MAX;
+  if (counts.has(kind)) return count;
+  const fullness = (items: number): number => {
+    const entry = entryOf(kind, items);
+    return Math.max(JSON.stringify(entry).length / BYTES_MAX, nestedIn(entry) / ITEMS_MAX);
+  };
+  // Later items are longer, so the first guess is too low and the second too high.
+  const most = count;
+  for (let guess = 0; guess < 2; guess++) count = Math.min(most, Math.ceil(count / fullness(count)));
+  while (fullness(count) > 1) count -= Math.ceil(count / 500);
+  counts.set(kind, count);
+  return count;
 }
 
 /** The kinds that users can write, in an order in which they are accepted. @throws Error if a kind has no maker. */

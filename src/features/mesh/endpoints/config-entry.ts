@@ -16,13 +16,16 @@ import { OperationalError, refused } from "../../../types/error.ts";
 import type { ConfigEntry, ConfigEntryInput, Uint64 } from "../../../types/records.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
+import { finish, type Work } from "../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../util/json.ts";
+import { inSteps } from "../../../util/resumable.ts";
 import { fieldReader, listed, unknownKey } from "../config-entry/field-types.ts";
 import { configEntryFields } from "../config-entry/kind-fields.ts";
 import { entryWriteNeeds, storedEntryNeeds } from "../config-entry/permissions.ts";
 import { checkChange } from "../config-entry/cross-entry-rules.ts";
 import type { EntryFields } from "../config-entry/rule-helpers.ts";
 import { checkEntry, completeEntry } from "../config-entry/kind-rules.ts";
+import { textSize } from "../config-entry/text-size.ts";
 import { serviceDefaultsFields } from "./filter-fields.ts";
 
 const readers = new Map(CONFIG_ENTRY_KINDS.map((kind) => [kind, fieldReader(configEntryFields[kind])] as const));
@@ -53,19 +56,47 @@ export function readConfigEntry(value: unknown): ConfigEntryInput {
   return { ...entry, Kind: kind, Name: entry["Name"] as string };
 }
 
+/** A larger entry is validated in turns. */
+const JUDGED_AT_ONCE_CHARS = 32 * 1024;
+const ITEMS_A_STEP = 512;
+/** An item takes about as long as handling this many rows. */
+const ITEM_ROWS = 4;
+
+/** The large entries that have passed, with their defaults. */
+const judged = new WeakMap<ConfigEntryInput, ConfigEntryInput>();
+
 /** Creates or replaces an entry; false when its ModifyIndex is not `cas`. */
 export const configEntrySet: CommandEndpoint<{ entry: ConfigEntryInput; cas: Uint64 | null } & ForPrimary, boolean> = {
   kind: "command",
   name: "config-entry.set",
   needs: ({ entry }, state) => entryWriteNeeds(state, entry),
   isForPrimary: true,
-  prepare({ state }, { entry, cas }): Prepared<boolean> {
-    return {
-      command: { type: "config.set", entry: completed(state, entry), cas },
-      reply: applied,
-    };
+  wide: {
+    applies: ({ entry }) => textSize(entry) > JUDGED_AT_ONCE_CHARS,
+    *check(_state, { entry }) {
+      judged.set(entry, yield* judgeInSteps(entry));
+    },
+    *complete(isSet) {
+      yield 0;
+      return isSet;
+    },
   },
+  prepare: ({ state }, { entry, cas }) => preparedSet(state, judged.get(entry) ?? judgedConfigEntry(entry), cas),
 };
+
+/** Checks a judged entry against the stored ones, and builds its command. @throws OperationalError */
+export function preparedSet(state: StateStore, entry: ConfigEntryInput, cas: Uint64 | null): Prepared<boolean> {
+  refusing(() => checkChange(state, entry.Kind, entry.Name, entry));
+  return { command: { type: "config.set", entry, cas }, reply: applied };
+}
+
+function refusing<T>(check: () => T): T {
+  try {
+    return check();
+  } catch (error) {
+    throw refused((error as Error).message);
+  }
+}
 
 /**
  * @throws OperationalError `not-primary` if the primary changed before the command was applied. The forwarding agent
@@ -77,32 +108,30 @@ function applied(result: CommandResult): boolean {
   throw code === "not-primary" ? new OperationalError(code, message) : refused(message);
 }
 
-/** Fills in defaults, then validates the entry alone and against the stored entries. @throws OperationalError */
-function completed(state: StateStore, given: ConfigEntryInput): ConfigEntryInput {
-  const entry = judgedConfigEntry(given);
-  try {
-    checkChange(state, entry.Kind, entry.Name, entry);
-  } catch (error) {
-    throw refused((error as Error).message);
-  }
+/** Fills in defaults and validates the entry alone. @throws OperationalError listing every problem. */
+export const judgedConfigEntry = (given: ConfigEntryInput): ConfigEntryInput => finish(judgeInSteps(given));
+
+function* judgeInSteps(given: ConfigEntryInput): Work<ConfigEntryInput> {
+  if (requireKind(given.Kind) === "bound-api-gateway")
+    throw new OperationalError("permission-denied", "Permission denied: only writable by controller");
+  // A forwarding agent may not have checked the types of the fields.
+  for (const items of inSteps(() => refusing(() => readConfigEntry(given)), ITEMS_A_STEP)) yield items * ITEM_ROWS;
+  // What follows cannot be cut, so each part gets a turn of its own.
+  yield Infinity;
+  const entry = structuredCopy(given);
+  yield Infinity;
+  judgeOwnEntry(entry);
+  yield Infinity;
   return entry;
 }
 
-/** Fills in defaults and validates the entry alone. @throws OperationalError listing every problem. */
-export function judgedConfigEntry(given: ConfigEntryInput): ConfigEntryInput {
-  const kind = requireKind(given.Kind);
-  if (kind === "bound-api-gateway")
-    throw new OperationalError("permission-denied", "Permission denied: only writable by controller");
-  const entry = structuredCopy(given) as EntryFields;
-  try {
-    // A forwarding agent may not have checked the types of the fields.
-    readConfigEntry(given);
-    completeEntry(kind, entry);
-    checkEntry(kind, entry);
-  } catch (error) {
-    throw refused((error as Error).message);
-  }
-  return entry;
+/** Like `judgedConfigEntry`, in place, for a new result of `readConfigEntry`. */
+export function judgeOwnEntry(entry: ConfigEntryInput): void {
+  const kind = requireKind(entry.Kind);
+  refusing(() => {
+    completeEntry(kind, entry as EntryFields);
+    checkEntry(kind, entry as EntryFields);
+  });
 }
 
 /** Deep-copies plain data. */
@@ -128,11 +157,7 @@ export const configEntryDelete: CommandEndpoint<ConfigEntryName & { cas: Uint64 
   isForPrimary: true,
   prepare({ state }, { kind, name, cas }): Prepared<boolean> {
     requireKind(kind);
-    try {
-      if (state.configEntry(kind, name).value !== null) checkChange(state, kind, name, null);
-    } catch (error) {
-      throw refused((error as Error).message);
-    }
+    if (state.configEntry(kind, name).value !== null) refusing(() => checkChange(state, kind, name, null));
     return {
       command: { type: "config.delete", kind, name, cas },
       reply: applied,
@@ -158,20 +183,36 @@ export const filteredEntryList: typeof configEntryList = {
     if (filter === "") return read;
     if (kind !== "service-defaults") throw refused(`filtering not supported for config entry kind=${kind}`);
     const matches = compileFilter(filter, serviceDefaultsFields);
-    return { ...read, value: read.value.filter((entry) => matches(configEntryShape(entry))) };
+    const needsHash = filter.includes("Hash");
+    return { ...read, value: read.value.filter((entry) => matches(needsHash ? configEntryShape(entry) : entry)) };
   },
 };
 
 const hashes = new WeakMap<ConfigEntry, Uint64>();
 
+/** Hashing this much takes about as long as handling a row. */
+const HASHED_ROW_CHARS = 64;
+
 /** An entry in the API's format, which includes a hash of its content. */
 export function configEntryShape(entry: ConfigEntry): Record<string, unknown> {
   const { CreateIndex, ModifyIndex, ...fields } = entry;
-  let Hash = hashes.get(entry);
-  if (Hash === undefined) {
-    const hash = fnv1a64(utf8(stringifyJson(fields)));
-    Hash = hash <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(hash) : hash;
-    hashes.set(entry, Hash);
-  }
+  const Hash = hashes.get(entry) ?? finish(hashInSteps(entry, [[stringifyJson(fields)]]));
   return { ...fields, Hash, CreateIndex, ModifyIndex };
+}
+
+/** The `Hash` of an entry. @param texts its JSON without the indexes, in parts. */
+export function* hashInSteps(entry: ConfigEntry, texts: Iterable<readonly [string, ...unknown[]]>): Work<Uint64> {
+  let hash = fnv1a64(new Uint8Array(0));
+  let pending = "";
+  for (const [text] of texts) {
+    // Another reader may have finished first.
+    if (hashes.has(entry)) return hashes.get(entry)!;
+    if ((pending += text).length < 64 * HASHED_ROW_CHARS) continue;
+    hash = fnv1a64(utf8(pending), hash);
+    yield pending.length / HASHED_ROW_CHARS;
+    pending = "";
+  }
+  hash = fnv1a64(utf8(pending), hash);
+  hashes.set(entry, hash <= BigInt(Number.MAX_SAFE_INTEGER) ? Number(hash) : hash);
+  return hashes.get(entry)!;
 }

@@ -12,7 +12,7 @@ import { isUuid } from "../../../util/bytes.ts";
 import type { IntentionSource } from "../config-entry/intention-rules.ts";
 import { storedEntryNeeds } from "../config-entry/permissions.ts";
 import { items } from "../config-entry/rule-helpers.ts";
-import { configEntryDelete, configEntrySet, readConfigEntry } from "./config-entry.ts";
+import { configEntryDelete, judgeOwnEntry, preparedSet, readConfigEntry } from "./config-entry.ts";
 import { describeIntention, findIntention, INTENTIONS, refuseIntention, type ServicePair } from "./intention.ts";
 
 /** The fields of an intention that a client sets. */
@@ -112,5 +112,6 @@ function rewrite(
   } catch (error) {
     throw new OperationalError("invalid-request", `Request decode failed: ${(error as Error).message}`);
   }
-  return configEntrySet.prepare(context, { entry, cas });
+  judgeOwnEntry(entry);
+  return preparedSet(context.state, entry, cas);
 }
