@@ -1,6 +1,6 @@
 // Replies for which the client has no type, or whose JSON differs from the client's type.
 import type * as api from "../../src/client/types.ts";
-import type { GatewayLink } from "../../src/features/mesh/endpoints/gateways.ts";
+import type { GatewayLink } from "../../src/features/mesh/endpoints/gateway-links.ts";
 import type { ServiceSummary } from "../../src/features/page/endpoints/service-summary.ts";
 import type { ServiceTopology, TopologyService } from "../../src/features/page/endpoints/topology.ts";
 import type { Indexed, UserMap } from "../../src/types/records.ts";

@@ -72,17 +72,19 @@ export function requireRoom(asked: ListRequest, value: unknown, rows: readonly u
 const isWork = (value: unknown): value is Work<unknown> =>
   typeof (value as Partial<Work<unknown>> | null | undefined)?.next === "function";
 
+function* silently(work: Work<unknown>): Generator<Text, unknown> {
+  let step = work.next();
+  for (; step.done !== true; step = work.next()) yield ["", step.value];
+  return step.value;
+}
+
 /**
  * The value's JSON in parts. A function stands for its result, which may be work that is yet to be done.
  * @param line what starts a line at this depth, or "" for compact JSON.
  */
 export function* jsonTexts(given: unknown, line = ""): Generator<Text> {
-  let value: unknown = typeof given === "function" ? given() : given;
-  if (isWork(value)) {
-    let step = value.next();
-    for (; step.done !== true; step = value.next()) yield ["", step.value];
-    value = step.value;
-  }
+  const result: unknown = typeof given === "function" ? given() : given;
+  const value = isWork(result) ? yield* silently(result) : result;
   if (!hasParts(value) || roomAfter(value, PART_BYTES) >= 0) {
     const text = stringifyJson(value ?? null, line !== "");
     return yield [line === "" ? text : text.replaceAll("\n", line), 1 + text.length / ROW_CHARS];
