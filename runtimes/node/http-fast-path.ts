@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { tooLarge } from "../../src/http/web-request.ts";
+import { alreadyGone } from "../../src/rpc/request.ts";
 import { andThen } from "../../src/util/and-then.ts";
 import { headOf, type LastLines, writeReply } from "./http-fast-reply.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
@@ -149,6 +150,7 @@ export class PlainConnection {
 
   /** Calls `gone` if the client goes away before it has its answer. */
   onGone(gone: () => void): () => void {
+    if (this.#socket.destroyed) return alreadyGone(gone);
     const listeners = (this.#gone ??= new Set());
     listeners.add(gone);
     return () => listeners.delete(gone);

@@ -5,6 +5,7 @@ import type { Server, Socket } from "node:net";
 import type { Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
+import { alreadyGone } from "../../src/rpc/request.ts";
 import { bodyChunks, endedEarly } from "./stream-request.ts";
 import { ConnectionCounts, WriteTimeout } from "./connection-limits.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
@@ -244,6 +245,7 @@ class NodeRequest implements HttpRequest {
   }
 
   onGone(gone: () => void): () => void {
+    if (this.#response.destroyed) return alreadyGone(gone);
     this.#response.once("close", gone);
     return () => this.#response.off("close", gone);
   }

@@ -17,7 +17,7 @@ import {
   unshared,
   wholeAnswer,
 } from "../rpc/answer.ts";
-import { newRequest, type Origin, type Source } from "../rpc/request.ts";
+import { failsIfGone, newRequest, type Origin, type Source } from "../rpc/request.ts";
 import type { Route } from "../rpc/route.ts";
 import { OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
@@ -176,10 +176,11 @@ export class Context implements Origin {
     return this.#isLong ? this.#inTurns(inSteps(run, stepOf(turnsOf(this.agent.timers)))) : run();
   }
 
-  #inTurns<T>(work: Work<T>): Promise<T> {
+  #inTurns<T>(work: Work<T>): T | Promise<T> {
     const { request, asker } = this;
     const turns = turnsOf(this.agent.timers);
-    return turns.runIn(turns.requests, work, work, { asker, name: "a body", onGone: (gone) => request.onGone(gone) });
+    const onGone = request.onGone.bind(request);
+    return failsIfGone(turns.runIn(turns.requests, work, work, { asker, name: "a body", onGone }), onGone);
   }
 
   /** A JSON reply that is not a read of replicated state. */

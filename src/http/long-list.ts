@@ -149,6 +149,8 @@ export class LongList {
     const leave = isOwed ? null : this.#place(answer);
     const done = (): void => {
       leave?.();
+      // This also ends the piece that is being encoded.
+      this.#rows = [];
       this.#rest?.close();
     };
     const pieces = this.#pieces();

@@ -19,6 +19,6 @@ export interface HttpRequest {
   body(limitBytes: number): Promise<Uint8Array>;
   /** Streams the body instead, with the same errors. Absent or undefined if the runtime cannot do that. */
   chunks?(limitBytes: number): AsyncIterator<Uint8Array> | undefined;
-  /** Calls `gone` once if the client disconnects before the reply. Returns a function that unsubscribes. */
+  /** Calls `gone` once if the client leaves before the reply, or has left. Returns a function that unsubscribes. */
   onGone(gone: () => void): () => void;
 }

@@ -36,6 +36,8 @@ export class Querier {
     signal: AbortSignal,
     takesRest = false,
   ): Promise<Answer<R>> {
+    // A state may take many queries, and nobody reads the next one.
+    signal.throwIfAborted();
     const read = {
       ...this.#options,
       index,

@@ -2,7 +2,7 @@
 import { soon } from "../host/inline-or-in-turns.ts";
 import { turnsOf } from "../host/long-work-turns.ts";
 import type { Rest } from "../rpc/answer.ts";
-import { onAbort } from "../rpc/request.ts";
+import { failsIfGone, onAbort } from "../rpc/request.ts";
 import type { Work } from "../util/interruptible-work.ts";
 import { PART_CHARS } from "./watch-feed.ts";
 import type { Context } from "./handler-context.ts";
@@ -11,9 +11,9 @@ const NAME = "encoding a watch";
 /** Encoding this many characters takes about as long as an ordinary row. */
 export const CHARS_A_ROW = 1024;
 
-/** Does a watch's work now if it is short, or else in turns. It stops if the watch ends. */
+/** Does a watch's work now if it is short, or else in turns. It fails if the watch ends. */
 export const worked = <T>({ agent, asker }: Context, work: Work<T>, signal: AbortSignal): T | Promise<T> =>
-  soon(turnsOf(agent.timers), work, { asker, name: NAME, onGone: onAbort(signal) });
+  failsIfGone(soon(turnsOf(agent.timers), work, { asker, name: NAME, onGone: onAbort(signal) }), onAbort(signal));
 
 /** The texts of the items, until they have `charsMax` characters. */
 export function* textsOf<T>(
@@ -39,20 +39,22 @@ export function* textsOf<T>(
  */
 export async function* batches<T>(
   { agent, asker }: Context,
+  signal: AbortSignal,
   first: Iterable<T>,
   textOf: (item: T) => string,
   rest?: Rest,
   itemsOf: (page: readonly unknown[]) => Iterable<T> = (page) => page as T[],
 ): AsyncGenerator<readonly string[]> {
-  const [turns, owner] = [turnsOf(agent.timers), { asker, name: NAME }];
+  const onGone = onAbort(signal);
+  const [turns, owner] = [turnsOf(agent.timers), { asker, name: NAME, onGone }];
   let isFirst = true;
   try {
     for (let items = first[Symbol.iterator](); ; isFirst = false) {
       const work = textsOf(items, textOf, PART_CHARS);
-      const texts = await (isFirst ? soon(turns, work, owner) : turns.run(work, owner));
+      const texts = await failsIfGone(isFirst ? soon(turns, work, owner) : turns.run(work, owner), onGone);
       if (texts.length > 0) yield texts;
       if (texts.reduce((chars, text) => chars + text.length, 0) >= PART_CHARS) continue;
-      const page = (await rest?.next()) ?? [];
+      const page = (await failsIfGone(rest?.next(), onGone)) ?? [];
       if (page.length === 0) return;
       items = itemsOf(page)[Symbol.iterator]();
     }

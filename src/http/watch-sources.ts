@@ -55,7 +55,7 @@ export function keysOf(c: Context): Followed {
       const { Identity, Index, Changes } = shared.read.value;
       return {
         place: { identity: Identity, index: Index, fingerprint: shared.fingerprint },
-        batches: batches(c, Changes, changeRow, shared.read.rest),
+        batches: batches(c, signal, Changes, changeRow, shared.read.rest),
         fields: querier.filteredField(answer, "state"),
       };
     },
@@ -135,13 +135,13 @@ export function followList<A, R>(
     sent = shared.digests ??= after;
     return rows;
   };
-  async function* stateRows(answer: Answer<R>): AsyncGenerator<readonly string[]> {
+  async function* stateRows(answer: Answer<R>, signal: AbortSignal): AsyncGenerator<readonly string[]> {
     const [{ value, rest }, shared, digests] = [answer.shared.read, sharedOf(answer), new Map<string, number>()];
     const put = ({ key, digest, json }: Row): string => {
       if (shared.digests === undefined) digests.set(key, digest);
       return putRow(key, answer.index, json());
     };
-    yield* batches(c, rowsOf(value), put, rest, rowsOfPage);
+    yield* batches(c, signal, rowsOf(value), put, rest, rowsOfPage);
     sent = shared.digests ??= digests;
   }
   const identity = async (signal: AbortSignal): Promise<string> => {
@@ -160,7 +160,7 @@ export function followList<A, R>(
       requireRoomForItems(answer);
       return {
         place: { identity: name, index: answer.index, fingerprint: answer.shared.fingerprint },
-        batches: stateRows(answer),
+        batches: stateRows(answer, signal),
         fields: querier.filteredField(answer, "state"),
       };
     },

@@ -1,4 +1,5 @@
 // Adapts a web `Request` to `HttpRequest`. Used by Bun, Deno, Workers, browsers and any caller of `agent.fetch`.
+import { onAbort } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { concat } from "../util/bytes.ts";
 import { gathered } from "../util/chunks.ts";
@@ -62,9 +63,7 @@ export class WebRequest implements HttpRequest {
   }
 
   onGone(gone: () => void): () => void {
-    const { signal } = this.#request;
-    signal.addEventListener("abort", gone, { once: true });
-    return () => signal.removeEventListener("abort", gone);
+    return onAbort(this.#request.signal)(gone);
   }
 }
 

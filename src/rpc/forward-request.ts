@@ -2,6 +2,7 @@
 // `codec/value.ts`. An agent ignores fields that it does not know, so new fields must be optional.
 import { decode, encode } from "../codec/value.ts";
 import { travelsAsIs, valueForm } from "../endpoint/endpoint-list.ts";
+import type { Timers } from "../host/timers.ts";
 import type { WriteName } from "../state/command.ts";
 import { OperationalError } from "../types/error.ts";
 import { assert } from "../util/assert.ts";
@@ -11,7 +12,7 @@ import type { Callee } from "./action.ts";
 import { type Answer, asReplaced, type QueryOptions, unshared } from "./answer.ts";
 import { type More, PAGE, PageReader, type Paging, readPages } from "./forward-in-pages.ts";
 import { decodeReply, readable } from "./envelope.ts";
-import { HANG_UP, hangUp } from "./hang-up.ts";
+import { HANG_UP, hangUp, type OnGone, onGoneIfLong } from "./hang-up.ts";
 import { legacyCallOf } from "./legacy-calls.ts";
 import type { RequestId } from "./deduplicate-commands.ts";
 import type { ActionRequest, AnyRequest, CommandRequest, QueryRequest } from "./request.ts";
@@ -50,6 +51,8 @@ export interface CallTarget extends Callee {
   /** `limits.rpc_client_timeout`. If positive, it replaces the usual timeout and `holdMs`. */
   readonly timeoutMs?: number;
   readonly onlyIf?: Freshness;
+  /** Without them, a wide read goes on if its caller leaves. */
+  readonly timers?: Timers;
 }
 
 /** A request on the wire. */
@@ -107,7 +110,7 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
   call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
   const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
-  let reply = replyOf(await sendQuery(target, call, timeoutMs + blockedMs, request.read));
+  let reply = replyOf(await sendQuery(target, call, timeoutMs + blockedMs, onGoneIfLong(request, target.timers)));
   let rest: PageReader | undefined;
   const { value, more } = reply;
   if (more !== undefined) {
@@ -140,16 +143,16 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   });
 }
 
-/** Sends a query, and hangs up if its caller leaves while it blocks. */
+/** Sends a query, and hangs up if its caller leaves. */
 function sendQuery(
   target: CallTarget,
   call: WireRequest,
   timeoutMs: number,
-  { index, onGone }: QueryOptions,
+  onGone: OnGone | undefined,
 ): Promise<Uint8Array> {
   const { client, peer } = target;
   // A gateway's address may lead to another server the next time, or to a Worker that pays for each call.
-  if (index === 0 || onGone === undefined || peer.address.includes("://")) return send(target, call, timeoutMs);
+  if (onGone === undefined || peer.address.includes("://")) return send(target, call, timeoutMs);
   const id = client.requestIds.next();
   const reply = send(target, { ...call, id }, timeoutMs);
   const forget = onGone(() =>

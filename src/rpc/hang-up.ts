@@ -1,10 +1,12 @@
-// Ends a forwarded blocking query whose caller has left. Calls share a connection, so the server cannot notice that by
+// Ends a forwarded query whose caller has left. Calls share a connection, so the server cannot notice that by
 // itself. The query carries an id, and a second call names the ids that are no longer wanted. That call is only a hint:
-// if it is lost, or the server is too old for it, the query ends with its slice (`route.ts`).
+// if it is lost, or the server is too old for it, the query runs to its end, or to that of its slice (`route.ts`).
+import type { Timers } from "../host/timers.ts";
 import { OperationalError } from "../types/error.ts";
 import type { QueryOptions } from "./answer.ts";
 import { isRequestId, type RequestId } from "./deduplicate-commands.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
+import { onGoneOf, type QueryRequest } from "./request.ts";
 
 /** The name of the call whose arguments are the ids of abandoned queries. */
 export const HANG_UP = "hang-up";
@@ -38,7 +40,28 @@ export function hangUp(
 /** Tells a query that its caller has left. */
 export type OnGone = NonNullable<QueryOptions["onGone"]>;
 
-/** The blocking queries that other agents have open at one server. */
+/** A client that has closed only its sending side looks gone, but gets the answer to a read this short. */
+const SHORT_READ_MS = 1000;
+
+/** How a query that may take long learns that its caller has left. Undefined for the other queries. */
+export function onGoneIfLong<A, R>(request: QueryRequest<A, R>, timers: Timers | undefined): OnGone | undefined {
+  const { endpoint, read, isReceived } = request;
+  if (read.index > 0 || isReceived === true) return read.onGone;
+  if (endpoint.search !== undefined || read.at !== undefined) return onGoneOf(request);
+  // Without `takesRest` the answer may be for a cache, and so for other callers too.
+  const onGone = endpoint.wide !== undefined && read.takesRest ? onGoneOf(request) : undefined;
+  if (onGone === undefined || timers === undefined) return undefined;
+  return (gone) => {
+    let forget: (() => void) | undefined;
+    const timer = timers.after(SHORT_READ_MS, () => void (forget = onGone(gone)));
+    return () => {
+      timers.cancel(timer);
+      forget?.();
+    };
+  };
+}
+
+/** The long queries that other agents have open at one server. */
 export class OpenQueries {
   readonly #open = new Map<string, () => void>();
 

@@ -3,6 +3,7 @@
 import type { Asker } from "../acl/rights.ts";
 import type { CommandEndpoint, QueryEndpoint } from "../endpoint/endpoint.ts";
 import type { WriteName } from "../state/command.ts";
+import { OperationalError } from "../types/error.ts";
 import type { ActionEndpoint } from "./action.ts";
 import type { QueryOptions } from "./answer.ts";
 
@@ -77,9 +78,38 @@ export function newRequest<E, A>(
   return { endpoint, args, asker, datacenter, source, hops: 0, read, write: null };
 }
 
+/**
+ * The `onGone` of a caller that has left already. Work often has several steps, and each listens again. It calls `gone`
+ * a moment later, so that the listener can finish setting up.
+ */
+export function alreadyGone(gone: () => void): () => void {
+  let isWanted = true;
+  void Promise.resolve().then(() => isWanted && gone());
+  return () => void (isWanted = false);
+}
+
+/** How to learn that nobody waits for a request any more. Undefined if its caller cannot tell. */
+export const onGoneOf = ({ read, source }: Pick<AnyRequest, "read" | "source">): QueryOptions["onGone"] =>
+  read.onGone ?? source?.onGone?.bind(source);
+
+/** The error of work that has ended because nobody waits for it. */
+export const callerGone = (): OperationalError => new OperationalError("refused", "The client has gone");
+
+/**
+ * Fails work that stops without an outcome when its caller leaves. A listener counts a request that is not a GET
+ * against its client's limit until there is a reply.
+ */
+export function failsIfGone<T>(work: T | Promise<T>, onGone: QueryOptions["onGone"]): T | Promise<T> {
+  if (onGone === undefined || !(work instanceof Promise)) return work;
+  return new Promise((resolve, reject) => {
+    work.then(resolve, reject).finally(onGone(() => reject(callerGone())));
+  });
+}
+
 /** Builds an `onGone` callback from an abort signal. */
 export function onAbort(signal: AbortSignal | undefined): (gone: () => void) => () => void {
   return (gone) => {
+    if (signal?.aborted === true) return alreadyGone(gone);
     signal?.addEventListener("abort", gone, { once: true });
     return () => signal?.removeEventListener("abort", gone);
   };

@@ -261,7 +261,7 @@ export class Route {
     return this.#deliver(request, {
       isWrite: false,
       here: (server) => server.requests.query(request),
-      call: callQuery<A, R>,
+      call: (target, sent) => callQuery({ ...target, timers: this.#options.timers }, sent),
     });
   }
 

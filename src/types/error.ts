@@ -36,7 +36,7 @@ export type ErrorCode =
 export type ErrorSubcode =
   /** With `permission-denied`: nobody could look the token up, so the refusal says nothing about it. */
   | "token-unresolved"
-  /** With `refused`: the reply to a forwarded blocking query that its caller has abandoned. */
+  /** With `refused`: the reply to a forwarded query that its caller has abandoned. */
   | "hung-up"
   /** With `unreachable`: the server has not caught up since its start. */
   | "not-caught-up"

@@ -13,6 +13,7 @@ import { MemoryBlobs, MemoryLogStore } from "../../src/host/memory-store.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { createAgent, OperationalError, type Reply, type RunningAgent } from "../../src/index.ts";
 import type { Blobs, LogEvent, LogStore, MetricEvent, Peers, Platform, ReportEvent } from "../../src/platform.ts";
+import { alreadyGone } from "../../src/rpc/request.ts";
 import { concat, text, utf8 } from "../../src/util/bytes.ts";
 import { parseJson } from "../../src/util/json.ts";
 import { Random } from "../../src/util/random.ts";
@@ -250,6 +251,7 @@ export class TestRequest implements HttpRequest {
   readonly #headers = new Map<string, string>();
   readonly #bytes: Uint8Array;
   readonly #gone = new Set<() => void>();
+  #hasLeft = false;
 
   constructor(method: string, target: string, body: TestBody, headers: Record<string, string>) {
     this.method = method;
@@ -278,11 +280,13 @@ export class TestRequest implements HttpRequest {
   }
 
   onGone(gone: () => void): () => void {
+    if (this.#hasLeft) return alreadyGone(gone);
     this.#gone.add(gone);
     return () => this.#gone.delete(gone);
   }
 
   leave(): void {
+    this.#hasLeft = true;
     for (const gone of Array.from(this.#gone)) gone();
   }
 }

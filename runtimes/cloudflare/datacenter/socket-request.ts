@@ -1,5 +1,6 @@
 // A GET made on behalf of a socket: once when it opens, and again after each wake-up of the object.
 import type { HttpRequest } from "../../../src/http/request.ts";
+import { onAbort } from "../../../src/rpc/request.ts";
 import { givenToken } from "../acl-mismatch.ts";
 
 const EMPTY = new Uint8Array(0);
@@ -40,8 +41,7 @@ export class SocketRequest implements HttpRequest {
   }
 
   onGone(gone: () => void): () => void {
-    this.#over.addEventListener("abort", gone, { once: true });
-    return () => this.#over.removeEventListener("abort", gone);
+    return onAbort(this.#over)(gone);
   }
 }
 

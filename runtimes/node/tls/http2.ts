@@ -5,6 +5,7 @@ import type { Socket } from "node:net";
 import type { Reply } from "../../../src/http/reply.ts";
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { joined, tooLarge } from "../../../src/http/web-request.ts";
+import { alreadyGone } from "../../../src/rpc/request.ts";
 import { bodyChunks, endedEarly } from "../stream-request.ts";
 import { WriteTimeout } from "../connection-limits.ts";
 import { surviveGoaway } from "../deno-goaway.ts";
@@ -118,6 +119,7 @@ class Http2Request implements HttpRequest {
   }
 
   onGone(gone: () => void): () => void {
+    if (this.#stream.destroyed) return alreadyGone(gone);
     this.#stream.once("close", gone);
     return () => this.#stream.off("close", gone);
   }

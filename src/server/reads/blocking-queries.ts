@@ -9,7 +9,7 @@ import { weightOfRows } from "../../rpc/answer-weight.ts";
 import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/acl-gate.ts";
-import type { QueryRequest } from "../../rpc/request.ts";
+import { failsIfGone, onGoneOf, type QueryRequest } from "../../rpc/request.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
 import type { Random } from "../../util/random.ts";
@@ -118,7 +118,7 @@ function readNow<A, R>({ host, runner }: WaitingRoom, request: QueryRequest<A, R
 /** Does the work of a wide read in turns. The answer remains that of the index at which it was taken. */
 function computed<A, R>(
   { timers }: BlockingHost,
-  { endpoint, asker, read, source, isReceived }: QueryRequest<A, R>,
+  request: QueryRequest<A, R>,
   shared: SharedRead<R>,
   isReplaced: boolean,
 ): SharedRead<R> | Promise<SharedRead<R>> {
@@ -128,11 +128,15 @@ function computed<A, R>(
   const answer = (_value: unknown): SharedRead<R> => (isReplaced ? asReplaced(shared) : shared);
   if (work.isDone) return answer(work.value);
   const turns = turnsOf(timers);
-  const owner = { asker, name: endpoint.name, onGone: read.onGone ?? source?.onGone?.bind(source) };
+  const { endpoint, asker, source, isReceived } = request;
+  const owner = { asker, name: endpoint.name, onGone: onGoneOf(request) };
   // DNS and the agent's own work never wait for a place. The DNS of another agent arrives as `health.service`.
   const isUrgent = source === undefined || (isReceived === true && endpoint.name === "health.service");
   const isLarge = !isUrgent && (shared.weight ?? 1) >= weightOfRows(turns.rowsMax);
-  return (isLarge ? turns.runIn(turns.reads, work, work.join(), owner) : turns.run(work.join(), owner)).then(answer);
+  const done = (isLarge ? turns.runIn(turns.reads, work, work.join(), owner) : turns.run(work.join(), owner)).then(
+    answer,
+  );
+  return request.read.onGone === undefined ? failsIfGone(done, owner.onGone) : done;
 }
 
 interface WaitingRoom {

@@ -118,7 +118,7 @@ export class FollowerReads {
 
   /** Forwards a read to the leader, because this store lags. */
   async #atLeader<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
-    const { client } = this.#host;
+    const { client, timers } = this.#host;
     const leaderPeer = this.#host.leaderPeer();
     if (leaderPeer === null) throw noLeader();
     let fail: (error: OperationalError) => void = () => {};
@@ -127,7 +127,10 @@ export class FollowerReads {
       this.#forwarded.add(fail);
     });
     try {
-      return await Promise.race([callQuery({ client, peer: leaderPeer, leaderOnly: true, holdMs: 0 }, request), lost]);
+      return await Promise.race([
+        callQuery({ client, peer: leaderPeer, leaderOnly: true, holdMs: 0, timers }, request),
+        lost,
+      ]);
     } finally {
       this.#forwarded.delete(fail);
     }

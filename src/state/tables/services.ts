@@ -1,5 +1,5 @@
-// The table of service instances, indexed by node, name, Connect target and address. It also maintains the usage counts
-// and the derived table `service-names`, which holds each service name with the union of its tags.
+// The table of service instances, indexed by node, name, Connect target, upstream and address. It also maintains the
+// usage counts and the derived table `service-names`, which holds each name with the union of its tags.
 
 import type { NodeService, Unindexed } from "../../types/records.ts";
 import { SERVICE_FIELDS } from "../../util/catalog-fields.ts";
@@ -63,8 +63,7 @@ export class ServiceTable extends RowTable<NodeService> {
   readonly #byTarget: GroupIndex<NodeService> = new GroupIndex();
   /** Only instances that have their own address. */
   readonly #byAddress: GroupIndex<NodeService> = new GroupIndex();
-  /** Null until it is first searched. */
-  #byUpstream: GroupIndex<NodeService> | null = null;
+  readonly #byUpstream: GroupIndex<NodeService> = new GroupIndex();
   readonly #tags: Map<string, TagCounts> = new Map();
   readonly #kinds: Map<string, number> = new Map();
   #billable = 0;
@@ -90,8 +89,7 @@ export class ServiceTable extends RowTable<NodeService> {
     const target = connectTarget(service);
     if (target !== null) this.#byTarget.set(fold(target), key, service);
     if (service.Address !== "") this.#byAddress.set(fold(service.Address), key, service);
-    if (this.#byUpstream !== null)
-      for (const name of upstreamNames(service)) this.#byUpstream.set(fold(name), key, service);
+    for (const name of upstreamNames(service)) this.#byUpstream.set(fold(name), key, service);
     this.#count(service, 1);
   }
 
@@ -102,7 +100,7 @@ export class ServiceTable extends RowTable<NodeService> {
     const target = connectTarget(service);
     if (target !== null) this.#byTarget.delete(fold(target), key);
     if (service.Address !== "") this.#byAddress.delete(fold(service.Address), key);
-    if (this.#byUpstream !== null) for (const name of upstreamNames(service)) this.#byUpstream.delete(fold(name), key);
+    for (const name of upstreamNames(service)) this.#byUpstream.delete(fold(name), key);
     this.#count(service, -1);
   }
 
@@ -175,12 +173,6 @@ export class ServiceTable extends RowTable<NodeService> {
 
   /** The proxies that have the upstream, by node and ID. */
   withUpstream(service: string): readonly NodeService[] {
-    if (this.#byUpstream === null) {
-      const index = (this.#byUpstream = new GroupIndex<NodeService>());
-      this.records.visit(null, null, (each, key) => {
-        for (const name of upstreamNames(each)) index.set(fold(name), key, each);
-      });
-    }
     return this.#byUpstream.list(fold(service));
   }
 

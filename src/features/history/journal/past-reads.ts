@@ -11,7 +11,7 @@ import { turnsOf } from "../../../host/long-work-turns.ts";
 import { rowsWorth } from "../../../rpc/answer-weight.ts";
 import { type Answer, type SharedRead, unshared } from "../../../rpc/answer.ts";
 import type { Gate } from "../../../rpc/acl-gate.ts";
-import { type Origin, type QueryRequest, READ_NOW } from "../../../rpc/request.ts";
+import { callerGone, onGoneOf, type QueryRequest, READ_NOW } from "../../../rpc/request.ts";
 import { uncachedWide } from "../../../server/reads/read-cache.ts";
 import type { Reads } from "../../../server/reads/reads.ts";
 import type { StateStore } from "../../../state/store.ts";
@@ -74,24 +74,30 @@ export class PastReads {
         status: 501,
       });
     const { at } = request.read;
-    return await (at === undefined ? this.#rows(request) : this.#at(request, at));
+    const caller = new Caller(request);
+    try {
+      return await (at === undefined ? this.#rows(request, caller) : this.#at(request, at, caller));
+    } finally {
+      caller.forget?.();
+    }
   }
 
-  async #rows<A, R>(request: QueryRequest<A, R>): Promise<Answer<R>> {
+  async #rows<A, R>(request: QueryRequest<A, R>, caller: Caller): Promise<Answer<R>> {
     const server = this.#server;
     const { endpoint, args } = request;
     const { search } = endpoint as SearchEndpoint<A, R>;
     const answer = await this.#admit(request, endpoint.needs);
     if (isFromLeader<R>(answer)) return answer;
     const after = search.after?.(args) ?? 0;
-    const run = async (check = (): void => {}): Promise<R> => {
+    const run = async (): Promise<R> => {
+      caller.check();
       await this.#journal.prepare(after);
-      const journal = checked(this.#journal.view(after), check);
+      const journal = checked(this.#journal.view(after), caller.check);
       return await search.run(journal, args, server.state, answer.shared.rights ?? ALL_RIGHTS);
     };
     const value = await (search.after === undefined
-      ? this.#inTurn("search", request, run)
-      : this.#page(after, () => run()));
+      ? this.#inTurn("search", request.asker, caller, run)
+      : this.#page(after, run));
     await server.gate.load(request);
     const shared = server.gate.read(request, server.state, {
       run: <T>() => unshared({ value: value as unknown as T, index: answer.index, topics: [] }),
@@ -103,7 +109,7 @@ export class PastReads {
     return { ...answer, shared: { ...detached(shared, read), replaced: answer.shared.replaced === true } };
   }
 
-  async #at<A, R>(request: QueryRequest<A, R>, at: string): Promise<Answer<R>> {
+  async #at<A, R>(request: QueryRequest<A, R>, at: string, caller: Caller): Promise<Answer<R>> {
     const wanted = pastReadOf(request.endpoint, request.args);
     // A token that was stored in the past grants nothing now.
     const { storedToken, ...endpoint } = request.endpoint;
@@ -113,8 +119,8 @@ export class PastReads {
     const { gate } = this.#server;
     const turns = turnsOf(this.#host.timers);
     // The answer is made in the same place as the store, so that only one such store exists at a time.
-    const shared = await this.#inTurn("at", request, async (check) => {
-      const past = await this.#storeAt(at, wanted, check);
+    const shared = await this.#inTurn("at", request.asker, caller, async () => {
+      const past = await this.#storeAt(at, wanted, caller.check);
       if (storedToken?.(request.args, past))
         throw notKept("This prepared query had its own token, which the journal does not keep");
       await gate.load(request);
@@ -130,7 +136,7 @@ export class PastReads {
             ? uncachedWide(state, asked, rights, turns)
             : null,
       });
-      return await soon(turns, this.#answered(past, wanted, read, entries), {
+      return await soon(turns, caller.whileThere(this.#answered(past, wanted, read, entries)), {
         asker: request.asker,
         name: endpoint.name,
       });
@@ -238,34 +244,51 @@ export class PastReads {
     return done;
   }
 
-  /** Runs a read when it has its turn. `check` throws once the client is gone. */
-  async #inTurn<T>(
-    kind: "search" | "at",
-    { asker, source }: Origin,
-    read: (check: () => void) => Promise<T>,
-  ): Promise<T> {
+  /** Runs a read when it has its turn. A caller that leaves gives up its place in the queue. */
+  async #inTurn<T>(kind: "search" | "at", asker: string, caller: Caller, read: () => Promise<T>): Promise<T> {
+    caller.check();
     const places = (this.#places[kind] ??= new WorkPlaces({
       running: [1, 1],
       held: [WAITING_MAX, this.#server.gate.isOn ? WAITING_PER_TOKEN_MAX : WAITING_MAX],
       refusal: "Too many reads of the past are waiting at this server: try again",
     }));
-    let [isGone, start] = [false, (): void => {}];
-    const started = new Promise<void>((resolve) => (start = resolve));
-    const leave = places.take(started, { asker, start });
-    const forget = source?.onGone?.(() => {
-      isGone = true;
-      start();
-    });
-    const check = (): void => {
-      if (isGone) throw new OperationalError("refused", "The client has gone");
-    };
+    const started = new Promise<void>((resolve) => (caller.interrupt = resolve));
+    const leave = places.take(started, { asker, start: caller.interrupt });
     try {
       await started;
-      check();
-      return await read(check);
+      caller.check();
+      return await read();
     } finally {
-      forget?.();
       leave();
+    }
+  }
+}
+
+/** Whoever waits for one read. The read ends with an error when they leave, so that it gives back what it holds. */
+class Caller {
+  readonly forget: (() => void) | undefined;
+  /** Ends a wait for a place. */
+  interrupt = (): void => {};
+  #isGone = false;
+
+  constructor(request: Parameters<typeof onGoneOf>[0]) {
+    this.forget = onGoneOf(request)?.(() => {
+      this.#isGone = true;
+      this.interrupt();
+    });
+  }
+
+  /** @throws OperationalError once the caller has left. */
+  readonly check = (): void => {
+    if (this.#isGone) throw callerGone();
+  };
+
+  *whileThere<T>(work: Work<T>): Work<T> {
+    for (;;) {
+      this.check();
+      const step = work.next();
+      if (step.done === true) return step.value;
+      yield step.value;
     }
   }
 }

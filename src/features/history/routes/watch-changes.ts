@@ -57,7 +57,7 @@ export class FollowedJournal implements Followed {
     const earlier = fold ? `,"Earlier":${cut !== undefined || !isWhole}` : "";
     return {
       place,
-      batches: batches(this.#context, rows, rowText),
+      batches: batches(this.#context, signal, rows, rowText),
       fields: `,"Begins":${stringifyJson(begins, false)}${filtered}${earlier}`,
     };
   }

@@ -7,7 +7,7 @@ import { aclsDisabled } from "../../../endpoint/acl/server-view.ts";
 import { soon } from "../../../host/inline-or-in-turns.ts";
 import { turnsOf } from "../../../host/long-work-turns.ts";
 import { noLeader } from "../../../rpc/errors.ts";
-import { newRequest } from "../../../rpc/request.ts";
+import { failsIfGone, newRequest, onGoneOf } from "../../../rpc/request.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { AclToken } from "../../../types/acl.ts";
 import type { AclPreview } from "../../../types/acl-preview.ts";
@@ -25,7 +25,8 @@ export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
   ...AT_SERVER,
   name: "ui.acl-preview",
   needs: () => [toRead("acl")],
-  async run({ config: { acl }, datacenter, server, route, platform, timers }, { draft, secondary }, { asker }) {
+  async run({ config: { acl }, datacenter, server, route, platform, timers }, { draft, secondary }, request) {
+    const { asker } = request;
     if (!acl.enabled) throw aclsDisabled();
     const place = { datacenter, defaultPolicy: acl.defaultPolicy, enableKeyListPolicy: acl.enableKeyListPolicy };
     const primary = server.federation.elsewhere?.datacenter;
@@ -36,7 +37,8 @@ export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
     const isValid = ({ Local, ExpirationTime = Infinity }: AclToken): boolean =>
       ExpirationTime > nowMs && !(Local && secondary !== undefined);
     const work = preview(server.state, draft, asker, secondary ?? place, isValid);
-    return soon(turnsOf(timers), work, { asker, name: aclPreview.name });
+    const onGone = onGoneOf(request);
+    return failsIfGone(soon(turnsOf(timers), work, { asker, name: aclPreview.name, onGone }), onGone);
   },
 };
 

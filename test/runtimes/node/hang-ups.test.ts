@@ -1,0 +1,32 @@
+// Each runtime's listeners tell a request that its client has left, even if it asks only afterwards.
+import { test } from "node:test";
+import { listenHttpOnSockets, listenNodeHttp } from "../../../runtimes/node/http.ts";
+import type { HttpRequest } from "../../../src/http/request.ts";
+import { RawConnection, requestBytes } from "../../support/raw-http.ts";
+
+const LISTENERS: Record<string, typeof listenNodeHttp> = { "the fast path": listenHttpOnSockets };
+if ("Bun" in globalThis) LISTENERS["Bun.serve"] = (await import("../../../runtimes/bun/http.ts")).listenNative;
+else LISTENERS["node:http"] = listenNodeHttp;
+if ("Deno" in globalThis) LISTENERS["Deno.serve"] = (await import("../../../runtimes/deno/http.ts")).listenHttp;
+
+for (const [name, listen] of Object.entries(LISTENERS))
+  test(`${name} reports a hang-up to those who listen before it and after it`, { timeout: 20_000 }, async () => {
+    const arrived = Promise.withResolvers<{ request: HttpRequest; gone: Promise<void> }>();
+    const listener = await listen(
+      (request) => {
+        arrived.resolve({ request, gone: new Promise((gone) => request.onGone(gone)) });
+        return new Promise(() => {});
+      },
+      { address: "127.0.0.1", port: 0, connectionsPerClientMax: 0 },
+    );
+    try {
+      const client = new RawConnection(listener.port);
+      client.write(requestBytes("GET", "/a"));
+      const { request, gone } = await arrived.promise;
+      client.close();
+      await gone;
+      await new Promise<void>((late) => request.onGone(late));
+    } finally {
+      await listener.close();
+    }
+  });
