@@ -108,7 +108,7 @@ export const WHOLE: Record<string, [reason: string, ...args: unknown[]]> = {
   "ui.locks": [LIST, null],
   "ui.acl-tokens": [LIST, { words: "" }],
   "mesh.exported-services": ["it lists all that is exported, which may be every service", ""],
-  "mesh.route-health": ["it checks all routes, also to find those that lead through one service"],
+  "mesh.route-health": ["it checks all routes, even if it is asked about one service"],
   "acl.digests": ["it sums up whole tables for another datacenter"],
   "operator.usage": ["it counts the rows of all tables"],
   "ui.catalog-overview": ["it counts the whole catalog", null],

@@ -261,3 +261,26 @@ agentTest("exported services and .ingress DNS names reflect their config entries
     { Service: "db", Consumers: { Peers: ["a", "b"] } },
   ]);
 });
+
+agentTest("a change wakes only the matches that it concerns, and no cached match keeps an old index", async (agent) => {
+  const set = (Name: string, source: string, Action: string): Promise<void> =>
+    store(agent, { Kind: "service-intentions", Name, Sources: [{ Name: source, Action }] });
+  const indexOf = async (path: string): Promise<string | null> =>
+    (await agent.fetch("GET", path)).header("x-consul-index");
+  await set("db", "web", "allow");
+  await set("queue", "api", "allow");
+  const woken: string[] = [];
+  for (const query of ["destination&name=db", "destination&name=queue", "source&name=web", "source&name=api"]) {
+    const path = `${PATH}/match?by=${query}`;
+    void agent.fetch("GET", `${path}&index=${await indexOf(path)}`).then(() => woken.push(query));
+  }
+  await agent.settle();
+  await set("db", "web", "deny");
+  await agent.settle();
+  assert.deepEqual(woken.sort(), ["destination&name=db", "source&name=web"]);
+  // Another server, which has no cached answer, would report this index.
+  assert.equal(await indexOf(`${PATH}/match?by=source&name=api`), await indexOf(PATH));
+  await set("*", "*", "deny");
+  await agent.settle();
+  assert.equal(woken.length, 4);
+});
