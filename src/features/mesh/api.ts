@@ -7,6 +7,7 @@ import { virtualIpEnsure } from "./actions/virtual-ips.ts";
 import { xdsAsk, xdsReport, xdsService } from "./actions/xds-status.ts";
 import * as chainsAndExports from "./endpoints/chains-and-exports.ts";
 import * as configEntry from "./endpoints/config-entry.ts";
+import { exportedServiceList } from "./endpoints/exported-services.ts";
 import * as gateways from "./endpoints/gateways.ts";
 import * as intentionWrite from "./endpoints/intention-write.ts";
 import * as intention from "./endpoints/intention.ts";
@@ -37,6 +38,7 @@ export const meshApi: Api = {
   watches: [routeHealthWatch],
   endpoints: [
     ...endpointsIn(chainsAndExports, configEntry, gateways, intentionWrite, intention, peering, virtualIp),
+    exportedServiceList,
     meshSettings,
     routeHealth,
     unobeyedEntries,
