@@ -136,6 +136,10 @@ export class SimAgent implements SeamNode {
     return this.#frozen !== null;
   }
 
+  get patienceMs(): number {
+    return this.isReleased ? 0 : (this.running?.agent.config.raft.heartbeatTimeoutMs ?? 0);
+  }
+
   get server(): Server | null {
     return this.kind === "server" ? (this.running?.agent.server ?? null) : null;
   }

@@ -31,6 +31,8 @@ export interface SimNode {
   readonly isFar?: boolean;
   /** True if it runs a released version. */
   readonly isReleased?: boolean;
+  /** The longest that it may wait for a stalled server. */
+  readonly patienceMs?: number;
 }
 
 /** A machine as seen by the checkers that inspect its disk and its outgoing messages. */

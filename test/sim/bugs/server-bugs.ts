@@ -205,7 +205,7 @@ export const SERVER_BUGS: readonly Bug[] = [
     name: "answers-kept-too-long",
     what: "a kept answer is given again after a change",
     edits: [
-      edit("server/reads/read-cache.ts", "beside === undefined ? topics :", "beside === undefined ? topics.slice(1) :"),
+      edit("server/reads/read-cache.ts", "new Set(topics.map(wholeOf))", "new Set(topics.slice(1).map(wholeOf))"),
     ],
   },
   {

@@ -85,6 +85,8 @@ export class LogMatching implements Checker {
 
 /** A generous limit: a leader steps down after one election timeout without a majority (check-quorum, thesis §6.2). */
 const DEAF_MS = 8000;
+/** A leader that waits for slow followers may take its patience, by a slow clock and late timers. */
+const DRIFT = 1.1;
 
 /** A leader that loses contact with the majority must step down, so that clients do not wait for it. */
 export class Quorums implements Checker {
@@ -110,7 +112,7 @@ export class Quorums implements Checker {
       const heard = this.#heard.get(node.name);
       if (contactMs === Infinity || heard === undefined || heard.term !== term || heard.contactMs !== contactMs)
         this.#heard.set(node.name, { contactMs, term, sinceMs: sim.now });
-      else if (sim.now - heard.sinceMs > DEAF_MS)
+      else if (sim.now - heard.sinceMs > Math.max(DEAF_MS, (node.patienceMs ?? 0) * DRIFT))
         sim.fail(
           this.name,
           `${node.name} leads in term ${term} and has heard no majority for ${sim.now - heard.sinceMs} ms`,
