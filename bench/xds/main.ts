@@ -3,18 +3,15 @@
 //
 //   node bench/xds/main.ts [--streams 1000] [--runtimes node,bun] [--only sidecars] [--tool dist/cli.js]
 //   node bench/xds/main.ts --idle ../before/agent.ts      compares an agent without streams with another version
-import { readFileSync } from "node:fs";
-import { resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { eventually } from "../../test/support/eventually.ts";
 import { freePorts } from "../../test/support/ports.ts";
-import { type AgentProcess, startAgentProcess } from "../../test/system/conformance/agent-process.ts";
-import { ROOT, send } from "../incoming/stall.ts";
+import type { AgentProcess } from "../../test/system/conformance/agent-process.ts";
+import { send } from "../incoming/stall.ts";
 import { quantile, TURN_FLAGS, Turns } from "../turns.ts";
+import { cpuMs, here, memoryOf, put, start, TOKEN, turnOf, untilIdle } from "./agent.ts";
 import { BenchClient } from "./client.ts";
 
-const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 const { values: flags } = parseArgs({
   options: {
     ...TURN_FLAGS,
@@ -24,54 +21,7 @@ const { values: flags } = parseArgs({
   },
 });
 const [STREAMS, ROUNDS, INSTANCES] = [Number(flags.streams), Number(flags.rounds), 20];
-const TOKEN = ROOT["X-Consul-Token"]!;
 const PATIENCE_MS = 600_000;
-
-async function start(runtime: string, tool: string, port: number): Promise<AgentProcess> {
-  const probe = runtime === "bun" ? ["--preload"] : ["--expose-gc", "--import"];
-  const agent = await startAgentProcess([runtime, ...probe, here("probe.mjs"), resolve(tool)], {
-    role: "client",
-    token: TOKEN,
-    args: ["-server", "-bootstrap-expect=1", `-grpc-port=${port}`],
-    config: {
-      acl: { enabled: true, default_policy: "deny", tokens: { initial_management: TOKEN, agent: TOKEN } },
-      connect: { enabled: true, ca_config: { csr_max_per_second: 0 } },
-      limits: { http_max_conns_per_client: 2 * STREAMS },
-    },
-  });
-  await eventually("a leader", async () => (await send(agent, "PUT", "/v1/kv/ready", "")).status === 200);
-  return agent;
-}
-
-async function put(agent: AgentProcess, path: string, body: object): Promise<string> {
-  const { status, text } = await send(agent, "PUT", `/v1/${path}`, body);
-  if (status !== 200) throw new Error(`${path}: ${text}`);
-  return text;
-}
-
-const cpuMs = ({ pid }: AgentProcess): number => Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, "utf8")) / 1e6;
-
-/** Resident and live kilobytes, after a garbage collection. */
-async function memoryOf(agent: AgentProcess): Promise<{ resident: number; live: number }> {
-  const from = agent.log().length;
-  process.kill(agent.pid!, "SIGUSR2");
-  const [, resident, live] = await eventually("the probe", () => /memory (\d+) (\d+)/.exec(agent.log().slice(from)));
-  return { resident: Number(resident) / 1000, live: Number(live) / 1000 };
-}
-
-/** The longest turn of the event loop during the work, in ms of CPU time. */
-async function turnOf(agent: AgentProcess, work: () => Promise<unknown>): Promise<number> {
-  const ask = async (): Promise<number> => {
-    const from = agent.log().length;
-    process.kill(agent.pid!, "SIGWINCH");
-    return Number((await eventually("the probe", () => /turn (\S+)\n/.exec(agent.log().slice(from))))[1]);
-  };
-  await ask();
-  await work();
-  // The agent reads what the clients have sent before it answers this.
-  await send(agent, "GET", "/v1/status/leader");
-  return ask();
-}
 
 /** An instance of `api`, or its sidecar. The round decides its port. */
 function instance(at: number, round: number, isProxy: boolean): object {
@@ -142,10 +92,27 @@ async function measure(runtime: string, row: string): Promise<void> {
       rounds.turn.push(await turnOf(agent, change));
       rounds.cpu.push(cpuMs(agent) - usedMs);
     }
+    const intention = { cpu: [] as number[], turn: [] as number[] };
+    for (let round = 1; round <= (isProxy ? ROUNDS : 0); round++) {
+      const [applied, usedMs] = [Promise.withResolvers<void>(), cpuMs(agent)];
+      for (const client of clients) client.onResponse = (kind) => void (kind === "extension" && applied.resolve());
+      const create = async (): Promise<void> => {
+        await put(agent, `connect/intentions/exact?source=caller-${round}&destination=app-1`, { Action: "allow" });
+        await applied.promise;
+        // The reads of other sidecars may wake later.
+        await untilIdle(agent);
+      };
+      intention.turn.push(await turnOf(agent, create));
+      intention.cpu.push(cpuMs(agent) - usedMs);
+    }
     const times = [quantile(rounds.last, 0.5), Math.max(...rounds.last), quantile(rounds.cpu, 0.5)];
     const sizes = [(after.live - before.live) / STREAMS, (after.resident - before.resident) / STREAMS];
     const cells = [...times, Math.max(...rounds.turn), connectTurn, statusTurn, ...sizes];
     console.log(`${runtime} ${row}`.padEnd(24) + cells.map((cell) => cell.toFixed(0).padStart(13)).join(""));
+    if (isProxy)
+      console.log(
+        `  one new intention: ${quantile(intention.cpu, 0.5).toFixed(0)} ms of CPU time, longest turn ${Math.max(...intention.turn).toFixed(0)} ms`,
+      );
   } finally {
     for (const client of clients) client.close();
     await agent.stop();

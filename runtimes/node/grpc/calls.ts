@@ -20,8 +20,8 @@ const STREAMS_MAX = 250;
 const SESSION_MEGABYTES_MAX = 256;
 /** The memory for incomplete messages, of all calls together. They arrive before any token is checked. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
-/** A call may always hold this much, so that large messages cannot keep ordinary clients out. */
-const ORDINARY_BYTES = 256 * 1024;
+/** A call may still hold this much, so that large messages cannot keep ordinary clients out, up to a second limit. */
+const [ORDINARY_BYTES, ALL_HELD_BYTES_MAX] = [256 * 1024, 4 * HELD_BYTES_MAX];
 /** Clients limit the size of trailers. */
 const REASON_CHARS_MAX = 600;
 /** How long a client has to read the end of its call. */
@@ -205,7 +205,8 @@ class ServedCall implements GrpcCall {
     const fault = this.#frames?.push(chunk, take);
     if (fault) return this.end(...fault);
     this.#hold(this.#frames?.heldBytes ?? 0);
-    if (this.#heldBytes > ORDINARY_BYTES && this.#memory.heldBytes > HELD_BYTES_MAX)
+    const most = this.#heldBytes > ORDINARY_BYTES ? HELD_BYTES_MAX : ALL_HELD_BYTES_MAX;
+    if (this.#heldBytes > 0 && this.#memory.heldBytes > most)
       this.end("resourceExhausted", "Too many large messages are arriving at once: try again");
   }
 

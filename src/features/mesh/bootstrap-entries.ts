@@ -43,7 +43,7 @@ export async function writeBootstrapEntries(
   for (const entry of entries.toSorted((a, b) => rank(a) - rank(b))) {
     try {
       await server.writes.run({ endpoint: configEntrySet, args: { entry, cas: 0 }, asker: "", write: null });
-      await logUnobeyed(log, entry);
+      await logUnobeyed(log, entry, server.timers);
     } catch (error) {
       log.error("failed to bootstrap configuration entry", { kind: entry.Kind, name: entry.Name, error });
     }

@@ -95,9 +95,14 @@ export class Site {
     proxy: object = {},
     token = this.#options.token,
   ): Promise<Sidecar> {
-    const [port, admin] = [await this.register(service, proxy), await freePort()];
+    return this.envoyFor(service.ID ?? service.Name, await this.register(service, proxy), token);
+  }
+
+  /** Runs `connect envoy` for a registered service, whose sidecar has this port. */
+  async envoyFor(id: string, port: number, token = this.#options.token): Promise<Sidecar> {
+    const admin = await freePort();
     const words = [
-      ...`connect envoy -sidecar-for ${service.ID ?? service.Name} -admin-bind 127.0.0.1:${admin}`.split(" "),
+      ...`connect envoy -sidecar-for ${id} -admin-bind 127.0.0.1:${admin}`.split(" "),
       `-envoy-binary=${envoyPath()}`,
       "--",
       ...ENVOY_FLAGS,

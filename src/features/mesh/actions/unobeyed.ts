@@ -5,8 +5,12 @@ import type { Agent } from "../../../agent/agent.ts";
 import type { Logger } from "../../../agent/telemetry/logger.ts";
 import { entryNeeds } from "../../../endpoint/config-entries.ts";
 import { pacer } from "../../../host/async-turns.ts";
+import { soon } from "../../../host/inline-or-in-turns.ts";
+import { turnsOf } from "../../../host/long-work-turns.ts";
+import type { Timers } from "../../../host/timers.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import type { XdsProblem, XdsUnobeyed } from "../../../types/xds.ts";
+import { finish, type Work } from "../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { lazy } from "../../../util/lazy.ts";
 
@@ -20,9 +24,13 @@ const loadBuilders = lazy(() => import("../xds/resources/unobeyed.ts"));
 /** Records never change, so each is judged once. */
 const judged = new WeakMap<object, XdsProblem[]>();
 
+const inTurns = <T>(timers: Timers, work: Work<T>): T | Promise<T> =>
+  soon(turnsOf(timers), work, { asker: "", name: "xds.unobeyed" });
+
 /** Warns of what sidecars will not obey in an entry that was just written. */
-export async function logUnobeyed(log: Logger, entry: ConfigEntryInput): Promise<void> {
-  for (const { message } of (await loadBuilders()).unobeyedInEntry(entry))
+export async function logUnobeyed(log: Logger, entry: ConfigEntryInput, timers?: Timers): Promise<void> {
+  const work = (await loadBuilders()).judgeEntry(entry);
+  for (const { message } of timers === undefined ? finish(work) : await inTurns(timers, work))
     log.warn("a config entry is not obeyed as written", { kind: entry.Kind, name: entry.Name, problem: message });
 }
 
@@ -32,11 +40,11 @@ type Subject = readonly [record: object, Kind: string, Name: string, needs: read
 
 async function rowsOf({ timers }: Agent, subjects: readonly Subject[]): Promise<Row[]> {
   if (subjects.length === 0) return [];
-  const [{ unobeyedInEntry, unobeyedInProxy }, pace] = [await loadBuilders(), pacer(timers)];
+  const [{ judgeEntry, judgeProxy }, pace] = [await loadBuilders(), pacer(timers)];
   const rows: Row[] = [];
   for (const [record, Kind, Name, Needs] of subjects) {
     if (!judged.has(record)) {
-      const problems = (Kind === PROXY ? unobeyedInProxy : unobeyedInEntry)(record as never);
+      const problems = await inTurns(timers, (Kind === PROXY ? judgeProxy : judgeEntry)(record as never));
       judged.set(
         record,
         problems.map(({ effect, message }) => ({ Effect: effect, Message: message })),

@@ -12,6 +12,7 @@ import { invalid, OperationalError } from "../../../types/error.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { list, object, string } from "../../../util/decode-json.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
+import { finish } from "../../../util/interruptible-work.ts";
 import { unobeyedEntries, unobeyedProxies } from "../actions/unobeyed.ts";
 import { xdsClient, xdsClients, xdsService } from "../actions/xds-status.ts";
 import { assignmentOf } from "../xds/resources/endpoints.ts";
@@ -82,7 +83,7 @@ async function endpoints(c: Context): Promise<Reply> {
     const { read, isFiltered } = (await c.ask(healthService, args, READ_NOW)).shared;
     if (isFiltered === true && read.value.length === 0)
       throw new OperationalError("permission-denied", "Permission denied: the token lacks node:read for the instances");
-    const { body } = assignmentOf(service, [{ id: service, instances: read.value }]).resources[0]!;
+    const { body } = finish(assignmentOf(service, [{ id: service, instances: read.value }])).resources[0]!;
     resources.push({ "@type": TYPE_URLS.endpoints, ...body });
   }
   const version_info = fnv1a64(utf8(JSON.stringify(resources))).toString(16);

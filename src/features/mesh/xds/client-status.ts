@@ -29,6 +29,15 @@ const NO_WILDCARD: Problem = {
   message: "Only a sidecar gets all clusters or listeners. Other clients must ask for them by name",
 };
 
+const UNCHECKED: Problem = {
+  effect: "warning",
+  message: "The client gets nothing until a server has checked its token",
+};
+const droppedNames = (count: number): Problem => ({
+  effect: "denied",
+  message: `The client asks for ${count} more names that its token may not read. They get no answer`,
+});
+
 const worst = (states: readonly XdsState[]): XdsState =>
   states.includes("rejected") ? "rejected" : states.includes("pending") ? "pending" : "accepted";
 
@@ -74,7 +83,7 @@ async function latestIndexes({ timers }: Agent, readings: LiveReading<unknown>[]
 
 /** The status of a stream whose first request has come. */
 function statusOf(agent: Agent, session: Session): XdsClient {
-  const { Name, Kind, UserAgent, feed } = session.client!;
+  const { Name, Kind, UserAgent, feed, token } = session.client!;
   const { subscriptions } = session.machine;
   const sources = [...feed.sources];
   const Resources = KINDS.filter((kind) => subscriptions[kind].isOpen).map((kind) => {
@@ -97,6 +106,8 @@ function statusOf(agent: Agent, session: Session): XdsClient {
     for (const service of source.chains) chains.set(service, worst([state, chains.get(service) ?? state]));
   }
   const problems = [
+    ...(token.rights === null ? [UNCHECKED] : []),
+    ...(session.droppedNames > 0 ? [droppedNames(session.droppedNames)] : []),
     ...(feed.isClosed ? [CLOSED] : []),
     ...(Kind === "envoy" && (subscriptions.cluster.isWildcard || subscriptions.listener.isWildcard)
       ? [NO_WILDCARD]
@@ -111,7 +122,10 @@ function statusOf(agent: Agent, session: Session): XdsClient {
     Address: session.call.address,
     UserAgent,
     Since: new Date(session.sinceMs).toISOString(),
-    State: worst([feed.proxy?.isCurrent === false ? "pending" : "accepted", ...Resources.map(({ State }) => State)]),
+    State: worst([
+      token.rights === null || feed.proxy?.isCurrent === false ? "pending" : "accepted",
+      ...Resources.map(({ State }) => State),
+    ]),
     Resources,
     Chains: [...chains.keys()].sort().map((Service) => ({ Service, State: chains.get(Service)! })),
     InstancesOf: [...new Set(sources.flatMap(({ shown }) => shown))].sort(),

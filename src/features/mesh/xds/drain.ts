@@ -3,14 +3,22 @@
 // https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/operations/draining
 import { utf8 } from "../../../util/bytes.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 import type { ByKind, Item, Offer } from "./offer.ts";
 import type { Admitted, EnvoyJson, Resource } from "./resources/source.ts";
 import type { Subscription } from "./subscription.ts";
 
 const NOTE = /\.(\d{1,15})\.([\da-f]{0,16})$/;
 
-const digestOf = ({ named, others }: Admitted): string =>
-  fnv1a64(utf8(JSON.stringify([others, [...named].filter(([, grant]) => grant !== others).sort()]))).toString(16);
+/** The sidecars of one service share the object. */
+const digests = new WeakMap<Admitted, string>();
+
+function digestOf(admitted: Admitted): string {
+  const { named, others } = admitted;
+  const exceptions = (): unknown => [...named].filter(([, grant]) => grant !== others).sort();
+  if (!digests.has(admitted)) digests.set(admitted, fnv1a64(utf8(JSON.stringify([others, exceptions()]))).toString(16));
+  return digests.get(admitted)!;
+}
 
 /** True if some source may have lost something. Any change to `Permissions` counts. */
 function takesAway(before: Admitted, after: Admitted): boolean {
@@ -31,7 +39,7 @@ export class Drain {
   #count: number;
   #digest: string;
   #admitted: Admitted | null = null;
-  #renamed: Item | undefined;
+  #renamed: { from: Item; count: number; item: Item } | undefined;
 
   /** @param version that of the stream's first request for listeners. */
   constructor(version: string) {
@@ -41,12 +49,12 @@ export class Drain {
   }
 
   /** Returns the offer with the count in its public listener. */
-  apply(
+  *apply(
     offer: Offer,
     admitted: Admitted | null,
     subscriptions: ByKind<Subscription>,
-    encode: (resource: Resource, last: Item | undefined) => Item,
-  ): Offer {
+    encode: (resource: Resource, last: Item | undefined) => Work<Item>,
+  ): Work<Offer> {
     const guarded = [...offer.items.listener.values()].find(({ uses }) =>
       uses.some(({ kind }) => kind === "extension"),
     );
@@ -62,10 +70,13 @@ export class Drain {
     }
     const listenerNote = `.${this.#count}.${this.#digest}`;
     if (guarded === undefined || this.#count === 0) return { ...offer, listenerNote };
-    const body = JSON.parse(guarded.json) as { filter_chains: EnvoyJson[] };
-    body.filter_chains = body.filter_chains.map((chain) => ({ ...chain, name: `after_deny_${this.#count}` }));
-    this.#renamed = encode({ kind: "listener", name: guarded.name, body }, this.#renamed);
-    const listener = new Map(offer.items.listener).set(guarded.name, this.#renamed);
+    if (this.#renamed?.from !== guarded || this.#renamed.count !== this.#count) {
+      const body = JSON.parse(guarded.json) as { filter_chains: EnvoyJson[] };
+      body.filter_chains = body.filter_chains.map((chain) => ({ ...chain, name: `after_deny_${this.#count}` }));
+      const item = yield* encode({ kind: "listener", name: guarded.name, body }, this.#renamed?.item);
+      this.#renamed = { from: guarded, count: this.#count, item };
+    }
+    const listener = new Map(offer.items.listener).set(guarded.name, this.#renamed.item);
     return { ...offer, items: { ...offer.items, listener }, listenerNote };
   }
 

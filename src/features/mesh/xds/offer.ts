@@ -1,4 +1,5 @@
 // What the feed offers to a stream: encoded resources, and what it knows about the names that have none.
+import { finish, type Work } from "../../../util/interruptible-work.ts";
 import type { EnvoyJson, Resource, ResourceKind } from "./resources/source.ts";
 
 /** The kinds of resources, in the order in which they are sent. */
@@ -44,19 +45,29 @@ export interface Offer {
   readonly lacking: readonly (Reference & { readonly why: "absent" | "broken" })[];
   /** Whether `items` answers a wildcard. With "missing", the client has no proxy, but may get one later. */
   readonly whole: "loading" | "known" | "missing";
+  /** Endpoints whose reads fail, so that they may be out of date. */
+  readonly behind?: ReadonlySet<string>;
   /** Ends the version of the listeners, which the client hands to its next stream. See drain.ts. */
   readonly listenerNote?: string;
 }
 
+const VALUES_A_ROW = 64;
+
 /** The resources that a resource names. */
-export function usesOf({ kind, name, body }: Resource): Reference[] {
+export const usesOf = (resource: Resource): Reference[] => finish(usesInSteps(resource));
+
+/** Like `usesOf`. */
+export function* usesInSteps({ kind, name, body }: Resource): Work<Reference[]> {
   if (kind !== "cluster" && kind !== "listener" && kind !== "route") return [];
   const found = new Map<string, Reference>();
   const add = (used: ResourceKind, usedName: unknown): void => {
     if (typeof usedName === "string") found.set(`${used} ${usedName}`, { kind: used, name: usedName });
   };
-  const walk = (value: unknown): void => {
-    if (typeof value !== "object" || value === null) return;
+  const left: unknown[] = [body];
+  for (let count = 1; left.length > 0; count++) {
+    if (count % VALUES_A_ROW === 0) yield 1;
+    const value = left.pop();
+    if (typeof value !== "object" || value === null) continue;
     const fields = value as EnvoyJson;
     add("cluster", fields["cluster"]);
     add("route", fields["route_config_name"]);
@@ -64,9 +75,8 @@ export function usesOf({ kind, name, body }: Resource): Reference[] {
     if (fields["config_discovery"] !== undefined) add("extension", fields["name"]);
     const weighted = fields["weighted_clusters"] as { clusters?: EnvoyJson[] } | undefined;
     for (const each of weighted?.clusters ?? []) add("cluster", each["name"]);
-    for (const inner of Object.values(fields)) walk(inner);
-  };
-  walk(body);
+    for (const inner of Object.values(fields).reverse()) left.push(inner);
+  }
   const eds = body["eds_cluster_config"] as EnvoyJson | undefined;
   if (eds !== undefined) add("endpoints", eds["service_name"] ?? name);
   return [...found.values()];

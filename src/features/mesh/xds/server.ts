@@ -2,6 +2,7 @@
 import type { Agent } from "../../../agent/agent.ts";
 import { streamStatus } from "./client-status.ts";
 import { Feed } from "./feed/feed.ts";
+import { KeptClients } from "./feed/kept-clients.ts";
 import type { GrpcCall, GrpcHandler } from "./grpc-call.ts";
 import { runningStreams } from "./running-streams.ts";
 import { Session, type SessionHost } from "./session.ts";
@@ -61,10 +62,11 @@ function afterLoading(agent: Agent, call: GrpcCall): GrpcHandler {
 function startHost(agent: Agent, wire: Wire): Host {
   const { metrics, tokens } = agent;
   const sessions = new Set<Session>();
-  const feed = new Feed(agent, wire.encodeResource);
+  const feed = new Feed(agent, wire.encodeInSteps);
+  const kept = new KeptClients(feed);
   const pushes = metrics.counter("xds.server.pushes", "Counts the responses that were sent to xDS clients");
   const rejections = metrics.counter("xds.server.rejections", "Counts the responses that xDS clients rejected");
-  const host = { feed, wire, sessions, pushes, rejections, opened: 0, isStopped: false };
+  const host = { feed, wire, sessions, kept, waiting: { bytes: 0 }, pushes, rejections, opened: 0, isStopped: false };
   hosts.set(agent, host);
   metrics.gauges((gauge) => gauge("xds.server.streams", sessions.size, "Open xDS streams"));
   tokens.onChange((kind) => {
@@ -77,6 +79,7 @@ function startHost(agent: Agent, wire: Wire): Host {
     stop() {
       host.isStopped = true;
       for (const session of sessions) session.end("unavailable", "The agent is stopping");
+      kept.drop();
     },
   });
   runningStreams.set(agent, streamStatus(host));

@@ -1,26 +1,47 @@
 // The host of one stream's machine. It connects that to the client's call and to the feed.
 import type { Timer } from "../../../host/timers.ts";
-import { OperationalError } from "../../../types/error.ts";
+import { invalid, OperationalError } from "../../../types/error.ts";
 import type { XdsClientSummary } from "../../../types/xds.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
 import { Drain } from "./drain.ts";
+import { LimitReached } from "./feed/budget.ts";
 import { ClientFeed } from "./feed/client-feed.ts";
-import { type Feed, LimitReached, type TokenFeed } from "./feed/feed.ts";
+import type { Feed } from "./feed/feed.ts";
+import type { KeptClients } from "./feed/kept-clients.ts";
+import { SlicedJob } from "./feed/sliced-job.ts";
+import { ANY_SERVICE, type TokenFeed } from "./feed/token-feed.ts";
 import type { GRPC_STATUS, GrpcCall, GrpcHandler } from "./grpc-call.ts";
-import type { Offer } from "./offer.ts";
-import { type StreamEffect, type StreamInput, StreamMachine } from "./stream-machine.ts";
+import { type KeptNames, keptNames } from "./name-filter.ts";
+import { byKind, KINDS, type Offer } from "./offer.ts";
+import type { ResourceKind } from "./resources/source.ts";
+import {
+  namesFault,
+  type StreamEffect,
+  type StreamInput,
+  StreamMachine,
+  type StreamRequest,
+} from "./stream-machine.ts";
 import type { ClientNode, Wire } from "./wire/messages.ts";
 
 const NAME_CHARS_MAX = 1024;
-const EARLY_MAX = 8;
-const EARLY_BYTES_MAX = 128 * 1024;
-const REASON_CHARS_MAX = 4096;
+const TOKEN_CHARS_MAX = 8192;
+/** The messages that wait, for a slice or for the check of a token: of all streams together, and of one. */
+const [WAITING_BYTES_MAX, WAITING_MAX] = [32 * 2 ** 20, 1024];
+/** A stream with up to this many names and resources reads its messages at once. */
+const SMALL_MAX = 256;
+/** The streams of a token that may read no service. */
+const USELESS_MAX = 256;
+/** The costs of reading a message, and of a step of the machine. */
+const [MESSAGE_ROWS, BYTES_A_ROW, NAMES_A_ROW] = [16, 512, 4];
 
 /** What the streams of one agent have in common. */
 export interface SessionHost {
   readonly feed: Feed;
   readonly wire: Wire;
   readonly sessions: Set<Session>;
+  readonly kept: KeptClients;
+  readonly waiting: { bytes: number };
   readonly pushes: Counter;
   readonly rejections: Counter;
 }
@@ -41,7 +62,14 @@ export class Session implements GrpcHandler {
   client: Client | null = null;
   offer: Offer | null = null;
   readonly #host: SessionHost;
-  #early: Uint8Array[] | null = [];
+  readonly #job: SlicedJob;
+  /** Messages that wait for a slice, or for the token to be checked. */
+  readonly #inbox: Uint8Array[] = [];
+  readonly #names = new Map<ResourceKind, Omit<KeptNames, "names" | "example">>();
+  #needsOffer = false;
+  #hasLoggedNames = false;
+  /** What was sent to a connection that is full. */
+  #unsentBytes = 0;
   #timer: Timer | null = null;
   /** Only for a sidecar that has asked for listeners. */
   #drain: Drain | null = null;
@@ -51,88 +79,175 @@ export class Session implements GrpcHandler {
     this.id = id;
     this.call = call;
     this.sinceMs = host.feed.agent.platform.wall();
+    this.#job = new SlicedJob(host.feed.queue, () => this.#run());
     host.sessions.add(this);
   }
 
   receive(message: Uint8Array): void {
-    // After a restart all clients come at once, and looking up a token is slow. So first messages wait for a slice.
-    if (this.#early !== null && this.#early.length < EARLY_MAX && message.length <= EARLY_BYTES_MAX) {
-      this.#early.push(message);
-      return this.changed();
-    }
-    this.#takeEarly();
-    this.#take(message);
-  }
-
-  #takeEarly(): void {
-    const messages = this.#early ?? [];
-    this.#early = null;
-    for (const message of messages) this.#take(message);
-  }
-
-  #take(message: Uint8Array): void {
+    const { waiting } = this.#host;
+    const hasRoom = waiting.bytes + message.length <= WAITING_BYTES_MAX && this.#inbox.length < WAITING_MAX;
     this.#guarded(() => {
-      const { wire } = this.#host;
-      const { kind, names, version, nonce, error, node } = wire.decodeRequest(message);
-      if (this.client === null && node === null)
-        return this.end("invalidArgument", "The first request must have a node: set node.id in the bootstrap");
-      this.client ??= this.#identify(wire.decodeNode(node!));
-      const rejection = error?.slice(0, REASON_CHARS_MAX) ?? null;
-      if (kind === "listener" && this.client.Kind === "sidecar" && this.#drain === null) {
-        this.#drain = new Drain(version);
-        // An earlier offer lacks the count, and would drain the listener.
-        if (this.offer !== null) this.#makeOffer();
-      }
-      // A client may ask for other types on the same stream, and copes without an answer.
-      if (kind !== null) this.#step({ type: "request", kind, names, version, nonce, rejection });
-      if (this.#drain?.isDue === true) this.changed();
+      // After a restart all clients come at once, and looking up a token is slow. So first messages wait for a slice,
+      // as long as there is room. Others must not be able to keep a valid token out by filling that.
+      if (!hasRoom && this.#inbox.length === 0) this.#identify(message);
+      const isQuick = this.#size <= SMALL_MAX && message.length <= SMALL_MAX * BYTES_A_ROW;
+      if (this.#isChecked && this.#inbox.length === 0 && (isQuick || !hasRoom)) return this.#take(message);
+      if (!hasRoom) return this.end("resourceExhausted", "Too many requests are waiting at this agent: try again");
+      // It is a view, and would keep a larger buffer.
+      this.#inbox.push(Uint8Array.from(message));
+      waiting.bytes += message.length;
+      this.#job.request();
     });
   }
 
+  get #isChecked(): boolean {
+    return this.client !== null && this.client.token.rights !== null;
+  }
+
+  /** About how many names and resources a step of the machine looks at. */
+  get #size(): number {
+    const { subscriptions } = this.machine;
+    return KINDS.reduce(
+      (sum, kind) => sum + Math.max(subscriptions[kind].names.size, subscriptions[kind].sent.size),
+      0,
+    );
+  }
+
+  /** How many of the client's names are not kept, because its token may not read them. */
+  get droppedNames(): number {
+    return [...this.#names.values()].reduce((sum, { dropped }) => sum + dropped, 0);
+  }
+
+  #take(message: Uint8Array): void {
+    const { kind, names, version, nonce, error: rejection } = this.#host.wire.decodeRequest(message);
+    const { Kind, token } = this.client!;
+    if (this.#names.size === 0 && token.streams.size > USELESS_MAX && !token.rights!.meets(ANY_SERVICE))
+      return this.end("permissionDenied", token.rights!.refusal(ANY_SERVICE).message);
+    // A client may ask for other types on the same stream, and copes without an answer.
+    if (kind === null) return;
+    const fault = namesFault(names);
+    if (fault !== null) return this.end("resourceExhausted", fault);
+    const request = { kind, names: this.#keep({ kind, names }), version, nonce, rejection };
+    // An earlier offer lacks the count, and would drain the listener.
+    if (kind === "listener" && Kind === "sidecar" && this.#drain === null) {
+      this.#drain = new Drain(version);
+      if (this.offer !== null) this.#step({ type: "offer", offer: { ...this.offer, whole: "loading" } });
+      this.changed();
+    }
+    this.#step({ type: "request", ...request });
+    if (this.#drain?.isDue === true) this.changed();
+  }
+
+  /** Returns the names that the stream may keep, and counts them. @throws LimitReached */
+  #keep(request: Pick<StreamRequest, "kind" | "names">): readonly string[] {
+    const [{ feed }, { Kind, token }, { kind }] = [this.#host, this.client!, request];
+    const { bytes = 0, refusedBytes = 0 } = this.#names.get(kind) ?? {};
+    const before = { names: this.machine.subscriptions[kind].names, refusedBytes };
+    const { names, example, ...kept } = keptNames(token, Kind === "sidecar", request, before);
+    feed.budget.add(token, kept.bytes - bytes);
+    token.refusedBytes += kept.refusedBytes - refusedBytes;
+    this.#names.set(kind, kept);
+    if (kept.refused > 0 && !this.#hasLoggedNames) {
+      this.#hasLoggedNames = true;
+      const fields = { ...this.#fields, names: kept.refused, first: example };
+      feed.warn("an xDS client asks for names that its token may not read", fields);
+    }
+    return names;
+  }
+
+  rightsChanged(): void {
+    // Only the client knows the names that were not kept.
+    if (this.droppedNames > 0) this.end("unavailable", "The token's rights have changed: connect again");
+    else if (this.#inbox.length > 0) this.#job.request();
+  }
+
   drained(): void {
-    this.#guarded(() => this.#step({ type: "resume" }));
+    this.#guarded(() => {
+      if (this.client !== null) this.#host.feed.budget.add(this.client.token, -this.#unsentBytes);
+      this.#unsentBytes = 0;
+      this.#step({ type: "resume" });
+    });
   }
 
   closed(): void {
-    const { feed, sessions } = this.#host;
+    this.#close(true);
+  }
+
+  /** @param mayComeBack true if the client has left, and false if the agent has ended the stream. */
+  #close(mayComeBack: boolean): void {
+    const { feed, sessions, kept, waiting } = this.#host;
     if (!sessions.delete(this)) return;
-    feed.queue.remove(this);
+    this.#job.stop();
     feed.agent.timers.cancel(this.#timer);
+    for (const { length } of this.#inbox.splice(0)) waiting.bytes -= length;
     if (this.client === null) return;
-    this.client.feed.stop();
-    feed.leave(this.client.token, this);
+    const { token, feed: sources } = this.client;
+    feed.budget.add(token, -this.#unsentBytes);
+    for (const { bytes, refusedBytes } of this.#names.values()) {
+      feed.budget.add(token, -bytes);
+      token.refusedBytes -= refusedBytes;
+    }
+    const { subscriptions } = this.machine;
+    // Only the names that have a source, so that what is kept is bounded by its sources.
+    const served = (kind: ResourceKind): { names: Set<string> } => ({
+      names: new Set([...subscriptions[kind].names].filter((name) => this.offer?.items[kind].has(name))),
+    });
+    if (mayComeBack) kept.add(token, sources, byKind(served));
+    else sources.stop();
+    feed.leave(token, this);
   }
 
   /** True while its offer may be out of date. */
   get isQueued(): boolean {
-    return this.#host.feed.queue.has(this);
+    return this.#job.isPending;
   }
 
   /** One of its sources has changed. */
   changed(): void {
-    if (this.#host.sessions.has(this)) this.#host.feed.queue.add(this);
+    this.#needsOffer = true;
+    this.#job.request();
   }
 
-  /** Reads the first messages, or makes a new offer. The queue calls it. */
-  run(): void {
-    if (this.#early !== null) return this.#takeEarly();
-    if (this.client === null) return;
-    this.#guarded(() => this.#makeOffer());
+  /** Reads the messages that wait, and makes a new offer. */
+  *#run(): Work<void> {
+    try {
+      if (this.#inbox.length > 0) this.#identify(this.#inbox[0]!);
+      // Later ones wait for the next run, so that they cannot hold up the offer.
+      for (let left = this.#inbox.length; left > 0 && this.#isChecked && this.#isOpen; left--) {
+        const message = this.#inbox.shift()!;
+        this.#host.waiting.bytes -= message.length;
+        this.#take(message);
+        yield MESSAGE_ROWS + Math.ceil(message.length / BYTES_A_ROW + this.#size / NAMES_A_ROW);
+      }
+      if (this.#needsOffer && this.#isOpen) yield* this.#makeOffer();
+    } catch (error) {
+      this.#fail(error);
+    }
   }
 
-  #makeOffer(): void {
-    const [{ feed }, { subscriptions }] = [this.client!, this.machine];
-    const offer = feed.offer(subscriptions);
+  get #isOpen(): boolean {
+    return this.#host.sessions.has(this);
+  }
+
+  *#makeOffer(): Work<void> {
+    const [{ feed, token }, { subscriptions }] = [this.client!, this.machine];
+    this.#needsOffer = false;
+    const made = yield* feed.offer(subscriptions);
+    const drain = this.#drain;
     const encode: Feed["encode"] = (resource, last) => this.#host.feed.encode(resource, last);
-    this.offer = this.#drain?.apply(offer, feed.admitted, subscriptions, encode) ?? offer;
-    if (feed.proxy?.state === "denied") this.end("permissionDenied", feed.proxy.fault);
-    else this.#step({ type: "offer", offer: this.offer });
+    this.offer = drain === null ? made : yield* drain.apply(made, feed.admitted, subscriptions, encode);
+    if (feed.proxy?.state === "denied") return this.end("permissionDenied", feed.proxy.fault);
+    this.#host.kept.replace(token, feed);
+    this.#step({ type: "offer", offer: this.offer });
+    yield Math.ceil(this.#size / NAMES_A_ROW);
   }
 
   end(status: keyof typeof GRPC_STATUS, message: string): void {
-    if (!this.#host.sessions.has(this)) return;
-    if (status !== "unavailable") this.#host.feed.log.warn("ended an xDS stream", { ...this.#fields, reason: message });
-    this.closed();
+    if (!this.#isOpen) return;
+    if (status !== "unavailable") this.#host.feed.warn("ended an xDS stream", { ...this.#fields, reason: message });
+    // Clients that have left must not take the room of this one when it tries again.
+    if (status === "resourceExhausted" && this.client !== null) this.#host.kept.drop(this.client.token);
+    this.#close(false);
     this.call.end(status, message);
   }
 
@@ -140,12 +255,22 @@ export class Session implements GrpcHandler {
     return { client: this.client?.Name ?? "", from: this.call.address };
   }
 
-  #identify({ id, metadata, agentName, agentVersion }: ClientNode): Client {
+  /** Learns who the client is, if this is its first message. @throws OperationalError */
+  #identify(message: Uint8Array): void {
+    if (this.client !== null) return;
+    const { wire } = this.#host;
+    const { node } = wire.decodeRequest(message);
+    if (node === null) throw invalid("The first request must have a node: set node.id in the bootstrap");
+    this.client = this.#clientOf(wire.decodeNode(node));
+  }
+
+  #clientOf({ id, metadata, agentName, agentVersion }: ClientNode): Client {
     const { feed } = this.#host;
     const isSidecar = String(metadata.get("proconsul.sidecar")) === "true";
     if (id.length > NAME_CHARS_MAX || (isSidecar && id === ""))
-      throw new OperationalError("invalid-request", `node.id must have 1 to ${NAME_CHARS_MAX} characters`);
+      throw invalid(`node.id must have 1 to ${NAME_CHARS_MAX} characters`);
     const given = this.call.token || String(metadata.get("x-consul-token") ?? "");
+    if (given.length > TOKEN_CHARS_MAX) throw invalid(`A token has at most ${TOKEN_CHARS_MAX} characters`);
     const token = feed.join(given || feed.agent.tokens.default, this);
     return {
       Name: id,
@@ -157,17 +282,20 @@ export class Session implements GrpcHandler {
     };
   }
 
-  /** A fault ends only this stream. Its client keeps what it has, and connects again. */
   #guarded(work: () => void): void {
-    if (!this.#host.sessions.has(this)) return;
     try {
-      work();
+      if (this.#isOpen) work();
     } catch (error) {
-      if (error instanceof LimitReached) return this.end("resourceExhausted", error.message);
-      if (error instanceof OperationalError) return this.end("invalidArgument", error.message);
-      this.#host.feed.log.error("an xDS stream failed", { ...this.#fields, error });
-      this.end("internal", "The agent failed: see its log");
+      this.#fail(error);
     }
+  }
+
+  /** A fault ends only this stream. Its client keeps what it has, and connects again. */
+  #fail(error: unknown): void {
+    if (error instanceof LimitReached) return this.end("resourceExhausted", error.message);
+    if (error instanceof OperationalError) return this.end("invalidArgument", error.message);
+    this.#host.feed.log.error("an xDS stream failed", { ...this.#fields, error });
+    this.end("internal", "The agent failed: see its log");
   }
 
   #step(input: StreamInput | null): void {
@@ -189,13 +317,17 @@ export class Session implements GrpcHandler {
     if (effect.type === "send") {
       const { kind, version, nonce, items } = effect;
       pushes.add(1);
-      return this.call.send(wire.encodeResponse({ kind, version, nonce, resources: items.map(({ bytes }) => bytes) }));
+      const response = wire.encodeResponse({ kind, version, nonce, resources: items.map(({ bytes }) => bytes) });
+      if (this.call.send(response)) return true;
+      feed.budget.add(this.client!.token, response.length);
+      this.#unsentBytes += response.length;
+      return false;
     }
     if (effect.type === "exhausted") this.end("resourceExhausted", effect.message);
     else if (effect.type === "rejected") {
       const { kind, version, reason } = effect;
       rejections.add(1);
-      feed.log.warn("an xDS client rejected resources", { ...this.#fields, kind, version, reason });
+      feed.warn("an xDS client rejected resources", { ...this.#fields, kind, version, reason });
       // What a sidecar gets does not depend on the names that it asks for.
     } else if (this.client!.Kind !== "sidecar" || this.offer === null) this.changed();
     return true;

@@ -1,6 +1,6 @@
 // One aggregated xDS stream in its state-of-the-world form. It decides what to send, and when:
 // https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol
-import { type ByKind, byKind, type Item, KINDS, type Offer } from "./offer.ts";
+import { type ByKind, byKind, type Item, KINDS, type Offer, type Reference } from "./offer.ts";
 import type { ResourceKind } from "./resources/source.ts";
 import { Subscription } from "./subscription.ts";
 
@@ -39,6 +39,14 @@ export type StreamEffect =
 
 const NOTHING: Offer = { items: byKind(() => new Map()), lacking: [], whole: "loading" };
 
+/** Why a stream may not ask for these names, or null. */
+export const namesFault = (names: readonly string[]): string | null =>
+  names.length > NAMES_MAX || names.some((name) => name.length > NAME_CHARS_MAX)
+    ? `A stream may ask for at most ${NAMES_MAX} names of each kind, with ${NAME_CHARS_MAX} characters each`
+    : null;
+
+const isReal = (item: Item | undefined): item is Item => item !== undefined && !item.isStandIn && !item.isIncomplete;
+
 /** The machine. See ARCHITECTURE.md. */
 export class StreamMachine {
   readonly subscriptions: ByKind<Subscription> = byKind((kind) => new Subscription(kind));
@@ -51,6 +59,8 @@ export class StreamMachine {
   #missingAtMs: number | null = null;
   /** Listeners that Envoy still runs, because their successors wait for what they name. */
   #replaced: readonly Item[] = [];
+  /** What changed clusters use besides their endpoints, by the name of those. It is sent again after them. */
+  #afterEndpoints: Map<string, readonly Reference[]> | null = null;
 
   get deadline(): number | null {
     return this.#deadline;
@@ -64,15 +74,17 @@ export class StreamMachine {
     if (input?.type === "request") this.#request(input, effects);
     else if (input?.type === "offer") this.#offer = input.offer;
     else if (input !== null) this.#isPaused = input.type === "pause";
-    if (!this.#isPaused && !this.#isOver) for (const kind of KINDS) this.#flush(kind, effects);
+    if (this.#isPaused || this.#isOver) return effects;
+    for (const kind of KINDS) this.#flush(kind, effects);
+    if (this.subscriptions.secret.due !== null) this.#flush("secret", effects);
     return effects;
   }
 
   #request({ kind, names, version, nonce, rejection }: StreamRequest, effects: StreamEffect[]): void {
-    if (names.length > NAMES_MAX || names.some((name) => name.length > NAME_CHARS_MAX)) {
+    const fault = namesFault(names);
+    if (fault !== null) {
       this.#isOver = true;
-      const limits = `${NAMES_MAX} names of each kind, with ${NAME_CHARS_MAX} characters each`;
-      return void effects.push({ type: "exhausted", message: `A stream may ask for at most ${limits}` });
+      return void effects.push({ type: "exhausted", message: fault });
     }
     const own = this.subscriptions[kind];
     // A stale nonce answers nothing, but its request still has the client's newest names.
@@ -119,10 +131,30 @@ export class StreamMachine {
     effects.push({ type: "send", kind, version: own.version, nonce: own.nonce, items });
     // A cluster that comes back before this is answered must get warm again.
     if (kind === "cluster") for (const name of own.accepted.keys()) if (!own.sent.has(name)) own.accepted.delete(name);
-    // Envoy warms a changed cluster or listener until its endpoints or routes arrive again.
-    for (const { uses } of changed)
-      for (const used of uses)
-        if (used.kind === "endpoints" || used.kind === "route") this.subscriptions[used.kind].resend(used.name);
+    if (kind === "cluster")
+      for (const name of this.#afterEndpoints?.keys() ?? [])
+        if (!own.sent.has(name)) this.#afterEndpoints!.delete(name);
+    for (const item of changed) this.#resendUses(item);
+    if (kind === "endpoints") for (const { name } of items) this.#resendAfter(name);
+  }
+
+  /**
+   * Envoy warms a changed cluster or listener until what it names arrives again. It asks for no new name, although it
+   * starts new subscriptions if their settings have changed. A cluster subscribes to secrets once it has endpoints.
+   */
+  #resendUses({ uses }: Item): void {
+    const endpoints = uses.find(({ kind }) => kind === "endpoints");
+    for (const { kind, name } of endpoints === undefined ? uses : [endpoints])
+      if (kind !== "cluster") this.subscriptions[kind].resend(name);
+    const secrets = uses.filter(({ kind }) => kind === "secret");
+    if (endpoints !== undefined && secrets.length > 0)
+      (this.#afterEndpoints ??= new Map()).set(endpoints.name, secrets);
+  }
+
+  #resendAfter(endpoints: string): void {
+    for (const { kind, name } of this.#afterEndpoints?.get(endpoints) ?? []) this.subscriptions[kind].resend(name);
+    if (this.#afterEndpoints?.delete(endpoints) === true && this.#afterEndpoints.size === 0)
+      this.#afterEndpoints = null;
   }
 
   /** Envoy answers only when all clusters are warm, and one that is no longer offered may never get its endpoints. */
@@ -170,7 +202,11 @@ export class StreamMachine {
       if (this.#isBefore((this.#missingAtMs ??= this.#nowMs) + MISSING_PATIENCE_MS)) return null;
     }
     const offered = [...items[kind].values()];
-    if (kind === "cluster") return [...offered, ...this.#clustersInUse()];
+    if (kind === "cluster") {
+      // This set removes the clusters of the client's old routes, so the new routes must be able to follow at once.
+      const isTooEarly = own.hasReconnected && own.nonce === "" && offered.some((item) => this.#isLoading(item));
+      return isTooEarly ? null : [...offered, ...this.#clustersInUse()];
+    }
     const ready = this.#withWarmClusters(own, offered);
     // In the first response, a listener that is left out would be deleted.
     return own.nonce === "" && ready.length < offered.length ? null : ready;
@@ -187,20 +223,51 @@ export class StreamMachine {
     return gone.filter(({ name }) => used.has(name));
   }
 
-  /** Where a listener or a route names a new cluster that is not warm yet, returns its last version, if any. */
+  /** True if the endpoints of this cluster are not built yet. */
+  #isLoading({ uses }: Item): boolean {
+    return uses.some(({ kind, name }) => kind === "endpoints" && !this.#offer.items.endpoints.has(name));
+  }
+
+  /** Where a listener or a route names a new cluster that is not ready yet, returns its last version, if any. */
   #withWarmClusters(own: Subscription, items: Item[]): Item[] {
-    // A client that asks for clusters by name learns the names from the routes.
-    if (!this.subscriptions.cluster.isWildcard) return items;
-    const isEarly = (item: Item): boolean => {
+    // A client that asks for clusters by name learns the names from the routes, so it cannot warm them first.
+    const canWarm = this.subscriptions.cluster.isWildcard;
+    const [unread, cold] = [new Set<Item>(), new Set<Item>()];
+    for (const item of items) {
       const last = own.sent.get(item.name);
-      if (last?.hash === item.hash) return false;
-      const isNew = (name: string): boolean => last?.uses.some((used) => used.name === name) !== true;
-      return item.uses.some(({ kind, name }) => kind === "cluster" && !this.#isWarm(name) && isNew(name));
-    };
-    const early = new Set(items.filter(isEarly));
-    if (early.size === 0) own.heldAtMs = null;
-    if (early.size === 0 || !this.#isBefore((own.heldAtMs ??= this.#nowMs) + CLIENT_PATIENCE_MS)) return items;
-    return items.flatMap((item) => (early.has(item) ? (own.sent.get(item.name) ?? []) : item));
+      if (last?.hash === item.hash) continue;
+      const known = new Set(last?.uses.map(({ name }) => name));
+      const added = item.uses.filter(({ kind, name }) => kind === "cluster" && !known.has(name));
+      const mayHaveOne = own.hasReconnected && (own.isWhole ? own.nonce === "" : own.inherited.has(item.name));
+      const isUnread = ({ name }: Reference): boolean =>
+        last === undefined ? mayHaveOne && this.#isUnbuilt(name) : this.#isUnread(name);
+      if (added.some(isUnread)) unread.add(item);
+      else if (canWarm && added.some(({ name }) => !this.#isWarm(name))) cold.add(item);
+    }
+    // Only the wait for the client has an end. What it runs now is better than a way to a cluster without endpoints.
+    if (cold.size === 0) own.heldAtMs = null;
+    else if (!this.#isBefore((own.heldAtMs ??= this.#nowMs) + CLIENT_PATIENCE_MS)) cold.clear();
+    return items.flatMap((item) => (unread.has(item) || cold.has(item) ? (own.sent.get(item.name) ?? []) : item));
+  }
+
+  #isUnbuilt(cluster: string): boolean {
+    if (!this.subscriptions.cluster.isWildcard)
+      return !this.#offer.items.endpoints.has(cluster) && !this.subscriptions.endpoints.inherited.has(cluster);
+    const item = this.#offer.items.cluster.get(cluster);
+    return item !== undefined && this.#isLoading(item);
+  }
+
+  /** True if the agent does not know what this cluster needs, because a read is slow or fails. */
+  #isUnread(cluster: string): boolean {
+    const { items, behind } = this.#offer;
+    const uses: readonly Reference[] = this.subscriptions.cluster.isWildcard
+      ? (items.cluster.get(cluster)?.uses ?? [])
+      : [{ kind: "endpoints", name: cluster }];
+    return uses.some(
+      ({ kind, name }) =>
+        (kind === "endpoints" && behind?.has(name) === true) ||
+        !(isReal(items[kind].get(name)) || (!items[kind].has(name) && isReal(this.subscriptions[kind].sent.get(name)))),
+    );
   }
 
   #isWarm(name: string): boolean {
@@ -211,8 +278,9 @@ export class StreamMachine {
     // Envoy applies the valid clusters of a response that it rejects.
     if (item === undefined || !(cluster.accepted.has(name) || cluster.hasRejected(item))) return false;
     return item.uses.every((used) => {
-      const own = this.subscriptions[used.kind];
-      return own.mayHaveBetter(this.#offer.items[used.kind].get(used.name)) || own.accepted.has(used.name);
+      const [own, offered] = [this.subscriptions[used.kind], this.#offer.items[used.kind].get(used.name)];
+      // What it has accepted may be a stand-in, or out of date.
+      return own.mayHaveBetter(offered) || (own.accepted.has(used.name) && !(isReal(offered) && own.lacks(offered)));
     });
   }
 

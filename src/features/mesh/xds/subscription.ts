@@ -4,6 +4,7 @@ import type { ResourceKind } from "./resources/source.ts";
 
 const HASH_RANGE = 2 ** 52;
 const NONE: ReadonlySet<string> = new Set();
+const NO_ITEMS: ReadonlyMap<string, Item> = new Map();
 
 /** The state of one kind on one stream. */
 export class Subscription {
@@ -32,7 +33,7 @@ export class Subscription {
   /** The client's reason, while it has not accepted a replacement for all that it rejected. */
   rejection: string | null = null;
   /** What the rejected responses changed. */
-  #rejected: readonly Item[] = [];
+  #rejected: ReadonlyMap<string, Item> = NO_ITEMS;
   #isOpen = false;
   #hasNamed = false;
 
@@ -109,9 +110,9 @@ export class Subscription {
     this.unanswered = null;
     if (rejection !== null) {
       const changed = [...items.values()].filter((item) => !this.has(item));
-      const earlier = this.#rejected.filter((item) => !items.has(item.name) && this.#isCurrent(item));
+      const earlier = [...this.#rejected.values()].filter((item) => !items.has(item.name) && this.#isCurrent(item));
       this.rejection = rejection;
-      this.#rejected = [...earlier, ...changed];
+      this.#rejected = new Map([...earlier, ...changed].map((item) => [item.name, item]));
       return;
     }
     if (this.isWhole) this.accepted = items;
@@ -126,7 +127,7 @@ export class Subscription {
 
   /** True if this version was in a response that the client rejected. */
   hasRejected(item: Item): boolean {
-    return this.#rejected.some(({ name, hash }) => name === item.name && hash === item.hash);
+    return this.#rejected.get(item.name)?.hash === item.hash;
   }
 
   #isCurrent(item: Item): boolean {
@@ -135,7 +136,7 @@ export class Subscription {
 
   #forgetRejected(): void {
     if (this.rejection === null) return;
-    this.#rejected = this.#rejected.filter((item) => this.#isCurrent(item));
-    if (this.#rejected.length === 0) this.rejection = null;
+    this.#rejected = new Map([...this.#rejected].filter(([, item]) => this.#isCurrent(item)));
+    if (this.#rejected.size === 0) this.rejection = null;
   }
 }

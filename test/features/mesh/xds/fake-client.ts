@@ -2,7 +2,7 @@
 import { fromBinary, fromJson, toBinary, toJson } from "@bufbuild/protobuf";
 import type { Agent } from "../../../../src/agent/agent.ts";
 import type { GrpcHandler } from "../../../../src/features/mesh/xds/grpc-call.ts";
-import { byKind, KINDS, usesOf } from "../../../../src/features/mesh/xds/offer.ts";
+import { type ByKind, byKind, KINDS, usesOf } from "../../../../src/features/mesh/xds/offer.ts";
 import { type ResourceKind, TYPE_URLS } from "../../../../src/features/mesh/xds/resources/source.ts";
 import { openStream } from "../../../../src/features/mesh/xds/server.ts";
 import { loadWire } from "../../../../src/features/mesh/xds/wire/messages.ts";
@@ -28,7 +28,7 @@ export interface FakeOptions {
 }
 
 export class FakeClient {
-  readonly has = byKind(() => new Map<string, Json>());
+  readonly has: ByKind<Map<string, Json>> = byKind(() => new Map<string, Json>());
   /** The kind of each response. */
   readonly received: ResourceKind[] = [];
   /** The status and message with which the stream ended, or "". */

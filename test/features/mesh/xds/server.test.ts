@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Feed } from "../../../../src/features/mesh/xds/feed/feed.ts";
+import { KEPT_MS } from "../../../../src/features/mesh/xds/feed/kept-clients.ts";
 import { LiveSource } from "../../../../src/features/mesh/xds/feed/live-source.ts";
-import type { Mesh, Source } from "../../../../src/features/mesh/xds/resources/source.ts";
+import type { Built, Mesh, Source } from "../../../../src/features/mesh/xds/resources/source.ts";
 import { openStream } from "../../../../src/features/mesh/xds/server.ts";
 import { loadWire } from "../../../../src/features/mesh/xds/wire/messages.ts";
 import type { XdsClient } from "../../../../src/types/xds.ts";
@@ -29,6 +30,14 @@ async function until(server: TestAgent, holds: () => unknown): Promise<void> {
   await server.settle();
 }
 
+const sourceOf = (build: (mesh: Mesh) => Built | null): Source => ({
+  key: "test",
+  *build(mesh) {
+    yield 1;
+    return build(mesh);
+  },
+});
+
 const clientsOf = async (server: TestAgent, token = ROOT): Promise<XdsClient[]> =>
   (await server.fetch("GET", "/v1/agent/xds/clients", undefined, as(token))).json();
 
@@ -51,8 +60,10 @@ test("clients with one token share their reads, get only what has changed, and l
     assert.deepEqual([first.received, first.ports.sort()], [["endpoints"], [1, 2, 9]]);
     first.ask("listener", ["api"]);
     first.handler.closed();
+    await server.advance(KEPT_MS + 1000);
     assert.equal(waiting(), shared - 2, "the chain and the instances of db");
     second.handler.closed();
+    await server.advance(KEPT_MS + 1000);
     assert.deepEqual([waiting(), await clientsOf(server)], [idle, []]);
   }));
 
@@ -218,9 +229,9 @@ test("bad input ends only its own stream, with a reason", () =>
 
 test("a source that throws or cannot be encoded keeps its result, says why, and recovers", () =>
   withServer(async (server) => {
-    const feed = new Feed(server.agent, (await loadWire()).encodeResource);
+    const feed = new Feed(server.agent, (await loadWire()).encodeInSteps);
     const watcher = { changed() {}, end: () => assert.fail() };
-    const build: Source["build"] = (mesh: Mesh) => {
+    const build = (mesh: Mesh): Built | null => {
       const entry = mesh.entry("service-defaults", "api");
       if (entry.state !== "loaded") return null;
       const protocol = entry.value?.["Protocol"] ?? "tcp";
@@ -228,7 +239,7 @@ test("a source that throws or cannot be encoded keeps its result, says why, and 
       const body = protocol === "http" ? { no_such_field: 1 } : { name: protocol };
       return { resources: [{ kind: "cluster", name: "c", body }], problems: [], parts: [] };
     };
-    const live = LiveSource.watch(feed, feed.join(ROOT, watcher), { key: "test", build }, watcher);
+    const live = LiveSource.watch(feed, feed.join(ROOT, watcher), sourceOf(build), watcher);
     await until(server, () => live.isCurrent);
     const after = async (Protocol: string) => {
       await manage(server, "PUT", "config", { Kind: "service-defaults", Name: "api", Protocol });
@@ -240,12 +251,12 @@ test("a source that throws or cannot be encoded keeps its result, says why, and 
     assert.equal(await after("http2"), 'built {"name":"http2"} ');
     assert.equal(server.platform.logs.filter(({ level }) => level === "error").length, 2);
     live.leave(watcher);
-    assert.equal(feed.size, 0);
+    assert.deepEqual([feed.size, feed.budget.bytes], [0, 0]);
   }));
 
 test("a source that waits although it has all its readings gets fresh ones", () =>
   withServer(async (server) => {
-    const feed = new Feed(server.agent, (await loadWire()).encodeResource);
+    const feed = new Feed(server.agent, (await loadWire()).encodeInSteps);
     const watcher = { changed() {}, end: () => assert.fail() };
     const seen = new Set<unknown>();
     const build = (mesh: Mesh) => {
@@ -254,7 +265,7 @@ test("a source that waits although it has all its readings gets fresh ones", () 
         ? { resources: [], problems: [], parts: [] }
         : null;
     };
-    const live = LiveSource.watch(feed, feed.join(ROOT, watcher), { key: "test", build }, watcher);
+    const live = LiveSource.watch(feed, feed.join(ROOT, watcher), sourceOf(build), watcher);
     await server.advance(4000);
     assert.equal(live.state, "loading");
     await server.advance(2000);
@@ -325,10 +336,10 @@ test("a token that needs too many readings loses its stream, and nothing is left
     const token = feed.join(ROOT, watcher);
     for (let at = 1; at < 25_000; at++) token.readings.set(`taken ${at}`, null!);
     const build = (mesh: Mesh) => (mesh.intentions("a"), mesh.intentions("b"), null);
-    const live = LiveSource.watch(feed, token, { key: "test", build }, watcher);
+    const live = LiveSource.watch(feed, token, sourceOf(build), watcher);
     await until(server, () => ended === "resourceExhausted");
     live.leave(watcher);
-    assert.equal(feed.size, 0);
+    assert.deepEqual([feed.size, feed.budget.bytes], [0, 0]);
   }));
 
 test("a sidecar's certificate follows time and the root, and its intentions follow a restore", () =>

@@ -142,16 +142,70 @@ test("a cluster stays while the client has rejected the route that replaces it",
   assert.deepEqual(s.reject("route"), ["rejected"]);
 });
 
-test("a cluster that never gets warm holds up only its own route, and not for ever", () => {
+test("a cluster that the client never warms holds up only its own route, and not for ever", () => {
   const s = settled();
   s.ask("extension", ["rbac"]);
-  const cold = sidecar("b").filter((text) => !text.startsWith("endpoints"));
-  assert.deepEqual(s.offer([...cold, "listener in 1", "extension rbac 1"]), [
+  assert.deepEqual(s.offer([...sidecar("b"), "listener in 1", "extension rbac 1"]), [
     "cluster: b 1, a 1",
     "listener: l 1, in 1",
     "extension: rbac 1",
   ]);
   assert.deepEqual(s.wait(CLIENT_PATIENCE_MS), ["route: r b"]);
+});
+
+const UNREAD: Record<string, [string[], Partial<Offer>?]> = {
+  loading: [sidecar("b").toSpliced(1, 1)],
+  "a stand-in": [sidecar("b").with(1, "endpoints b stand-in")],
+  incomplete: [sidecar("b").with(1, "endpoints b incomplete")],
+  "out of date": [sidecar("b").with(1, "endpoints b 0"), { behind: new Set(["b"]) }],
+};
+for (const [how, unread] of Object.entries(UNREAD)) {
+  test(`a route waits without a limit while its new endpoints are ${how}`, () => {
+    const s = settled();
+    assert.deepEqual(s.offer(...unread), ["cluster: b 1, a 1"]);
+    s.ask("endpoints", ["a", "b"]);
+    assert.deepEqual([...s.accept("endpoints"), ...s.accept("cluster"), s.machine.deadline], [null]);
+    const sent = [...s.offer(sidecar("b")), ...s.accept("endpoints")];
+    assert.deepEqual(sent, ["endpoints: b 1", "route: r b"]);
+  });
+
+  test(`so does that of a client that asks for clusters by name, while they are ${how}`, () => {
+    const s = stream();
+    s.offer(sidecar("a"));
+    assert.deepEqual([...s.ask("route", ["r"]), ...s.accept("route")], ["route: r a"]);
+    assert.deepEqual([...s.offer(...unread), s.machine.deadline], [null]);
+    assert.deepEqual(s.offer(sidecar("b")), ["route: r b"]);
+  });
+}
+
+test("an Envoy that reconnects keeps its clusters, listeners and routes while new endpoints are loading", () => {
+  const s = stream();
+  s.offer([...sidecar("b").toSpliced(1, 1), "listener tcp 1 cluster:b"]);
+  const asked = { cluster: [], endpoints: ["a"], listener: [], route: ["r"] };
+  for (const [kind, names] of Object.entries(asked) as [ResourceKind, string[]][])
+    assert.deepEqual(s.ask(kind, names, { version: "v" }), []);
+  assert.equal(s.machine.deadline, null);
+  assert.deepEqual(s.offer([...sidecar("b"), "listener tcp 1 cluster:b"]), ["cluster: b 1"]);
+});
+
+test("secrets follow the endpoints of a changed cluster, and secrets and intentions a changed listener", () => {
+  const s = stream();
+  const offer = (cluster: number, listener: number) =>
+    s.offer([
+      `cluster a ${cluster} secret:out endpoints:a`,
+      `listener l ${listener} secret:in extension:rbac`,
+      ..."endpoints a 1,secret in 1,secret out 1,extension rbac 1".split(","),
+    ]);
+  offer(1, 1);
+  const asked = { cluster: [], endpoints: ["a"], listener: [], secret: ["in", "out"], extension: ["rbac"] };
+  for (const [kind, names] of Object.entries(asked) as [ResourceKind, string[]][]) {
+    s.ask(kind, names);
+    if (kind !== "endpoints") s.accept(kind);
+  }
+  assert.deepEqual(offer(2, 1), ["cluster: a 2"]);
+  assert.deepEqual(s.accept("endpoints"), ["endpoints: a 1", "secret: out 1"]);
+  s.accept("secret");
+  assert.deepEqual(offer(2, 2), ["listener: l 2", "extension: rbac 1", "secret: in 1"]);
 });
 
 test("endpoints follow a changed cluster, and routes a changed listener", () => {

@@ -1,107 +1,175 @@
 // Finds the sources that one client needs, and joins their results into an offer.
+import type { Work } from "../../../../util/interruptible-work.ts";
 import { type ByKind, byKind, type Item, type Offer } from "../offer.ts";
 import { sourceOfName } from "../resources/proxyless.ts";
 import type { Admitted, ResourceKind, Source } from "../resources/source.ts";
 import { NOT_REGISTERED, proxySource } from "../resources/sources.ts";
-import type { Feed, TokenFeed } from "./feed.ts";
+import { BYTES } from "./budget.ts";
+import type { Feed } from "./feed.ts";
 import { LiveSource, type Watcher } from "./live-source.ts";
+import { startNow } from "./sliced-job.ts";
+import type { TokenFeed } from "./token-feed.ts";
 
 /** What a client other than a sidecar may ask for. */
 const BY_NAME: readonly ResourceKind[] = ["listener", "route", "cluster", "endpoints"];
+/** The cost of leaving a source, and of offering items. */
+const [LEAVE_ROWS, ITEMS_A_ROW] = [4, 16];
 
-const isOutbound = ({ json }: Item): boolean =>
-  (JSON.parse(json) as { traffic_direction?: string }).traffic_direction === "OUTBOUND";
+/** The first such field is the listener's own. */
+const isOutbound = ({ json }: Item): boolean => /"traffic_direction":"(\w+)"/.exec(json)?.[1] === "OUTBOUND";
 
 function dropInbound(listeners: Map<string, Item>): void {
   for (const item of listeners.values()) if (!isOutbound(item)) listeners.delete(item.name);
 }
 
-type Asked = ByKind<{ readonly names: ReadonlySet<string> }>;
+/** The names that a client asks for. */
+export type Asked = ByKind<{ readonly names: ReadonlySet<string> }>;
 
 /** What an offer consists of so far. */
 interface Found {
   readonly sources: Set<LiveSource>;
   readonly items: ByKind<Map<string, Item>>;
+  readonly behind: Set<string>;
+  admitted: Admitted | null;
+  isClosed: boolean;
+  /** The number of sources and items, and what the sources take. */
+  count: number;
+  bytes: number;
 }
 
 /** The sources of one stream. */
-export class ClientFeed {
+export class ClientFeed implements Watcher {
   sources: Set<LiveSource> = new Set();
   /** A sidecar's main source, once it has had an offer. */
   proxy: LiveSource | null = null;
   /** True while a sidecar's intentions cannot be built. It loses its inbound listeners, rather than obey old ones. */
   isClosed = false;
+  /** Who gets into a sidecar's service by the last offer, or null while that is not known. */
+  admitted: Admitted | null = null;
+  /** True if the last offer had resources that the token may read. */
+  isServed = false;
+  /** About what the sources of the last offer take. */
+  bytes = 0;
+  /** The stream, or what is kept of it. */
+  owner: Watcher;
   readonly #feed: Feed;
   readonly #token: TokenFeed;
-  readonly #watcher: Watcher;
   readonly #proxySource: Source | null;
+  /** The offer's own part of the budget. */
+  #heldBytes = 0;
 
   /** @param proxyId null unless the client is a sidecar. */
-  constructor(feed: Feed, token: TokenFeed, watcher: Watcher, proxyId: string | null) {
+  constructor(feed: Feed, token: TokenFeed, owner: Watcher, proxyId: string | null) {
     this.#feed = feed;
     this.#token = token;
-    this.#watcher = watcher;
+    this.owner = owner;
     this.#proxySource = proxyId === null ? null : proxySource(proxyId);
   }
 
+  changed(): void {
+    this.owner.changed();
+  }
+
+  end(status: "permissionDenied" | "resourceExhausted", message: string): void {
+    this.owner.end(status, message);
+  }
+
+  /** True if the servers of this datacenter do not answer. */
+  get isCutOff(): boolean {
+    return [...this.sources].some(({ isCutOff }) => isCutOff);
+  }
+
   /** Starts the sources that are needed now, and leaves the others. @throws LimitReached */
-  offer(asked: Asked): Offer {
-    const found: Found = { sources: new Set(), items: byKind(() => new Map()) };
-    if (this.#proxySource !== null) this.proxy = this.#use(this.#proxySource, found);
-    const lacking = this.#proxySource === null ? this.#useNames(asked, found) : [];
-    const { sources, items } = found;
-    this.isClosed = [...sources].some((live) => live.isFailedGuard);
-    if (this.isClosed) dropInbound(items.listener);
-    this.#keep(sources);
-    return { items, lacking, whole: this.#whole };
+  *offer(asked: Asked): Work<Offer> {
+    const [items, behind] = [byKind(() => new Map<string, Item>()), new Set<string>()];
+    const found: Found = { sources: new Set(), items, behind, admitted: null, isClosed: false, count: 0, bytes: 0 };
+    let [whole, lacking]: [Offer["whole"], Offer["lacking"]] = ["known", []];
+    if (this.#proxySource === null) lacking = yield* this.#useNames(asked, found);
+    else {
+      this.proxy = this.#watch(this.#proxySource);
+      whole = wholeOf(this.proxy);
+      yield* this.#add(this.proxy, found);
+    }
+    if (found.isClosed) dropInbound(items.listener);
+    this.#hold(found.count * BYTES.offered);
+    for (const live of this.sources) {
+      if (found.sources.has(live)) continue;
+      this.sources.delete(live);
+      live.leave(this);
+      yield LEAVE_ROWS;
+    }
+    ({ isClosed: this.isClosed, admitted: this.admitted, bytes: this.bytes } = found);
+    this.isServed = this.proxy === null ? items.endpoints.size > 0 : items.listener.size > 0;
+    return { items, lacking, whole, ...(behind.size > 0 && { behind }) };
   }
 
-  /** Who gets into a sidecar's service, or null while that is not known. */
-  get admitted(): Admitted | null {
-    for (const { result } of this.sources) if (result?.admitted !== undefined) return result.admitted;
-    return null;
-  }
-
+  /** It makes no more offers. */
   stop(): void {
-    this.#keep(new Set());
+    const { sources } = this;
+    this.sources = new Set();
+    this.#hold(0);
+    startNow(this.#feed.queue, this.#leave(sources));
   }
 
-  /** Adds a source and its parts to `found`. */
-  #use(source: Source, found: Found): LiveSource {
-    const live = LiveSource.watch(this.#feed, this.#token, source, this.#watcher);
-    if (found.sources.has(live)) return live;
-    found.sources.add(live);
-    // At once, so that `stop` leaves it even if a later source reaches a limit.
+  *#leave(sources: Iterable<LiveSource>): Work<void> {
+    for (const live of sources) {
+      live.leave(this);
+      yield LEAVE_ROWS;
+    }
+  }
+
+  #hold(bytes: number): void {
+    this.#feed.budget.add(this.#token, bytes - this.#heldBytes);
+    this.#heldBytes = bytes;
+  }
+
+  #watch(source: Source): LiveSource {
+    const live = LiveSource.watch(this.#feed, this.#token, source, this);
+    // At once, so that `stop` leaves it even if the offer is never finished.
     this.sources.add(live);
-    for (const item of live.items) found.items[item.kind].set(item.name, item);
-    for (const part of live.result?.parts ?? []) this.#use(part, found);
     return live;
   }
 
+  /** Adds a source and its parts to `found`. All of one source is taken before it can change. */
+  *#add(live: LiveSource, found: Found): Work<void> {
+    if (found.sources.has(live)) return;
+    const { items, result } = live;
+    found.sources.add(live);
+    found.count += 1 + items.length;
+    found.bytes += live.bytes;
+    found.isClosed ||= live.isFailedGuard;
+    found.admitted ??= result?.admitted ?? null;
+    for (const item of items) {
+      found.items[item.kind].set(item.name, item);
+      if (live.isBehind && item.kind === "endpoints") found.behind.add(item.name);
+    }
+    if (found.count * BYTES.offered > this.#heldBytes) this.#hold(found.count * BYTES.offered);
+    yield 1 + Math.floor(items.length / ITEMS_A_ROW);
+    for (const part of result?.parts ?? []) yield* this.#add(this.#watch(part), found);
+  }
+
   /** Adds the sources of the names to `found`. Returns the listeners and clusters that they do not give. */
-  #useNames(asked: Asked, found: Found): Offer["lacking"] {
+  *#useNames(asked: Asked, found: Found): Work<Offer["lacking"]> {
     const lacking: Offer["lacking"][number][] = [];
     for (const kind of BY_NAME)
       for (const name of asked[kind].names) {
         if (found.items[kind].has(name)) continue;
         const source = sourceOfName(kind, name);
-        const state = source === null ? "built" : this.#use(source, found).state;
-        if (found.items[kind].has(name) || state === "loading") continue;
+        const live = source && this.#watch(source);
+        // A source that was added in an earlier step may have been built since.
+        const isNewer = live?.items.some((item) => item.kind === kind && item.name === name) === true;
+        const state = live?.state ?? "built";
+        if (live === null) yield 1;
+        else yield* this.#add(live, found);
+        if (isNewer || state === "loading") continue;
         if (kind === "listener" || kind === "cluster")
           lacking.push({ kind, name, why: state === "broken" ? "broken" : "absent" });
       }
     return lacking;
   }
+}
 
-  get #whole(): Offer["whole"] {
-    if (this.proxy === null) return "known";
-    const { result, state } = this.proxy;
-    if (result === null) return state === "broken" ? "missing" : "loading";
-    return result.problems === NOT_REGISTERED ? "missing" : "known";
-  }
-
-  #keep(used: Set<LiveSource>): void {
-    for (const live of this.sources) if (!used.has(live)) live.leave(this.#watcher);
-    this.sources = used;
-  }
+function wholeOf({ result, state }: LiveSource): Offer["whole"] {
+  if (result === null) return state === "broken" ? "missing" : "loading";
+  return result.problems === NOT_REGISTERED ? "missing" : "known";
 }

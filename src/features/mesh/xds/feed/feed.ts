@@ -1,95 +1,79 @@
 // What the streams of one agent share. Those with one token share its readings and its built sources.
-import { sha256 } from "@noble/hashes/sha2.js";
-import { authorize } from "../../../../agent/actions/action.ts";
 import type { Agent } from "../../../../agent/agent.ts";
 import type { Logger } from "../../../../agent/telemetry/logger.ts";
-import type { Timer } from "../../../../host/timers.ts";
-import { askedBy, newRequest } from "../../../../rpc/request.ts";
-import { OperationalError } from "../../../../types/error.ts";
-import { hex } from "../../../../util/bytes.ts";
-import { type Item, usesOf } from "../offer.ts";
+import { WorkQueue } from "../../../../host/work-queue.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
+import type { Item } from "../offer.ts";
 import type { Resource } from "../resources/source.ts";
+import { Budget, BYTES, LimitReached } from "./budget.ts";
 import { LiveReading, type Question } from "./live-reading.ts";
-import { type Job, WorkQueue } from "../../../../host/work-queue.ts";
+import { type Encode, RecentWork } from "./recent-work.ts";
+import { type TokenUser, TokenFeed } from "./token-feed.ts";
 
-/** How long an encoded resource is kept for other tokens, whose sources are built after the same change. */
-const SHARED_MS = 2000;
-const TOKEN_RETRY_MS = 1000;
+/** A turn ends after this many rows, or after 4 ms. */
+const TURN_ROWS = 2048;
+/** How many warnings of one topic are logged in this time. */
+const [LINES_MAX, LINES_MS] = [20, 10_000];
 
 /** How many of each the streams may need. */
 const LIMITS = { sourcesOfToken: 40_000, readingsOfToken: 25_000, ofAllTokens: 200_000 };
-
-/** A stream needs more sources or readings than it may have. */
-export class LimitReached extends Error {}
-
-interface Stream {
-  end(status: "unauthenticated", message: string): void;
-}
-
-/** The part of the feed for one token. */
-export interface TokenFeed {
-  readonly asker: string;
-  readonly streams: Set<Stream>;
-  readonly sources: Map<string, Job>;
-  readonly readings: Map<string, LiveReading<unknown>>;
-  unwatch(): void;
-}
 
 /** The feed of one agent. */
 export class Feed {
   readonly agent: Agent;
   readonly log: Logger;
   readonly queue: WorkQueue;
+  readonly budget: Budget;
+  readonly recent: RecentWork;
   /** The sources and readings of all tokens. */
   size = 0;
-  readonly #encodeResource: (resource: Resource) => Uint8Array;
   readonly #tokens = new Map<string, TokenFeed>();
-  readonly #public = new Map<string, LiveReading<unknown>>();
-  readonly #recent = new Map<string, Item>();
+  readonly #public = { readings: new Map<string, LiveReading<unknown>>(), bytes: 0 };
+  readonly #logged = new Map<string, { sinceMs: number; lines: number; more: number }>();
 
-  constructor(agent: Agent, encodeResource: (resource: Resource) => Uint8Array) {
+  constructor(agent: Agent, encode: Encode) {
     this.agent = agent;
     this.log = agent.logs.logger("agent.xds");
-    this.queue = new WorkQueue(agent.timers);
-    this.#encodeResource = encodeResource;
+    this.queue = new WorkQueue(agent.timers, { costMax: TURN_ROWS });
+    this.budget = new Budget(agent.platform.host?.heap?.().limit);
+    this.recent = new RecentWork(agent.timers, encode);
   }
 
   /** Adds a stream to its token's feed. The stream is ended when the token stops being valid. */
-  join(asker: string, stream: Stream): TokenFeed {
+  join(asker: string, stream: TokenUser): TokenFeed {
     let token = this.#tokens.get(asker);
-    if (token === undefined) {
-      token = { asker, streams: new Set(), sources: new Map(), readings: new Map(), unwatch: () => {} };
-      this.#tokens.set(asker, token);
-      this.#watch(token);
-    }
+    if (token === undefined) this.#tokens.set(asker, (token = new TokenFeed(this.agent, asker)));
     token.streams.add(stream);
     return token;
   }
 
-  leave(token: TokenFeed, stream: Stream): void {
+  leave(token: TokenFeed, stream: TokenUser): void {
     if (!token.streams.delete(stream) || token.streams.size > 0) return;
-    token.unwatch();
+    token.stop();
     this.#tokens.delete(token.asker);
   }
 
   /** Counts one more source or reading. @param count how many the token has. @throws LimitReached */
-  admit(what: "sources" | "readings", count: number): void {
+  admit(what: "sources" | "readings", count: number, account: { bytes: number }, bytes: number): void {
     const max = LIMITS[`${what}OfToken`];
     if (count >= max) throw new LimitReached(`The streams of one token may need at most ${max} ${what}`);
     if (this.size >= LIMITS.ofAllTokens)
       throw new LimitReached("This agent's xDS clients follow too many services: connect some to other agents");
+    this.budget.add(account, bytes);
     this.size++;
   }
 
   /** Finds or starts a reading. @param token null for a public one. @throws LimitReached */
   reading<T>(token: TokenFeed | null, key: string, question: () => Question<T>): LiveReading<T> {
-    const readings = token?.readings ?? this.#public;
+    const account = token ?? this.#public;
+    const { readings } = account;
     let reading = readings.get(key);
     if (reading === undefined || reading.isRetired) {
-      this.admit("readings", readings.size);
-      reading = new LiveReading(this.agent, question(), () => {
+      this.admit("readings", readings.size, account, BYTES.reading(key));
+      reading = new LiveReading(this, token, question(), () => {
         if (readings.get(key) === reading) readings.delete(key);
         this.size--;
+        this.budget.add(account, -BYTES.reading(key));
       });
       readings.set(key, reading);
     }
@@ -97,31 +81,18 @@ export class Feed {
   }
 
   /** Returns `last` if the resource has not changed. @throws Error if it is not valid. */
-  encode(resource: Resource, last: Item | undefined): Item {
-    const { kind, name, body, isStandIn = false, isIncomplete = false } = resource;
-    const json = JSON.stringify(body);
-    const known = last?.json === json ? last : this.#recent.get(json);
-    const hasSameMarks = known?.isStandIn === isStandIn && known.isIncomplete === isIncomplete;
-    if (hasSameMarks && known.kind === kind && known.name === name) return known;
-    const bytes = this.#encodeResource(resource);
-    const hash = Number.parseInt(hex(sha256(bytes).subarray(0, 7)).slice(1), 16);
-    const item = { kind, name, hash, bytes, json, isStandIn, isIncomplete, uses: usesOf(resource) };
-    if (this.#recent.size === 0) this.agent.timers.after(SHARED_MS, () => this.#recent.clear());
-    this.#recent.set(json, item);
-    return item;
+  encode(resource: Resource, last: Item | undefined): Work<Item> {
+    return this.recent.item(resource, last);
   }
 
-  #watch(token: TokenFeed): void {
-    const { agent } = this;
-    let retry: Timer | null = null;
-    const stop = agent.gate.follow(newRequest(authorize, [], askedBy(token.asker)), agent, (error) => {
-      if (error instanceof OperationalError && error.code === "permission-denied")
-        for (const stream of Array.from(token.streams)) stream.end("unauthenticated", error.message);
-      if (this.#tokens.get(token.asker) === token) retry = agent.timers.after(TOKEN_RETRY_MS, () => this.#watch(token));
-    });
-    token.unwatch = () => {
-      stop();
-      agent.timers.cancel(retry);
-    };
+  /** Logs something that clients can cause at will. The field `more` counts the lines that were left out before it. */
+  warn(message: string, fields: Record<string, unknown>, topic: string = message): void {
+    const { now } = this.agent.timers;
+    let logged = this.#logged.get(topic);
+    if (logged === undefined || now - logged.sinceMs >= LINES_MS)
+      this.#logged.set(topic, (logged = { sinceMs: now, lines: 0, more: logged?.more ?? 0 }));
+    if (++logged.lines > LINES_MAX) return void logged.more++;
+    this.log.warn(message, { ...fields, ...(logged.more > 0 && { more: logged.more }) });
+    logged.more = 0;
   }
 }

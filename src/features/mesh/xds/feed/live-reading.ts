@@ -1,5 +1,7 @@
 // One value that blocking requests keep up to date, for as long as a source uses it.
+import type { Need, Rights } from "../../../../acl/rights.ts";
 import type { Agent } from "../../../../agent/agent.ts";
+import type { Logger } from "../../../../agent/telemetry/logger.ts";
 import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
 import type { QueryOptions } from "../../../../rpc/answer.ts";
 import { follow } from "../../../../rpc/follow-query.ts";
@@ -10,6 +12,8 @@ import type { Reading } from "../resources/source.ts";
 const WAIT_MS = 5 * 60_000;
 const RETRY_MIN_MS = 100;
 const RETRY_MAX_MS = 5000;
+/** For a refusal that the rights at this agent do not explain, such as that of another datacenter. */
+const REFUSED_RETRY_MAX_MS = 5 * 60_000;
 /** The least time between two requests that bring nothing new. */
 const IDLE_MS = 250;
 const FINAL: ReadonlySet<ErrorCode> = new Set(["permission-denied", "not-found", "invalid-request", "refused"]);
@@ -38,6 +42,8 @@ export interface Question<T> {
   readonly isRemote?: boolean;
   /** Set for a discovery chain. Readings with the same `key` have the same index, whatever their tokens. */
   readonly chain?: { readonly service: string; readonly key: string };
+  /** If the token lacks this, a refused request is repeated only when its rights change. */
+  readonly need?: Need;
   /** Set if the request cannot block, and is repeated after this time. */
   readonly pollMs?: number;
   fetch(read: QueryOptions, last: T | undefined): Promise<Fetched<T>>;
@@ -46,8 +52,23 @@ export interface Question<T> {
 /** A source that uses a reading. */
 export interface Reader {
   changed(): void;
+  /** The reading has stopped being kept up to date, or is again. */
+  lagChanged(): void;
   /** The token could read it, and no longer can. */
   lostRight(error: OperationalError): void;
+}
+
+/** What a reading needs of the feed. */
+interface Feed {
+  readonly agent: Agent;
+  readonly log: Logger;
+  warn(message: string, fields: Record<string, unknown>, topic: string): void;
+}
+
+/** What it needs of its token. Those in `waiting` are called when the rights change. */
+interface TokenFeed {
+  readonly rights: Rights | null;
+  readonly waiting: Set<() => void>;
 }
 
 /** A reading and its readers. */
@@ -61,14 +82,18 @@ export class LiveReading<T> {
   current: Reading<T> = { state: "loading" };
   /** What the status should say about it, or "". */
   warning = "";
-  readonly #agent: Agent;
+  /** True while it has a value, but its requests fail. */
+  isLagging = false;
+  readonly #feed: Feed;
+  readonly #token: TokenFeed | null;
   /** What waits for the end. An AbortController would take several times the memory. */
   #onGone: (() => void)[] | null;
   #fingerprint: string | undefined;
 
-  /** @param ended called when its last reader has left. */
-  constructor(agent: Agent, question: Question<T>, ended: () => void) {
-    this.#agent = agent;
+  /** @param token null for a public one. @param ended called when its last reader has left. */
+  constructor(feed: Feed, token: TokenFeed | null, question: Question<T>, ended: () => void) {
+    this.#feed = feed;
+    this.#token = token;
     this.question = question;
     this.#onGone = [ended];
     void follow({
@@ -76,9 +101,19 @@ export class LiveReading<T> {
       read: (index) => this.#read(index),
       failed: (error, failures) => {
         this.#failed(error, failures);
-        return this.#sleep(backoffMs(failures - 1, RETRY_MIN_MS, RETRY_MAX_MS) * (0.5 + agent.random.float() / 2));
+        if (this.isRefused) return this.#sleep(null, true);
+        const isDenied = error instanceof OperationalError && error.code === "permission-denied" && isFinal(error);
+        const waitMs = backoffMs(failures - 1, RETRY_MIN_MS, isDenied ? REFUSED_RETRY_MAX_MS : RETRY_MAX_MS);
+        return this.#sleep(waitMs * (0.5 + feed.agent.random.float() / 2), isDenied);
       },
     });
+  }
+
+  /** True if it was refused, and the token's rights at this agent say the same. */
+  get isRefused(): boolean {
+    const { current, question } = this;
+    const isDenied = current.state === "failed" && current.error.code === "permission-denied";
+    return isDenied && question.need !== undefined && this.#token?.rights?.meets(question.need) === false;
   }
 
   leave(reader: Reader): void {
@@ -94,7 +129,7 @@ export class LiveReading<T> {
   };
 
   async #read(index: number): Promise<number> {
-    const { timers } = this.#agent;
+    const { timers } = this.#feed.agent;
     const { pollMs } = this.question;
     const startedMs = timers.now;
     const last = this.current.state === "loaded" ? this.current.value : undefined;
@@ -113,6 +148,7 @@ export class LiveReading<T> {
     this.#fingerprint = fetched.fingerprint;
     this.warning = fetched.warning ?? "";
     if (fetched.value !== last) this.#set({ state: "loaded", value: fetched.value });
+    this.#setLagging(false);
     const pauseMs = pollMs ?? (fetched.index === index ? startedMs + IDLE_MS - timers.now : 0);
     if (pauseMs > 0) await this.#sleep(pauseMs);
     return fetched.index;
@@ -124,14 +160,23 @@ export class LiveReading<T> {
     const error = cause instanceof OperationalError ? cause : new OperationalError("refused", String(cause), { cause });
     const { current } = this;
     this.warning = `Cannot read ${about}: ${error.message}`;
-    // The route reports an outage by itself, and every reading would repeat that.
-    if (failures === 1 && !isSilence(error))
-      this.#agent.logs.log(error === cause ? "warn" : "error", "agent.xds", `failed to read ${about}`, { error });
-    if (!isFinal(error) && (current.state === "loaded" || !isRemote)) return;
-    if (current.state === "failed" && current.error.message === error.message) return;
-    this.#set({ state: "failed", error });
-    if (current.state === "loaded" && error.code === "permission-denied")
+    const isKept = !isFinal(error) && (current.state === "loaded" || !isRemote);
+    const isNew = !isKept && !(current.state === "failed" && current.error.message === error.message);
+    if (isNew) this.#set({ state: "failed", error });
+    this.#setLagging(this.current.state === "loaded");
+    // The route reports an outage by itself, and a stream its refused names. Every reading would repeat that.
+    if (failures === 1 && !isSilence(error) && !this.isRefused) {
+      if (error === cause) this.#feed.warn(`failed to read ${about}`, { error }, "failed to read");
+      else this.#feed.log.error(`failed to read ${about}`, { error });
+    }
+    if (isNew && current.state === "loaded" && error.code === "permission-denied")
       for (const reader of Array.from(this.readers)) reader.lostRight(error);
+  }
+
+  #setLagging(isLagging: boolean): void {
+    if (this.isLagging === isLagging) return;
+    this.isLagging = isLagging;
+    for (const reader of this.readers) reader.lagChanged();
   }
 
   #set(reading: Reading<T>): void {
@@ -139,12 +184,20 @@ export class LiveReading<T> {
     for (const reader of this.readers) reader.changed();
   }
 
-  #sleep(ms: number): Promise<void> {
-    const { timers } = this.#agent;
+  /** @param ms null for no limit. @param wantsRights it also ends when the token's rights change. */
+  #sleep(ms: number | null, wantsRights = false): Promise<void> {
+    const { timers } = this.#feed.agent;
     if (this.#onGone === null) return Promise.resolve();
     return new Promise((resolve) => {
-      const timer = timers.after(ms, () => resolve(forget()));
-      const forget = this.#whenGone(() => resolve(timers.cancel(timer)));
+      const wake = (): void => {
+        timers.cancel(timer);
+        forget();
+        this.#token?.waiting.delete(wake);
+        resolve();
+      };
+      const timer = ms === null ? null : timers.after(ms, wake);
+      const forget = this.#whenGone(wake);
+      if (wantsRights) this.#token?.waiting.add(wake);
     });
   }
 }

@@ -1,5 +1,5 @@
 // The requests behind each method of `Mesh`. They go through the route with the client's token, so the gate decides.
-import { toWrite } from "../../../../acl/rights.ts";
+import { toRead, toWrite } from "../../../../acl/rights.ts";
 import { type AgentAction, loadLocal, LOCAL_READ } from "../../../../agent/actions/action.ts";
 import { datacenterList } from "../../../../agent/actions/datacenters.ts";
 import { untilChanged } from "../../../../agent/actions/local-blocking-reads.ts";
@@ -25,6 +25,7 @@ import { configEntryGet } from "../../endpoints/config-entry.ts";
 import { intentionMatch } from "../../endpoints/intention.ts";
 import type { Mesh, PreparedInstances, Reading } from "../resources/source.ts";
 import { type Fetched, isUnresolved, type Question } from "./live-reading.ts";
+import type { RecentWork } from "./recent-work.ts";
 
 const SETTINGS_POLL_MS = 30_000;
 const QUERY_POLL_MS = 10_000;
@@ -69,7 +70,7 @@ const fetchedOf = <R, T>({ shared, index }: Answer<R>, pick: (value: R) => T): F
 const same = <T>(value: T): T => value;
 
 /** The mesh as one token sees it. */
-export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
+export function meshFor(agent: Agent, recent: RecentWork, asker: string, user: ReadingUser): Mesh {
   const { route, config, datacenter: home } = agent;
   const local = askedBy(asker);
   const anybody = askedBy("");
@@ -119,6 +120,7 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
 
   return {
     datacenter: home,
+    share: (key, inputs, work) => recent.share(key, inputs, work),
     allowsByDefault: () => user.use("settings", settings, true),
     chain(service, datacenter, overrides = {}) {
       user.follows(service);
@@ -130,7 +132,12 @@ export function meshFor(agent: Agent, asker: string, user: ReadingUser): Mesh {
       return user.use(key, () => ({
         about: `the discovery chain of ${quote(service)}`,
         chain: { service, key },
-        fetch: async (read) => fetchedOf(await route.query(newRequest(discoveryChain, args, local, read)), pick),
+        need: toRead("service", service),
+        async fetch(read) {
+          const fetched = fetchedOf(await route.query(newRequest(discoveryChain, args, local, read)), pick);
+          // A client agent decodes a copy for each token. With one object, they share what is built from it.
+          return { ...fetched, value: recent.first(`chain ${fetched.index} ${key}`, () => fetched.value) };
+        },
       }));
     },
     instances({ service, datacenter, filter, connect }) {

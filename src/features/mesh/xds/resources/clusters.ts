@@ -6,7 +6,9 @@ import type {
   DiscoveryChain,
   ResolverNode,
 } from "../../../../types/discovery-chain.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
 import { quote } from "../../../../util/quote.ts";
+import { textSize } from "../../config-entry/text-size.ts";
 import { envoyDuration, type Flavour, SAME_STREAM, type Warn } from "./envoy-values.ts";
 import { warnInto } from "./routes.ts";
 import type { EnvoyJson, Problem } from "./source.ts";
@@ -23,6 +25,38 @@ export const resolversOf = (chain: DiscoveryChain): [key: string, node: Resolver
 /** A resolver's own target, then its failover targets. */
 export const targetsOf = (chain: DiscoveryChain, { Resolver }: ResolverNode): ChainTarget[] =>
   [...new Set([Resolver.Target, ...(Resolver.Failover?.Targets ?? [])])].map((id) => chain.Targets[id]!);
+
+/** The most that the chains of one sidecar, or the chain of one name, may take once they are written out. */
+export const WRITTEN_OUT_MAX: number = 16 * 2 ** 20;
+/** Why a chain is not served. */
+export const TOO_LARGE: string = `is over ${WRITTEN_OUT_MAX / 2 ** 20} MiB once each route has its splits and each subset its failover targets (use fewer of them)`;
+
+const writtenOut = new WeakMap<DiscoveryChain, number>();
+
+/** About how many characters a chain's resources take. A chain names a splitter or a target, but Envoy needs copies. */
+export function* sizeWrittenOut(chain: DiscoveryChain): Work<number> {
+  let size = writtenOut.get(chain);
+  if (size !== undefined) return size;
+  size = 0;
+  for (const key of Object.keys(chain.Nodes)) {
+    const node = chain.Nodes[key]!;
+    if (node.Type === "router")
+      for (const { Definition, NextNode } of node.Routes) {
+        const next = chain.Nodes[NextNode]!;
+        size += textSize(Definition) + textSize(next.Type === "resolver" ? next.LoadBalancer : next);
+        yield 1;
+      }
+    else if (node.Type === "splitter") size += textSize(node);
+    else
+      for (const target of targetsOf(chain, node)) {
+        size += textSize(target);
+        yield 1;
+      }
+    if (size > WRITTEN_OUT_MAX) break;
+  }
+  writtenOut.set(chain, size);
+  return size;
+}
 
 /** True if instances are chosen by a hash of the request. */
 export const isHashed = (balancer: ChainLoadBalancer | undefined): boolean =>

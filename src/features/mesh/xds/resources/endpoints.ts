@@ -3,14 +3,19 @@
 import { instancesSeenFrom } from "../../../../http/wan-addresses.ts";
 import type { InstanceHealth } from "../../../../state/read-results.ts";
 import type { ChainTarget } from "../../../../types/discovery-chain.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
 import { formatIp, parseIp } from "../../../../util/ip-address.ts";
 import { quote } from "../../../../util/quote.ts";
 import type { Built, EnvoyJson, Mesh, Problem, Source } from "./source.ts";
+import { mapped, shared } from "./steps.ts";
 
 /** The limit of a registration. The catalog's own API has none, and a sum of weights must fit 32 bits. */
 const WEIGHT_MAX = 65_535;
 /** In percent. Envoy then keeps all traffic in a priority while one in a thousand of its instances works. */
 const OVERPROVISIONING = 100_000;
+/** Starting a reading takes about as long as handling this many rows. */
+const READING_ROWS = 8;
+const PROBLEMS_MAX = 100;
 
 /** How the instances of targets are read and listed. */
 export interface EndpointOptions {
@@ -25,6 +30,8 @@ export interface InstanceGroup {
   readonly id: string;
   readonly instances: readonly InstanceHealth[];
   readonly onlyPassing?: boolean;
+  /** This datacenter, if they are in another. */
+  readonly seenFrom?: string;
 }
 
 /** What `endpointsOf` needs of a target. */
@@ -41,12 +48,12 @@ export const serviceSource = (service: string): Source =>
   endpointsSource(service, [{ ID: service, Service: service, MeshGateway: {}, Subset: {} }], { connect: false });
 
 /** Gives no resource, but a problem, if the first target cannot be read. A client then keeps the list that it has. */
-export function endpointsOf(
+export function* endpointsOf(
   mesh: Mesh,
   name: string,
   targets: readonly Target[],
   options: EndpointOptions,
-): Built | null {
+): Work<Built | null> {
   const problems: Problem[] = [];
   const groups: InstanceGroup[] = [];
   let isLoading = false;
@@ -54,8 +61,9 @@ export function endpointsOf(
   const unknown: number[] = [];
   for (const [at, target] of targets.entries()) {
     const { ID: id, Service: service, Datacenter: datacenter = mesh.datacenter, Subset } = target;
-    const warn = (what: string): number =>
-      problems.push({ effect: "warning", message: `target ${quote(id)}: ${what}` });
+    const warn = (what: string): unknown =>
+      problems.length < PROBLEMS_MAX && problems.push({ effect: "warning", message: `target ${quote(id)}: ${what}` });
+    yield READING_ROWS;
     if (target.Peer !== undefined) {
       warn("Peer is not supported, so the target has no instances");
       continue;
@@ -66,8 +74,9 @@ export function endpointsOf(
     const reading = mesh.instances({ service, datacenter, filter: Subset.Filter ?? "", connect: options.connect });
     if (reading.state === "loaded") {
       // Only the targets before the first slow one count, so that none takes over out of turn.
-      const instances = isRemote ? instancesSeenFrom(reading.value, mesh.datacenter) : reading.value;
-      if (!isLoading) groups.push({ id, instances, onlyPassing: Subset.OnlyPassing === true });
+      const group = { id, instances: reading.value, onlyPassing: Subset.OnlyPassing === true };
+      if (!isLoading && group.instances.length > 0)
+        groups.push(isRemote ? { ...group, seenFrom: mesh.datacenter } : group);
     } else if (reading.state === "loading") isLoading = true;
     else {
       warn(`its instances cannot be read: ${reading.error.message}`);
@@ -78,7 +87,9 @@ export function endpointsOf(
       if (at === 0 && !isRemote) return { resources: [], problems, parts: [] };
     }
   }
-  const built = assignmentOf(name, groups, options);
+  const key = JSON.stringify([name, options, groups.map((group) => ({ ...group, instances: null }))]);
+  const lists = groups.map(({ instances }) => instances);
+  const built = yield* shared(mesh, key, lists, () => assignmentOf(name, groups, options));
   const isEmpty = (built.resources[0]!.body["endpoints"] as unknown[]).length === 0;
   if (isEmpty && isLoading) return null;
   let { resources } = built;
@@ -87,11 +98,11 @@ export function endpointsOf(
 }
 
 /** One `endpoints` resource. Each group with a healthy instance is a priority. */
-export function assignmentOf(
+export function* assignmentOf(
   name: string,
   groups: readonly InstanceGroup[],
   { weighsLocalities = false }: Omit<EndpointOptions, "connect"> = {},
-): Built {
+): Work<Built> {
   const problems: Problem[] = [];
   const endpoints: EnvoyJson[] = [];
   // gRPC rejects an address that occurs twice, even in different priorities, and a gap between priorities.
@@ -99,7 +110,7 @@ export function assignmentOf(
   let priority = 0;
   for (const group of groups) {
     const { id } = group;
-    const { localities, unusable } = localitiesOf(group, weighsLocalities, seen);
+    const { localities, unusable } = yield* localitiesOf(group, weighsLocalities, seen);
     for (const [weight, lb_endpoints] of localities)
       endpoints.push({
         locality: { zone: id, ...(weight > 1 && { sub_zone: `weight-${weight}` }) },
@@ -108,7 +119,7 @@ export function assignmentOf(
         lb_endpoints,
       });
     if (localities.size > 0) priority++;
-    if (unusable.length > 0) {
+    if (unusable.length > 0 && problems.length < PROBLEMS_MAX) {
       const which = `${quote(unusable[0]!)}${unusable.length > 1 ? ` and ${unusable.length - 1} more` : ""}`;
       const message = `target ${quote(id)}: no traffic goes to ${which}, because an instance needs an IP address as its Address, and a Port`;
       problems.push({ effect: "warning", message });
@@ -123,14 +134,16 @@ export function assignmentOf(
  * A group's endpoints by the weight of their locality, and the ids of its instances that lack an address.
  * @param seen addresses to leave out. The group's own are added.
  */
-function localitiesOf(
-  { instances, onlyPassing = false }: InstanceGroup,
+function* localitiesOf(
+  { instances, onlyPassing = false, seenFrom }: InstanceGroup,
   weighsLocalities: boolean,
   seen: Set<string>,
-): { localities: Map<number, EnvoyJson[]>; unusable: string[] } {
+): Work<{ localities: Map<number, EnvoyJson[]>; unusable: string[] }> {
   const localities = new Map<number, EnvoyJson[]>();
   const unusable: string[] = [];
-  for (const instance of instances) {
+  const seenHere = (instance: InstanceHealth): InstanceHealth => instancesSeenFrom([instance], seenFrom!)[0]!;
+  for (const instance of seenFrom === undefined ? instances : yield* mapped(instances, seenHere)) {
+    yield 1;
     const weight = weightOf(instance, onlyPassing);
     if (weight < 1) continue;
     const socket_address = socketAddressOf(instance);

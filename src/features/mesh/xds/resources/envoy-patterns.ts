@@ -1,5 +1,6 @@
 // The regular expressions that Envoy accepts. They are fewer than those of our own RE2 library.
 import { RE2JS } from "../../../../filter/re2.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
 import { sizeOf } from "../../../../util/pattern-size.ts";
 import { wholeMatcher } from "./envoy-values.ts";
 
@@ -11,19 +12,39 @@ const ABOVE_A_BYTE = /\\x\{0*[1-9a-f][\da-f]{2}|\\[4-7][0-7]{2}/i;
 /** Well below what RE2 compiles in its default memory, and below the limit in our bootstrap. */
 const PROGRAM_SIZE_MAX = 250_000;
 
-/** Checking a pattern compiles it, in one turn with the rest of its resource. So their sizes share a limit. */
+/** Checking a pattern compiles it, and so does every client. So their sizes share a limit. */
 const ALL_SIZES_MAX = 100_000;
 /** What any pattern costs besides its size, and the most that one can cost. A larger one is never compiled. */
 const COST = { least: 100, most: 10_000 };
 
-/** True if a pattern can be sent. */
-export type PatternCheck = (pattern: string) => boolean;
+/** Compiling this much of a pattern takes about as long as handling a row. */
+const ROW_SIZE = 4;
+
+/** Says whether a pattern can be sent. */
+export interface PatternCheck {
+  (pattern: string): boolean;
+  /** Compiles the patterns that will be checked next, one in each step. */
+  prepare(patterns: readonly (string | undefined)[]): Work<void>;
+}
 
 /** A check for the patterns of one chain, or of one service's intentions. It refuses those past their common limit. */
 export function patternCheck(): PatternCheck {
   let left = ALL_SIZES_MAX;
-  return (pattern) =>
-    left >= 0 && (left -= Math.min(COST.least + sizeOf(pattern), COST.most)) >= 0 && isEnvoyPattern(pattern);
+  let toPrepare = ALL_SIZES_MAX;
+  const known = new Map<string, boolean>();
+  const costOf = (pattern: string): number => Math.min(COST.least + sizeOf(pattern), COST.most);
+  const isValid = (pattern: string): boolean =>
+    known.get(pattern) ?? known.set(pattern, isEnvoyPattern(pattern)).get(pattern)!;
+  function* prepare(patterns: readonly (string | undefined)[]): Work<void> {
+    for (const pattern of patterns) {
+      if (!pattern || toPrepare < 0 || (toPrepare -= costOf(pattern)) < 0) continue;
+      isValid(pattern);
+      yield Math.ceil(costOf(pattern) / ROW_SIZE);
+    }
+  }
+  return Object.assign((pattern: string) => left >= 0 && (left -= costOf(pattern)) >= 0 && isValid(pattern), {
+    prepare,
+  });
 }
 
 /** True if Envoy is sure to accept a pattern. If it rejected one, it would go on with the earlier rules. */

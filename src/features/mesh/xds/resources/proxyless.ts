@@ -3,12 +3,14 @@
 // Each name says all that is needed to build its resource. So a client that reconnects may ask in any order.
 import type { DiscoveryChain, ResolverNode } from "../../../../types/discovery-chain.ts";
 import type { OperationalError } from "../../../../types/error.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
 import { quote } from "../../../../util/quote.ts";
-import { clusterOf, edsCluster, isHashed, targetsOf } from "./clusters.ts";
+import { clusterOf, edsCluster, isHashed, sizeWrittenOut, targetsOf, TOO_LARGE, WRITTEN_OUT_MAX } from "./clusters.ts";
 import { assignmentOf, endpointsOf, serviceSource } from "./endpoints.ts";
 import { SAME_STREAM } from "./envoy-values.ts";
 import { routesOf } from "./routes.ts";
 import type { Built, EnvoyJson, Mesh, Problem, ResourceKind, Source } from "./source.ts";
+import { mapped, shared } from "./steps.ts";
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
 /** Has the service that the client dialled, and a resolver of its chain. Without a resolver, it has no instances. */
@@ -19,27 +21,52 @@ const NO_LIMIT: EnvoyJson = { circuit_breakers: { thresholds: [{ max_requests: 2
 /** The listener and the routes of `xds:///service`. Both have the service's name. */
 const listenerSource = (service: string): Source => ({
   key: JSON.stringify(["grpc", service]),
-  build(mesh) {
+  *build(mesh) {
     const chain = mesh.chain(service);
     if (chain.state === "loading" || (chain.state === "failed" && !isFinal(chain.error))) return null;
-    const { routes, problems } = chain.state === "loaded" ? routesOfChain(chain.value) : noRoutes(service, chain.error);
-    const api_listener = {
-      "@type": `${EXTENSIONS}.network.http_connection_manager.v3.HttpConnectionManager`,
-      stat_prefix: "grpc",
-      rds: { route_config_name: service, config_source: SAME_STREAM },
-      http_filters: [{ name: "router", typed_config: { "@type": `${EXTENSIONS}.http.router.v3.Router` } }],
-    };
-    const virtual_hosts = [{ name: service, domains: ["*"], routes }];
-    return {
-      resources: [
-        { kind: "listener", name: service, body: { name: service, api_listener: { api_listener } } },
-        { kind: "route", name: service, body: { name: service, virtual_hosts } },
-      ],
-      problems,
-      parts: [],
-    };
+    if (chain.state === "failed") return withRoutes(service, noRoutes(service, chain.error.message));
+    return yield* shared(mesh, `grpc ${service}`, [chain.value], function* () {
+      const isTooLarge = (yield* sizeWrittenOut(chain.value)) > WRITTEN_OUT_MAX;
+      return withRoutes(
+        service,
+        isTooLarge ? noRoutes(service, `its chain ${TOO_LARGE}`) : yield* routesOfChain(chain.value),
+      );
+    });
   },
 });
+
+/** Routes, and the endpoints of the clusters that they name. A new route waits until those are read. */
+interface Routes {
+  readonly routes: EnvoyJson[];
+  readonly problems: Problem[];
+  readonly parts: Source[];
+}
+
+function withRoutes(service: string, { routes, problems, parts }: Routes): Built {
+  const api_listener = {
+    "@type": `${EXTENSIONS}.network.http_connection_manager.v3.HttpConnectionManager`,
+    stat_prefix: "grpc",
+    rds: { route_config_name: service, config_source: SAME_STREAM },
+    http_filters: [{ name: "router", typed_config: { "@type": `${EXTENSIONS}.http.router.v3.Router` } }],
+  };
+  const virtual_hosts = [{ name: service, domains: ["*"], routes }];
+  return {
+    resources: [
+      { kind: "listener", name: service, body: { name: service, api_listener: { api_listener } } },
+      { kind: "route", name: service, body: { name: service, virtual_hosts } },
+    ],
+    problems,
+    parts,
+  };
+}
+
+/** The service that a token must be able to read for this name, or null if there is no such resource. */
+export function serviceOfName(kind: ResourceKind, name: string): string | null {
+  if (kind === "secret" || kind === "extension") return null;
+  if (kind === "listener" || kind === "route") return name;
+  const service = CLUSTER_NAME.exec(name)?.[1];
+  return service !== undefined ? unescaped(service) : kind === "endpoints" ? name : null;
+}
 
 /** The source of a resource that any client but a sidecar asks for by name. Null if there is no such resource. */
 export function sourceOfName(kind: ResourceKind, name: string): Source | null {
@@ -49,31 +76,31 @@ export function sourceOfName(kind: ResourceKind, name: string): Source | null {
   if (service === undefined || resolver === undefined) return kind === "endpoints" ? serviceSource(name) : null;
   return {
     key: JSON.stringify(["grpc", kind, name]),
-    build(mesh) {
+    *build(mesh) {
       const reading = mesh.chain(service);
       if (reading.state === "loading" || (reading.state === "failed" && !isFinal(reading.error))) return null;
       const chain = reading.state === "loaded" ? reading.value : null;
       const node = chain?.Nodes[`resolver:${resolver}`];
-      if (chain !== null && node?.Type === "resolver") return ofResolver(mesh, kind, name, chain, node);
+      if (chain !== null && node?.Type === "resolver") return yield* ofResolver(mesh, kind, name, chain, node);
       // The routes no longer name this cluster, but the client uses it until it has the new ones. So it must not be
       // removed or emptied while the client asks for it.
       if (kind === "cluster") return clusterAlone(name, edsCluster(name), []);
-      return resolver === "" ? assignmentOf(name, []) : { resources: [], problems: [], parts: [] };
+      return resolver === "" ? yield* assignmentOf(name, []) : { resources: [], problems: [], parts: [] };
     },
   };
 }
 
-function ofResolver(
+function* ofResolver(
   mesh: Mesh,
   kind: ResourceKind,
   name: string,
   chain: DiscoveryChain,
   node: ResolverNode,
-): Built | null {
+): Work<Built | null> {
   if (kind === "endpoints") {
     // A ring multiplies the weights of a locality and of an instance.
     const options = { connect: false, weighsLocalities: !isHashed(node.LoadBalancer) };
-    return endpointsOf(mesh, name, targetsOf(chain, node), options);
+    return yield* endpointsOf(mesh, name, targetsOf(chain, node), options);
   }
   const { cluster, problems } = clusterOf(name, chain, node, "grpc");
   return clusterAlone(name, cluster, problems);
@@ -85,19 +112,26 @@ const clusterAlone = (name: string, cluster: EnvoyJson, problems: Problem[]): Bu
   parts: [],
 });
 
-function routesOfChain(chain: DiscoveryChain): { routes: EnvoyJson[]; problems: Problem[] } {
-  const built = routesOf(chain, (key) => clusterName(chain.ServiceName, chain.Nodes[key]!.Name), "grpc");
+function* routesOfChain(chain: DiscoveryChain): Work<Routes> {
+  const clusters = new Set<string>();
+  const nameOf = (key: string): string => {
+    const name = clusterName(chain.ServiceName, chain.Nodes[key]!.Name);
+    clusters.add(name);
+    return name;
+  };
+  const built = yield* routesOf(chain, nameOf, "grpc");
   if (chain.EnvoyExtensions !== undefined) {
     const message = `service ${quote(chain.ServiceName)}: EnvoyExtensions is ignored, because there is no Envoy`;
     built.problems.push({ effect: "warning", message });
   }
-  return built;
+  return { ...built, parts: yield* mapped(clusters, (name) => sourceOfName("endpoints", name)!) };
 }
 
 /** Makes calls fail at once. Without routes, they would wait for their deadlines. */
-const noRoutes = (service: string, error: OperationalError): { routes: EnvoyJson[]; problems: Problem[] } => ({
+const noRoutes = (service: string, why: string): Routes => ({
   routes: [{ match: { prefix: "/" }, route: { cluster: clusterName(service, "") } }],
-  problems: [{ effect: "denied", message: `service ${quote(service)}: calls fail: ${error.message}` }],
+  problems: [{ effect: "denied", message: `service ${quote(service)}: calls fail: ${why}` }],
+  parts: [sourceOfName("endpoints", clusterName(service, ""))!],
 });
 
 /** True if the servers answered, so that waiting would not help. */

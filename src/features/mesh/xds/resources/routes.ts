@@ -9,7 +9,9 @@ import type {
   SplitterNode,
 } from "../../../../types/discovery-chain.ts";
 import { TIMER_MS_MAX } from "../../../../util/duration.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
 import { quote } from "../../../../util/quote.ts";
+import { textSize } from "../../config-entry/text-size.ts";
 import { patternCheck } from "./envoy-patterns.ts";
 import { envoyDuration, type Flavour, isHeaderName, literal, type Warn } from "./envoy-values.ts";
 import { headerEdits } from "./header-edits.ts";
@@ -23,6 +25,8 @@ const GRPC_OWN_RETRIES = ["connect-failure", "refused-stream"];
 const GRPC_RETRIES_MAX = 4;
 /** A split's weight is in hundredths of a percent. */
 const WEIGHT_MAX = 10_000;
+/** Building from this much of an entry takes about as long as handling a row. */
+const ROW_CHARS = 64;
 
 /** Collects warnings about one entry, each once. `where` is such as `service-router "web": Routes[0].Match.HTTP.` */
 export const warnInto =
@@ -34,39 +38,55 @@ export const warnInto =
   };
 
 /** The last route matches everything. `clusterName` gets the key of a resolver in `chain.Nodes`. */
-export function routesOf(
+export function* routesOf(
   chain: DiscoveryChain,
   clusterName: (resolverKey: string) => string,
   flavour: Flavour,
-): { routes: EnvoyJson[]; problems: Problem[] } {
+): Work<{ routes: EnvoyJson[]; problems: Problem[] }> {
   const problems: Problem[] = [];
   const isUsable = patternCheck();
   const start = chain.Nodes[chain.StartNode]!;
   const steps = start.Type === "router" ? start.Routes : [{ Definition: {}, NextNode: chain.StartNode }];
-  const routes = steps.flatMap(({ Definition: { Match, Destination = {} }, NextNode }, at) => {
+  const ofChain = (kind: string): Warn => warnInto(problems, `${kind} in the chain of ${quote(chain.ServiceName)}: `);
+  /** Many routes may lead to one node. */
+  const ways = new Map<string, EnvoyJson>();
+  const routes: EnvoyJson[] = [];
+  for (const [at, { Definition, NextNode }] of steps.entries()) {
+    const { Match, Destination = {} } = Definition;
+    const { PathRegex, Header = [], QueryParam = [] } = Match?.HTTP ?? {};
+    yield* isUsable.prepare([PathRegex, ...[...Header, ...QueryParam].map(({ Regex }) => Regex)]);
+    yield Math.ceil(textSize(Definition) / ROW_CHARS);
     const where = `service-router ${quote(chain.ServiceName)}: Routes[${at}].`;
     const match = routeMatch(Match?.HTTP ?? {}, flavour, isUsable, warnInto(problems, `${where}Match.HTTP.`));
-    if (match === null) return [];
+    if (match === null) continue;
     const warn = warnInto(problems, `${where}Destination.`);
     const next = chain.Nodes[NextNode]!;
-    const ofChain = (kind: string): Warn => warnInto(problems, `${kind} in the chain of ${quote(chain.ServiceName)}: `);
+    if (!ways.has(NextNode))
+      ways.set(NextNode, {
+        ...(next.Type === "splitter"
+          ? yield* weighted(next, clusterName, flavour, ofChain("service-splitter"))
+          : { cluster: clusterName(NextNode) }),
+        ...(next.Type !== "router" && hashPolicies(next.LoadBalancer, flavour, ofChain("service-resolver"))),
+      });
     // As in Consul, a resolver's timeout applies only if no router or splitter comes before it.
     const timeout = start.Type === "resolver" ? start.Resolver.RequestTimeout : Destination.RequestTimeout;
     const route = {
-      ...(next.Type === "splitter"
-        ? weighted(next, clusterName, flavour, ofChain("service-splitter"))
-        : { cluster: clusterName(NextNode) }),
-      ...(next.Type !== "router" && hashPolicies(next.LoadBalancer, flavour, ofChain("service-resolver"))),
+      ...ways.get(NextNode),
       ...(flavour === "grpc"
         ? grpcAction(Destination, timeout, warn)
         : envoyAction(Destination, timeout, Match?.HTTP ?? {}, warn)),
     };
-    return [{ match, route, ...headerEdits(Destination, flavour, warn) }];
-  });
+    routes.push({ match, route, ...headerEdits(Destination, flavour, warn) });
+  }
   return { routes, problems };
 }
 
-function weighted(node: SplitterNode, clusterName: (key: string) => string, flavour: Flavour, warn: Warn): EnvoyJson {
+function* weighted(
+  node: SplitterNode,
+  clusterName: (key: string) => string,
+  flavour: Flavour,
+  warn: Warn,
+): Work<EnvoyJson> {
   const weights = node.Splits.map(({ Weight }) => Math.min(Math.round(Weight * 100), WEIGHT_MAX));
   if (weights.some((weight) => weight < 0)) warn("Splits.Weight", "is negative, and counts as 0");
   // Nested splits may all be rounded to 0.
@@ -74,6 +94,7 @@ function weighted(node: SplitterNode, clusterName: (key: string) => string, flav
   const clusters = new Map<string, { weight: number }>();
   for (const [at, { Definition, NextNode }] of node.Splits.entries()) {
     if (weights[at]! <= 0) continue;
+    yield Math.ceil(textSize(Definition) / ROW_CHARS);
     const edits = headerEdits(Definition, flavour, (field, what) => warn(`Splits.${field}`, what));
     const cluster = { name: clusterName(NextNode), ...edits };
     // Some gRPC libraries keep only the last weight of a repeated cluster.

@@ -5,6 +5,7 @@ import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
 import type { OperationalError } from "../../../../types/error.ts";
 import type { Intention } from "../../../../types/intention.ts";
 import type { ConfigEntry, NodeService } from "../../../../types/records.ts";
+import type { Work } from "../../../../util/interruptible-work.ts";
 import type { ChainOverrides } from "../../config-entry/chain-compiler.ts";
 
 /** The type of each kind of resource, in the order in which they are sent. */
@@ -82,6 +83,8 @@ export interface Mesh {
   datacenters(): Reading<readonly string[]>;
   roots(datacenter: string): Reading<CaRoots>;
   leaf(service: string): Reading<LeafCertificate>;
+  /** Does work once for all tokens that need it at about the same time. It may depend only on `key` and `inputs`. */
+  share?<T>(key: string, inputs: readonly object[], work: () => Work<T>): Work<T>;
 }
 
 /** The result of a prepared query, which may have failed over to another datacenter. */
@@ -113,5 +116,5 @@ export interface Source {
   /** Intentions depend on it. If it throws, or is null after a failed read, the sidecar loses its inbound listeners. */
   readonly isGuard?: boolean;
   /** Returns null if it cannot be built yet. Its earlier result then stays in use. */
-  build(mesh: Mesh): Built | null;
+  build(mesh: Mesh): Work<Built | null>;
 }

@@ -12,11 +12,11 @@ export function proxySource(id: string): Source {
   return {
     key: JSON.stringify(["proxy", id]),
     isGuard: true,
-    build(mesh) {
+    *build(mesh) {
       const proxy = mesh.proxy(id);
       if (proxy.state !== "loaded") return null;
       if (proxy.value === null) return { resources: [], problems: NOT_REGISTERED, parts: [] };
-      return sidecarOf(mesh, proxy.value);
+      return yield* sidecarOf(mesh, proxy.value);
     },
   };
 }

@@ -2,6 +2,7 @@
 // the same as `xds status` without a list of its own, and before any Envoy runs.
 import type { Intention } from "../../../../types/intention.ts";
 import type { ConfigEntry, ConfigEntryInput, NodeService } from "../../../../types/records.ts";
+import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../../util/json.ts";
 import { compileChain } from "../../config-entry/chain-compiler.ts";
 import { upstreamOverrides, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
@@ -33,7 +34,10 @@ const loaded = <T>(value: T): Reading<T> => ({ state: "loaded", value });
 const LOADING = { state: "loading" } as const;
 
 /** The problems of a valid entry in its stored form. Each message starts with the field. */
-export function unobeyedInEntry(entry: ConfigEntryInput): Problem[] {
+export const unobeyedInEntry = (entry: ConfigEntryInput): Problem[] => finish(judgeEntry(entry));
+
+/** Like `unobeyedInEntry`, in steps. */
+export function* judgeEntry(entry: ConfigEntryInput): Work<Problem[]> {
   const { Kind, Name } = entry;
   const why = ONLY_STORED.get(Kind);
   if (why !== undefined) return [{ effect: "warning", message: `The entry is stored, but no proxy obeys it: ${why}` }];
@@ -44,11 +48,11 @@ export function unobeyedInEntry(entry: ConfigEntryInput): Problem[] {
   const Proxy = { DestinationServiceName: service, LocalServicePort: 2, Upstreams, Config };
   const instance = { Kind: "connect-proxy", Address: "", Port: 1, Proxy } as unknown as NodeService;
   const defaults = { global: Kind === "proxy-defaults" ? entry : null, own: isOwn ? entry : null, protocols: [] };
-  return problemsOf(() => withProxyDefaults(instance, defaults), entry);
+  return yield* problemsOf(() => withProxyDefaults(instance, defaults), entry);
 }
 
 /** The problems of a registered proxy or gateway, without its central defaults. */
-export const unobeyedInProxy = (instance: NodeService): Problem[] => problemsOf(() => instance, null);
+export const judgeProxy = (instance: NodeService): Work<Problem[]> => problemsOf(() => instance, null);
 
 /** Upstreams that bring all of an entry's fields into play. */
 function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
@@ -61,12 +65,13 @@ function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
   }));
 }
 
-function problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null): Problem[] {
+function* problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null): Work<Problem[]> {
   const mesh = meshWith(entry);
   let problems: Problem[];
   try {
-    const whole = sidecarOf(mesh, instance())!;
-    problems = [...whole.problems, ...whole.parts.flatMap((part) => part.build(mesh)?.problems ?? [])];
+    const whole = (yield* sidecarOf(mesh, instance()))!;
+    problems = [...whole.problems];
+    for (const part of whole.parts) problems.push(...((yield* part.build(mesh))?.problems ?? []));
   } catch (error) {
     problems = [{ effect: "warning", message: `No sidecar can be built from it: ${(error as Error).message}` }];
   }
@@ -77,7 +82,8 @@ function problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null)
   const hasSource = modes.some(({ message }) => !OF_TARGET.test(message));
   const isInherited = ({ message }: Problem): boolean =>
     OF_TARGET.test(message) ? hasSource : hasOwnMode && !plain(message).startsWith("MeshGateway.");
-  const written = problems.filter((problem) => !(modes.includes(problem) && isInherited(problem)));
+  const isMode = new Set(modes);
+  const written = problems.filter((problem) => !(isMode.has(problem) && isInherited(problem)));
   return [...new Map(written.map(({ effect, message }) => [plain(message), effect]))]
     .map(([message, effect]) => ({ effect, message }))
     .sort((a, b) => Number(b.effect === "denied") - Number(a.effect === "denied"))

@@ -1,11 +1,13 @@
 // xDS messages as protobuf. Resources are encoded from Envoy's own descriptors, with no generated classes.
-import type { JsonValue, Registry } from "@bufbuild/protobuf";
+import type { DescMessage, JsonValue, Registry } from "@bufbuild/protobuf";
 import { gunzipChunks } from "../../../../server/snapshots/gzip-chunks.ts";
 import { decodeBase64 } from "../../../../util/base64.ts";
 import { utf8 } from "../../../../util/bytes.ts";
 import { gathered } from "../../../../util/chunks.ts";
+import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { lazy } from "../../../../util/lazy.ts";
 import { type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
+import { messageOf, PieceEncoder } from "./pieces.ts";
 import { decodeNode, decodeRequest } from "./requests.ts";
 
 export type { ClientNode } from "./requests.ts";
@@ -28,6 +30,7 @@ export interface Wire {
    * @throws Error on an unknown field, a wrong value, or an `@type` that scripts/envoy-descriptors.ts does not list
    */
   readonly encodeResource: (resource: Pick<Resource, "kind" | "body">) => Uint8Array;
+  readonly encodeInSteps: (resource: Pick<Resource, "kind" | "body">) => Work<Uint8Array>;
   readonly encodeResponse: (response: DiscoveryResponse) => Uint8Array;
   /** Every message type that is known. */
   readonly registry: Registry;
@@ -39,16 +42,19 @@ export const loadWire: () => Promise<Wire> = lazy(async () => {
     await import("./protobuf.ts");
   const descriptors = await gathered(gunzipChunks(decodeBase64(DESCRIPTORS)));
   const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptors));
-  const encodeResource: Wire["encodeResource"] = ({ kind, body }) => {
+  // The library refuses undefined values, which JSON drops.
+  const whole = (type: DescMessage, value: unknown): Uint8Array =>
+    toBinary(type, fromJson(type, JSON.parse(JSON.stringify(value)) as JsonValue, { registry }));
+  const encoder = new PieceEncoder(registry, whole);
+  const encodeInSteps: Wire["encodeInSteps"] = function* ({ kind, body }) {
     const type = registry.getMessage(TYPE_URLS[kind].split("/")[1]!)!;
-    // The library refuses undefined values, which JSON drops.
-    const message = fromJson(type, JSON.parse(JSON.stringify(body)) as JsonValue, { registry });
     return messageOf([
       [1, TYPE_URL_BYTES[kind]!],
-      [2, toBinary(type, message)],
+      [2, yield* encoder.message(type, body)],
     ]);
   };
-  return { decodeRequest, decodeNode, encodeResource, encodeResponse, registry };
+  const encodeResource: Wire["encodeResource"] = (resource) => finish(encodeInSteps(resource));
+  return { decodeRequest, decodeNode, encodeResource, encodeInSteps, encodeResponse, registry };
 });
 
 const TYPE_URL_BYTES = Object.fromEntries(Object.entries(TYPE_URLS).map(([kind, url]) => [kind, utf8(url)]));
@@ -61,21 +67,4 @@ function encodeResponse({ kind, version, nonce, resources }: DiscoveryResponse):
     [4, TYPE_URL_BYTES[kind]!],
     [5, utf8(nonce)],
   ]);
-}
-
-/** Joins length-delimited fields, whose numbers are below 16. */
-function messageOf(fields: readonly (readonly [number, Uint8Array])[]): Uint8Array {
-  let size = 0;
-  for (const [, { length }] of fields) size += 1 + Math.ceil((32 - Math.clz32(length | 1)) / 7) + length;
-  const message = new Uint8Array(size);
-  let at = 0;
-  for (const [number, value] of fields) {
-    message[at++] = (number << 3) | 2;
-    let rest = value.length;
-    for (; rest > 127; rest >>>= 7) message[at++] = (rest & 127) | 128;
-    message[at++] = rest;
-    message.set(value, at);
-    at += value.length;
-  }
-  return message;
 }

@@ -8,6 +8,8 @@ import { type ResourceKind, TYPE_URLS } from "../resources/source.ts";
 export const NAMES_MAX = 10_000;
 /** The most entries of a node's metadata. */
 const METADATA_MAX = 1000;
+/** Texts that only describe something are cut to this length. */
+const [LABEL_BYTES_MAX, REASON_BYTES_MAX] = [1024, 4096];
 
 /** A subscription, which may also accept or reject the last response. */
 export interface DiscoveryRequest {
@@ -82,8 +84,9 @@ class ProtobufFields {
     return this.#message.subarray(this.#start, this.#end);
   }
 
-  text(): string {
-    return text(this.bytes());
+  /** Cutting a decoded text instead would keep all of it in memory. */
+  text(bytesMax?: number): string {
+    return text(this.bytes().subarray(0, bytesMax));
   }
 
   fields(): ProtobufFields {
@@ -121,10 +124,10 @@ export function decodeRequest(message: Uint8Array): DiscoveryRequest {
   let node: Uint8Array | null = null;
   const names: string[] = [];
   for (const field = new ProtobufFields(message); field.next();) {
-    if (field.number === 1) version = field.text();
+    if (field.number === 1) version = field.text(LABEL_BYTES_MAX);
     else if (field.number === 2) node = field.bytes();
     else if (field.number === 4) typeUrl = field.text();
-    else if (field.number === 5) nonce = field.text();
+    else if (field.number === 5) nonce = field.text(LABEL_BYTES_MAX);
     else if (field.number === 6) error = reasonOf(field.fields());
     else if (field.number === 3 && names.push(field.text()) > NAMES_MAX)
       throw invalid(`A request may name at most ${NAMES_MAX} resources`);
@@ -134,7 +137,7 @@ export function decodeRequest(message: Uint8Array): DiscoveryRequest {
 
 function reasonOf(status: ProtobufFields): string {
   let reason = "";
-  while (status.next()) if (status.number === 2) reason = status.text();
+  while (status.next()) if (status.number === 2) reason = status.text(REASON_BYTES_MAX);
   return reason || "the client gave no reason";
 }
 
@@ -146,8 +149,8 @@ export function decodeNode(node: Uint8Array): ClientNode {
     if (field.number === 1) id = field.text();
     else if (field.number === 2) cluster = field.text();
     else if (field.number === 3) readStruct(field.fields(), metadata);
-    else if (field.number === 6) agentName = field.text();
-    else if (field.number === 7) agentVersion = field.text();
+    else if (field.number === 6) agentName = field.text(LABEL_BYTES_MAX);
+    else if (field.number === 7) agentVersion = field.text(LABEL_BYTES_MAX);
     else if (field.number === 8) agentVersion = versionOf(field.fields());
   }
   return { id, cluster, metadata, agentName, agentVersion };

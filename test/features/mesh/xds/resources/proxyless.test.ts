@@ -5,6 +5,7 @@ import { compileChain } from "../../../../../src/features/mesh/config-entry/chai
 import { clusterOf, resolversOf } from "../../../../../src/features/mesh/xds/resources/clusters.ts";
 import { sourceOfName } from "../../../../../src/features/mesh/xds/resources/proxyless.ts";
 import { routesOf } from "../../../../../src/features/mesh/xds/resources/routes.ts";
+import { finish } from "../../../../../src/util/interruptible-work.ts";
 import type { Mesh, ResourceKind } from "../../../../../src/features/mesh/xds/resources/source.ts";
 import { type ErrorCode, OperationalError } from "../../../../../src/types/error.ts";
 
@@ -22,7 +23,7 @@ const messages = ({ problems }: Json): string => problems.map(({ message }: Json
 
 function routed(flavour: "envoy" | "grpc", ...entries: Json[]): Json {
   const chain = chainOf(entries);
-  return routesOf(chain, (key) => chain.Nodes[key]!.Name.replace(".default.default.dc1", ""), flavour);
+  return finish(routesOf(chain, (key) => chain.Nodes[key]!.Name.replace(".default.default.dc1", ""), flavour));
 }
 
 const route = (flavour: "envoy" | "grpc", HTTP: object, Destination: object = {}): Json =>
@@ -165,7 +166,7 @@ function build(kind: ResourceKind, name: string, entries: Json[] | ErrorCode, fo
     chain: (service) => reading(typeof entries === "string" ? entries : chainOf(entries, service)),
     instances: ({ service, datacenter }) => reading(found[`${service} ${datacenter}`]),
   };
-  return sourceOfName(kind, name)!.build(mesh as Mesh);
+  return finish(sourceOfName(kind, name)!.build(mesh as Mesh));
 }
 
 const API = "proconsul/api/api.default.default.dc1";

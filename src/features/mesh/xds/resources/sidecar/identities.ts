@@ -1,7 +1,9 @@
 // The SPIFFE IDs that a handshake accepts, as matchers of a certificate's URI.
 // https://github.com/spiffe/spiffe/blob/main/standards/SPIFFE-ID.md
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import { literal } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
+import { mapped } from "../steps.ts";
 
 /** No certificate has a longer name. */
 const NAME_CHARS_MAX = 256;
@@ -28,20 +30,23 @@ export const identitiesLike = (trustDomains: readonly string[], names: string): 
   safe_regex: { regex: `^spiffe://(?:${trustDomains.map(literal).join("|")})/ns/default/dc/[^/]+/svc/(?:${names})$` },
 });
 
-const spelled = (services: readonly string[]): string[] =>
-  services.filter(({ length }) => length <= NAME_CHARS_MAX).map(nameInIdentity);
+const spelled = (services: readonly string[], spell: (name: string) => string): Work<string[]> =>
+  mapped(
+    services.filter(({ length }) => length <= NAME_CHARS_MAX),
+    spell,
+  );
 
 /** Patterns that together match exactly these names. */
-export function onlyNames(services: readonly string[]): string[] {
-  const names = spelled(services).map(literal);
+export function* onlyNames(services: readonly string[]): Work<string[]> {
+  const names = yield* spelled(services, (name) => literal(nameInIdentity(name)));
   return Array.from({ length: Math.ceil(names.length / NAMES_PER_PATTERN) }, (_, at) =>
     names.slice(at * NAMES_PER_PATTERN, (at + 1) * NAMES_PER_PATTERN).join("|"),
   );
 }
 
 /** A pattern that matches all names but these, or null if it would be too large. RE2 has no negation. */
-export function allNamesBut(services: readonly string[]): string | null {
-  const names = spelled(services).filter(({ length }) => length <= NAME_CHARS_MAX);
+export function* allNamesBut(services: readonly string[]): Work<string | null> {
+  const names = (yield* spelled(services, nameInIdentity)).filter(({ length }) => length <= NAME_CHARS_MAX);
   return names.join("").length > EXCLUDED_CHARS_MAX ? null : allBut(["", ...names]);
 }
 

@@ -1,4 +1,5 @@
 // The way into a service: the public listener, the exposed paths, and the clusters of the local application.
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import type { EnvoyJson } from "../source.ts";
 import { type Destination, intentionsSource, RBAC_FILTERS } from "./intentions.ts";
@@ -9,9 +10,11 @@ import { CLIENTS, clientsSource, tlsParameters, tlsSocket } from "./tls.ts";
 /** Consul's names, which dashboards know. */
 const PUBLIC = "public_listener";
 const APP = "local_app";
+/** Exposing a path takes about as long as handling this many rows. */
+const PATH_ROWS = 4;
 
 /** Adds the inbound side of a sidecar. */
-export function addInbound(sidecar: Sidecar, isClosed: boolean): void {
+export function* addInbound(sidecar: Sidecar, isClosed: boolean): Work<void> {
   const { instance, proxy, config, report, stream } = sidecar;
   const protocol = config.protocol() ?? "tcp";
   const kind = protocol === "tcp" ? "tcp" : "http";
@@ -53,7 +56,7 @@ export function addInbound(sidecar: Sidecar, isClosed: boolean): void {
   );
   if (refusal !== null)
     config.report.deny("bind_address", `and bind_port must be set for inbound traffic, because the proxy ${refusal}`);
-  addExposedPaths(sidecar, host);
+  yield* addExposedPaths(sidecar, host);
 }
 
 /** Adds a cluster of the local application. Returns what is wrong with its address, or null. */
@@ -102,7 +105,7 @@ function httpFields({ config, meshEntry: { HTTP = {} } }: Sidecar, protocol: str
 }
 
 /** Each path gets a listener without TLS or intentions, for health checks and metrics. */
-function addExposedPaths(sidecar: Sidecar, host: string): void {
+function* addExposedPaths(sidecar: Sidecar, host: string): Work<void> {
   const { proxy, report, listeners, resources } = sidecar;
   for (const [at, exposed] of (proxy.Expose?.Paths ?? []).entries()) {
     const { Path: path = "", ListenerPort: port = 0, LocalPathPort = 0, Protocol = "http" } = exposed;
@@ -120,6 +123,7 @@ function addExposedPaths(sidecar: Sidecar, host: string): void {
       if (fault !== null) resources.delete(`cluster ${cluster}`);
       return fault ?? listeners.add(label, { host, port }, { filters }, { isInbound: true });
     };
+    yield PATH_ROWS;
     const refusal = add();
     if (refusal !== null) report.deny(`Expose.Paths[${at}]`, `${refusal}, so it is not exposed`);
   }

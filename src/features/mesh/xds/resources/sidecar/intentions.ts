@@ -2,10 +2,12 @@
 // allow drains no connection, and a listener that Envoy rejects cannot hold a change up. See also ../../drain.ts.
 // https://www.envoyproxy.io/docs/envoy/latest/intro/arch_overview/security/rbac_filter
 import type { Intention } from "../../../../../types/intention.ts";
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { WILDCARD } from "../../../config-entry/rule-helpers.ts";
 import { patternCheck } from "../envoy-patterns.ts";
-import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import type { Built, EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import { mapped, shared } from "../steps.ts";
 import { nameInIdentity } from "./identities.ts";
 import { allowedRequests, ANY, needsJwt, type Permission } from "./permissions.ts";
 import { Report } from "./settings.ts";
@@ -41,7 +43,7 @@ const whereIs = ({ DestinationName, SourceName }: Intention): string =>
   `${ENTRY} ${quote(DestinationName)}, source ${quote(SourceName)}: `;
 
 /** Decides as `intention check` does: the first intention that names the source or has a wildcard wins. */
-export function accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination, report: Report): Access | null {
+export function* accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination, report: Report): Work<Access | null> {
   if (isClosed) return NOBODY;
   const [intentions, policy] = [mesh.intentions(service), mesh.allowsByDefault()];
   if (intentions.state === "loading" || policy.state === "loading") return null;
@@ -76,6 +78,7 @@ export function accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination,
   const named = new Map<string, Verdict>();
   for (const intention of intentions.value) {
     const { SourceName, SourcePeer } = intention;
+    yield 1;
     if (SourcePeer) report.warn(`${whereIs(intention)}Peer`, "is not supported, so the source never matches");
     else if (SourceName === WILDCARD) return { named, others: verdictOf(intention), byDefault };
     else if (!named.has(SourceName)) named.set(SourceName, verdictOf(intention));
@@ -87,23 +90,37 @@ export function accessTo(mesh: Mesh, { service, isHttp, isClosed }: Destination,
 export const intentionsSource = (destination: Destination): Source => ({
   key: JSON.stringify(["intentions", destination]),
   isGuard: true,
-  build(mesh) {
+  *build(mesh) {
     const report = new Report();
-    const access = accessTo(mesh, destination, report);
+    const access = yield* accessTo(mesh, destination, report);
     if (access === null) return null;
-    const isUsable = patternCheck();
-    const ofRequests = (intention: Intention): EnvoyJson | null =>
-      allowedRequests(intention.Permissions as Permission[], access.byDefault, isUsable, report.at(whereIs(intention)));
-    const resources = [
-      filterOf("tcp", { stat_prefix: "connect_authz", rules: rulesOf(access, () => null) }),
-      filterOf("http", { rules: rulesOf(access, ofRequests) }),
-    ];
-    const grantOf = (verdict: Verdict): boolean | string =>
-      typeof verdict === "object" ? JSON.stringify([verdict.Permissions, access.byDefault]) : verdict;
-    const named = new Map([...access.named].map(([name, verdict]) => [name, grantOf(verdict)]));
-    return { resources, problems: report.problems, parts: [], admitted: { named, others: grantOf(access.others) } };
+    // The sidecars of one service have the same verdicts, whatever their tokens.
+    const verdicts = [...access.named.values(), access.others];
+    const key = JSON.stringify([
+      access.byDefault,
+      [...access.named.keys()],
+      verdicts.map((each) => each && (each === true || 1)),
+    ]);
+    const intentions = verdicts.filter((each) => typeof each === "object");
+    const built = yield* shared(mesh, key, intentions, () => filtersOf(access));
+    report.add(...built.problems);
+    return { ...built, problems: report.problems };
   },
 });
+
+function* filtersOf(access: Access): Work<Built> {
+  const [report, isUsable] = [new Report(), patternCheck()];
+  const ofRequests = (intention: Intention): Work<EnvoyJson | null> =>
+    allowedRequests(intention.Permissions as Permission[], access.byDefault, isUsable, report.at(whereIs(intention)));
+  const resources = [
+    filterOf("tcp", { stat_prefix: "connect_authz", rules: yield* rulesOf(access, null) }),
+    filterOf("http", { rules: yield* rulesOf(access, ofRequests) }),
+  ];
+  const grantOf = (verdict: Verdict): boolean | string =>
+    typeof verdict === "object" ? JSON.stringify([verdict.Permissions, access.byDefault]) : verdict;
+  const named = new Map(yield* mapped(access.named, ([name, verdict]) => [name, grantOf(verdict)] as const));
+  return { resources, problems: report.problems, parts: [], admitted: { named, others: grantOf(access.others) } };
+}
 
 function filterOf(kind: keyof typeof RBAC_FILTERS, config: EnvoyJson): Resource {
   const { name, type } = RBAC_FILTERS[kind];
@@ -116,16 +133,22 @@ const principalOf = (source: string): EnvoyJson => ({
 });
 
 /** Always a list of what is allowed, so that whatever is left out is denied. */
-function rulesOf({ named, others }: Access, ofRequests: (intention: Intention) => EnvoyJson | null): EnvoyJson {
+function* rulesOf(
+  { named, others }: Access,
+  ofRequests: ((intention: Intention) => Work<EnvoyJson | null>) | null,
+): Work<EnvoyJson> {
   const policies: [string, EnvoyJson][] = [];
-  const add = (name: string, principals: EnvoyJson[], verdict: Verdict): void => {
-    const rule = typeof verdict === "object" ? ofRequests(verdict) : verdict && ANY;
+  function* add(name: string, principals: EnvoyJson[], verdict: Verdict): Work<void> {
+    const rule = typeof verdict === "object" ? ofRequests && (yield* ofRequests(verdict)) : verdict && ANY;
     if (rule && principals.length > 0) policies.push([name, { principals, permissions: [rule] }]);
-  };
+    yield 1;
+  }
   const sources = [...named.keys()];
-  add("allowed", sources.filter((source) => named.get(source) === true).map(principalOf), true);
+  const allowed = sources.filter((source) => named.get(source) === true);
+  yield* add("allowed", yield* mapped(allowed, principalOf), true);
   for (const [source, verdict] of named)
-    if (typeof verdict === "object") add(`from ${nameInIdentity(source)}`, [principalOf(source)], verdict);
-  add("others", [sources.length === 0 ? ANY : { not_id: { or_ids: { ids: sources.map(principalOf) } } }], others);
+    if (typeof verdict === "object") yield* add(`from ${nameInIdentity(source)}`, [principalOf(source)], verdict);
+  const ids = others === false ? [] : yield* mapped(sources, principalOf);
+  yield* add("others", [ids.length === 0 ? ANY : { not_id: { or_ids: { ids } } }], others);
   return { action: "ALLOW", policies: Object.fromEntries(policies) };
 }

@@ -1,7 +1,9 @@
 // The HTTP `Permissions` of one intention, as a rule of Envoy's RBAC filter:
 // https://www.envoyproxy.io/docs/envoy/latest/api-v3/config/rbac/v3/rbac.proto
 import type { HeaderMatch } from "../../../../../types/discovery-chain.ts";
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import type { JwtRequirement } from "../../../config-entry/intention-rules.ts";
+import { textSize } from "../../../config-entry/text-size.ts";
 import type { PatternCheck } from "../envoy-patterns.ts";
 import { isHeaderName } from "../envoy-values.ts";
 import type { EnvoyJson } from "../source.ts";
@@ -28,6 +30,8 @@ type Refuse = (field: string, why: string) => void;
 
 /** A longer value is looked for anywhere in its header, so that no pattern is too large for Envoy. */
 const PATTERN_CHARS_MAX = 4096;
+/** Building from this much of a permission takes about as long as handling a row. */
+const ROW_CHARS = 32;
 
 /** Matches everything, as a permission or as a principal. */
 export const ANY: EnvoyJson = { any: true };
@@ -41,13 +45,19 @@ export const needsJwt = (jwt: unknown): boolean => Object.values(jwt ?? {}).some
 const isSet = (value: unknown): boolean => (Array.isArray(value) ? value.length > 0 : Boolean(value));
 
 /** Matches the requests that are allowed, or is null if none is. The first permission that matches decides. */
-export function allowedRequests(
+export function* allowedRequests(
   permissions: readonly Permission[],
   otherwise: boolean,
   isUsable: PatternCheck,
   report: Report,
-): EnvoyJson | null {
-  const steps = permissions.map((permission, at) => stepOf(permission, isUsable, report.at(`Permissions[${at}].`)));
+): Work<EnvoyJson | null> {
+  const steps: Step[] = [];
+  for (const [at, permission] of permissions.entries()) {
+    const { PathRegex, Header } = permission.HTTP ?? {};
+    yield* isUsable.prepare([PathRegex, ...(Header ?? []).map(({ Regex }) => Regex)]);
+    steps.push(stepOf(permission, isUsable, report.at(`Permissions[${at}].`)));
+    yield Math.ceil(textSize(permission) / ROW_CHARS);
+  }
   return firstAllows([...steps, { allows: otherwise, rule: ANY }]);
 }
 

@@ -1,6 +1,7 @@
 // Everything that one Envoy sidecar needs. The intentions, the certificates and the endpoints are parts of their own,
 // so each keeps changing whatever happens to the others. See ../../DESIGN.md.
 import type { NodeService } from "../../../../../types/records.ts";
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { SAME_STREAM } from "../envoy-values.ts";
 import type { Built, Mesh } from "../source.ts";
@@ -24,7 +25,7 @@ const nothing = (why: string): Built => ({
 });
 
 /** The resources of a proxy with its central defaults, or null while something is loading. */
-export function sidecarOf(mesh: Mesh, instance: NodeService): Built | null {
+export function* sidecarOf(mesh: Mesh, instance: NodeService): Work<Built | null> {
   if (instance.Kind !== "connect-proxy")
     return nothing(`Kind is ${quote(instance.Kind)}, and only "connect-proxy" is supported`);
   const entry = mesh.entry("mesh", "mesh");
@@ -51,8 +52,8 @@ export function sidecarOf(mesh: Mesh, instance: NodeService): Built | null {
   };
   const defaults = mesh.entry("service-defaults", service);
   const closed = closedDirections(sidecar);
-  addInbound(sidecar, closed.inbound);
-  if (!closed.outbound && !addUpstreams(sidecar)) return null;
+  yield* addInbound(sidecar, closed.inbound);
+  if (!closed.outbound && !(yield* addUpstreams(sidecar))) return null;
   const ofDefaults = all.at(`service-defaults ${quote(service)}: `);
   warnOfUnsupported(sidecar, (defaults.state === "loaded" && defaults.value) || {}, ofDefaults);
   config.finish(BOOTSTRAP_KEYS);

@@ -1,9 +1,11 @@
 // Mutual TLS. The certificate, the roots and the accepted identities are secrets, so a renewal changes no listener:
 // https://www.envoyproxy.io/docs/envoy/latest/configuration/security/secret
 import type { CaRoots } from "../../../../../types/ca.ts";
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
 import type { TlsVersions } from "../../../config-entry/field-rules.ts";
 import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import { mapped } from "../steps.ts";
 import { allNamesBut, ANY_NAME, exactIdentity, identitiesLike, onlyNames } from "./identities.ts";
 import { type Access, accessTo, type Destination } from "./intentions.ts";
 import { Report } from "./settings.ts";
@@ -41,14 +43,21 @@ function speaksTls13({ TLSMinVersion, TLSMaxVersion, CipherSuites = [] }: TlsSet
   return isAskedFor || !CipherSuites.flatMap(cipherOf).some(fitsLeaves);
 }
 
+/** Every cluster has a copy of the list. */
+const withoutRepeats = (settings: TlsSettings = {}): TlsSettings & { CipherSuites: string[] } => ({
+  ...settings,
+  CipherSuites: [...new Set(settings.CipherSuites)],
+});
+
 /** The versions and suites of one direction. Sidecars meet each other, so the opposite one matters too. */
 export function tlsParameters(
   both: { Incoming?: TlsSettings; Outgoing?: TlsSettings } | undefined,
   direction: "Incoming" | "Outgoing",
   meshReport: Report,
 ): EnvoyJson {
-  const { TLSMinVersion, TLSMaxVersion, CipherSuites = [] } = both?.[direction] ?? {};
-  const opposite = both?.[direction === "Incoming" ? "Outgoing" : "Incoming"] ?? {};
+  const own = withoutRepeats(both?.[direction]);
+  const opposite = withoutRepeats(both?.[direction === "Incoming" ? "Outgoing" : "Incoming"]);
+  const { TLSMinVersion, TLSMaxVersion, CipherSuites } = own;
   const report = meshReport.at(`TLS.${direction}.`);
   const version = (given: string = ""): string | undefined => /^TLSv1_[0-3]$/.exec(given)?.[0];
   const ciphers = CipherSuites.flatMap(cipherOf);
@@ -58,7 +67,7 @@ export function tlsParameters(
     if (cipherOf(suite).length === 0) report.warn("CipherSuites", `names ${quote(suite)}, which Envoy does not have`);
   const usable = ciphers.filter(fitsLeaves);
   const onlyTls13 = (why: string): void =>
-    most === "TLSv1_3" && speaksTls13(opposite, both?.[direction] ?? {})
+    most === "TLSv1_3" && speaksTls13(opposite, own)
       ? report.warn("CipherSuites", `${why}, so sidecars use TLS 1.3 with Envoy's own suites`)
       : report.deny("CipherSuites", `${why}, and the entry rules out TLS 1.3, so sidecars cannot connect`);
   // An empty list would bring back Envoy's own suites. TLS 1.3 does not use the list.
@@ -75,7 +84,7 @@ export function tlsParameters(
     report.warn("CipherSuites", "has no effect on TLS 1.3, which the entry asks for: remove TLSv1_3 to use the list");
   } else if (ciphers.length > 0) {
     if (most === "TLSv1_3") most = "TLSv1_2";
-    const theirs = opposite.CipherSuites?.flatMap(cipherOf) ?? [];
+    const theirs = opposite.CipherSuites.flatMap(cipherOf);
     if (!usable.some((cipher) => (theirs.length > 0 ? theirs.includes(cipher) : isDefault(cipher))))
       report.deny(
         "CipherSuites",
@@ -109,8 +118,9 @@ export function tlsSocket(
 /** The service's own certificate and key. */
 export const leafSource = (service: string): Source => ({
   key: JSON.stringify(["leaf", service]),
-  build(mesh) {
+  *build(mesh) {
     const leaf = mesh.leaf(service);
+    yield 1;
     if (leaf.state === "loading") return null;
     if (leaf.state === "failed") {
       const message = `${quote(service)} gets no certificate, and cannot connect without one: ${leaf.error.message}`;
@@ -129,9 +139,9 @@ export const leafSource = (service: string): Source => ({
 });
 
 /** The roots of the datacenters that answer, or null while one is loading. Each datacenter has its own. */
-function rootsOf(mesh: Mesh, datacenters: readonly string[], report: Report): Map<string, CaRoots> | null {
+function* rootsOf(mesh: Mesh, datacenters: readonly string[], report: Report): Work<Map<string, CaRoots> | null> {
   const found = new Map<string, CaRoots>();
-  const readings = [...new Set(datacenters)].sort().map((name) => [name, mesh.roots(name)] as const);
+  const readings = yield* mapped([...new Set(datacenters)].sort(), (name) => [name, mesh.roots(name)] as const);
   for (const [name, roots] of readings) {
     if (roots.state === "loading") return null;
     if (roots.state === "loaded" && roots.value.Roots.length > 0) found.set(name, roots.value);
@@ -157,29 +167,34 @@ function trustOf(name: string, roots: ReadonlyMap<string, CaRoots>, matchers: re
 }
 
 /** The secret `name`, which accepts exactly these servers. It is a stand-in if no datacenter of theirs answers. */
-export function serversOf(mesh: Mesh, name: string, servers: readonly Identity[], report: Report): Resource[] | null {
-  const roots = rootsOf(
+export function* serversOf(
+  mesh: Mesh,
+  name: string,
+  servers: readonly Identity[],
+  report: Report,
+): Work<Resource[] | null> {
+  const roots = yield* rootsOf(
     mesh,
     servers.map(([, datacenter]) => datacenter),
     report,
   );
   if (roots === null) return null;
-  const matchers = servers.flatMap(([service, datacenter]) =>
+  const matchers = yield* mapped(servers, ([service, datacenter]) =>
     roots.has(datacenter) ? [exactIdentity(roots.get(datacenter)!.TrustDomain, datacenter, service)] : [],
   );
-  if (roots.size > 0) return [trustOf(name, roots, matchers)];
+  if (roots.size > 0) return [trustOf(name, roots, matchers.flat())];
   // Envoy waits for the secret, and needs a root even to accept nobody.
-  const own = rootsOf(mesh, [mesh.datacenter], report);
+  const own = yield* rootsOf(mesh, [mesh.datacenter], report);
   return own && (own.size === 0 ? [] : [{ ...trustOf(name, own, []), isStandIn: servers.length > 0 }]);
 }
 
 /** The secrets in `CLIENTS`. They accept the services of all datacenters, because intentions name no datacenter. */
 export const clientsSource = (destination: Destination): Source => ({
   key: JSON.stringify(["clients", destination]),
-  build(mesh) {
+  *build(mesh) {
     const report = new Report();
-    const [known, access] = [mesh.datacenters(), accessTo(mesh, destination, new Report())];
-    const roots = rootsOf(mesh, [mesh.datacenter, ...(known.state === "loaded" ? known.value : [])], report);
+    const [known, access] = [mesh.datacenters(), yield* accessTo(mesh, destination, new Report())];
+    const roots = yield* rootsOf(mesh, [mesh.datacenter, ...(known.state === "loaded" ? known.value : [])], report);
     if (known.state === "loading" || access === null || roots === null) return null;
     if (known.state === "failed")
       report.deny("The list of datacenters", `cannot be read, so only this one is trusted: ${known.error.message}`);
@@ -190,7 +205,7 @@ export const clientsSource = (destination: Destination): Source => ({
         roots,
         names.map((pattern) => identitiesLike(domains, pattern)),
       );
-    const overTcp = admittedNames(access, destination.isHttp ? new Report() : report);
+    const overTcp = yield* admittedNames(access, destination.isHttp ? new Report() : report);
     const resources = roots.size === 0 ? [] : [trust(CLIENTS.http, [ANY_NAME]), trust(CLIENTS.tcp, overTcp)];
     return { resources, problems: report.problems, parts: [] };
   },
@@ -200,11 +215,11 @@ export const clientsSource = (destination: Destination): Source => ({
  * Envoy's RBAC filter waits for the client's first byte. A denied client that stays silent could read all that the
  * service sends, so the handshake must refuse it.
  */
-function admittedNames({ named, others }: Access, report: Report): string[] {
+function* admittedNames({ named, others }: Access, report: Report): Work<string[]> {
   const sources = (isAllowed: boolean): string[] =>
     [...named].filter(([, verdict]) => (verdict === true) === isAllowed).map(([name]) => name);
-  if (others !== true) return onlyNames(sources(true));
-  const pattern = allNamesBut(sources(false));
+  if (others !== true) return yield* onlyNames(sources(true));
+  const pattern = yield* allNamesBut(sources(false));
   if (pattern === null)
     report.warn(
       "service-intentions: Sources",

@@ -1,30 +1,45 @@
 // The ways out of a service. Each upstream is a local listener that leads through its discovery chain, or a prepared
 // query, to other sidecars. An upstream that cannot be served is left out alone.
-import { instancesSeenFrom } from "../../../../../http/wan-addresses.ts";
 import type { DiscoveryChain, ResolverNode } from "../../../../../types/discovery-chain.ts";
 import { utf8 } from "../../../../../util/bytes.ts";
 import { fnv1a64 } from "../../../../../util/fnv.ts";
+import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
-import { clusterOf, resolversOf, targetsOf } from "../clusters.ts";
+import { clusterOf, resolversOf, sizeWrittenOut, targetsOf, TOO_LARGE, WRITTEN_OUT_MAX } from "../clusters.ts";
 import { assignmentOf, endpointsOf, type Target } from "../endpoints.ts";
 import { routesOf } from "../routes.ts";
 import type { EnvoyJson, Source } from "../source.ts";
+import { shared } from "../steps.ts";
 import { http2Options, isHttp2, routeTable } from "./listeners.ts";
 import { DIRECTLY, isGatewayMode, type Sidecar, type Upstream } from "./registration.ts";
 import { Report, Settings } from "./settings.ts";
 import { type Identity, serversOf, tlsParameters, tlsSocket } from "./tls.ts";
 
 const SNI_BYTES_MAX = 255;
+/** An upstream or a cluster takes about as long to build as handling this many rows. */
+const PART_ROWS = 16;
 
 /** Adds all upstreams. Returns false if one is still loading, because Envoy would close a listener that is left out. */
-export function addUpstreams(sidecar: Sidecar): boolean {
+export function* addUpstreams(sidecar: Sidecar): Work<boolean> {
   const parameters = tlsParameters(sidecar.meshEntry.TLS, "Outgoing", sidecar.meshReport);
   // A transparent proxy has upstreams without an address.
   const listed = (sidecar.proxy.Upstreams ?? []).filter((each) => each.LocalBindPort || each.LocalBindSocketPath);
-  return listed.map((upstream) => addUpstream(sidecar, upstream, parameters)).every(Boolean);
+  const room = { chars: WRITTEN_OUT_MAX };
+  let isLoaded = true;
+  for (const upstream of listed) {
+    yield PART_ROWS;
+    if (!(yield* addUpstream(sidecar, upstream, parameters, room))) isLoaded = false;
+  }
+  return isLoaded;
 }
 
-function addUpstream(sidecar: Sidecar, upstream: Upstream, parameters: EnvoyJson): boolean {
+/** @param room what is left for the chains of all upstreams. */
+function* addUpstream(
+  sidecar: Sidecar,
+  upstream: Upstream,
+  parameters: EnvoyJson,
+  room: { chars: number },
+): Work<boolean> {
   const { mesh, listeners, stream } = sidecar;
   const { DestinationName: service = "", DestinationType: type } = upstream;
   const datacenter = upstream.Datacenter || mesh.datacenter;
@@ -53,16 +68,18 @@ function addUpstream(sidecar: Sidecar, upstream: Upstream, parameters: EnvoyJson
   // This one works in the caller's sidecar. The destination's own sidecar answers for all others.
   if (chain.EnvoyExtensions?.some(({ Name }) => Name === "builtin/aws-lambda"))
     return refuse('EnvoyExtensions "builtin/aws-lambda"', "is not supported");
+  const size = yield* sizeWrittenOut(chain);
+  if (size > room.chars) return refuse("its discovery chain,", `with those of earlier upstreams, ${TOO_LARGE}`);
+  room.chars -= size;
 
   const common = { ...limitsOf(config), ...(isHttp2(chain.Protocol) && http2Options(false)) };
   const isBalanced = config.oneOf("balance_outbound_connections", ["exact_balance"]) !== undefined;
   config.finish();
-  const clusters = new Map(
-    resolversOf(chain).map(([key, node]) => [
-      key,
-      clusterFor(sidecar, { id, chain, node, isQuery, common, parameters }),
-    ]),
-  );
+  const clusters = new Map<string, string>();
+  for (const [key, node] of resolversOf(chain)) {
+    clusters.set(key, clusterFor(sidecar, { id, chain, node, isQuery, common, parameters }));
+    yield PART_ROWS + (node.Resolver.Failover?.Targets?.length ?? 0);
+  }
   const isTcp = !["http", "http2", "grpc"].includes(chain.Protocol);
   const statPrefix = `upstream.${service}.default.default.${datacenter}`.replaceAll(":", "_");
   // The routes are a resource of their own, so that a change to them closes no connection.
@@ -78,9 +95,12 @@ function addUpstream(sidecar: Sidecar, upstream: Upstream, parameters: EnvoyJson
   const refusal = listeners.add(id, place, { filters: [proxy] }, { isBalanced });
   if (refusal !== null) return refuse("LocalBindAddress, with its port or socket path,", refusal);
   if (isTcp) return true;
-  const { routes, problems } = routesOf(chain, (key) => clusters.get(key)!, "envoy");
+  const { body, problems } = yield* shared(mesh, JSON.stringify([id, ...clusters.values()]), [chain], function* () {
+    const built = yield* routesOf(chain, (key) => clusters.get(key)!, "envoy");
+    return { body: routeTable(id, built.routes), problems: built.problems };
+  });
   report.add(...problems);
-  sidecar.resources.set(`route ${id}`, { kind: "route", name: id, body: routeTable(id, routes) });
+  sidecar.resources.set(`route ${id}`, { kind: "route", name: id, body });
   return true;
 }
 
@@ -155,18 +175,21 @@ const hashOf = (text: string): string => fnv1a64(utf8(text)).toString(16).padSta
 /** Envoy opens no listener while a cluster lacks its endpoints, so targets that cannot be read get a stand-in. */
 const sidecarsSource = (name: string, targets: readonly Target[]): Source => ({
   key: JSON.stringify(["sidecars", name, targets]),
-  build(mesh) {
-    const built = endpointsOf(mesh, name, targets, { connect: true });
+  *build(mesh) {
+    const built = yield* endpointsOf(mesh, name, targets, { connect: true });
     if (built === null || built.resources.length > 0) return built;
-    return { ...built, resources: assignmentOf(name, []).resources.map((each) => ({ ...each, isStandIn: true })) };
+    return {
+      ...built,
+      resources: (yield* assignmentOf(name, [])).resources.map((each) => ({ ...each, isStandIn: true })),
+    };
   },
 });
 
 const serversSource = (name: string, servers: readonly Identity[]): Source => ({
   key: JSON.stringify(["servers", name, servers]),
-  build(mesh) {
+  *build(mesh) {
     const report = new Report();
-    const resources = serversOf(mesh, name, servers, report);
+    const resources = yield* serversOf(mesh, name, servers, report);
     return resources && { resources, problems: report.problems, parts: [] };
   },
 });
@@ -174,24 +197,27 @@ const serversSource = (name: string, servers: readonly Identity[]): Source => ({
 /** Only the result of a query says which service it finds, and in which datacenter. */
 const querySource = (name: string, peers: string, query: string, datacenter: string): Source => ({
   key: JSON.stringify(["query", name, query, datacenter]),
-  build(mesh) {
+  *build(mesh) {
     const report = new Report();
     const result = mesh.preparedQuery(query, datacenter);
     if (result.state === "loading") return null;
     if (result.state === "failed") {
       report.deny(`The prepared query ${quote(query)}`, `fails: ${result.error.message}`);
-      const nobody = serversOf(mesh, peers, [], report);
+      const nobody = yield* serversOf(mesh, peers, [], report);
       if (nobody === null) return null;
       // An outage of another datacenter must not take away the instances that Envoy has.
       const isStandIn = !["not-found", "permission-denied"].includes(result.error.code);
-      const resources = [...nobody, ...assignmentOf(name, []).resources].map((each) => ({ ...each, isStandIn }));
+      const resources = [...nobody, ...(yield* assignmentOf(name, [])).resources].map((each) => ({
+        ...each,
+        isStandIn,
+      }));
       return { resources, problems: report.problems, parts: [] };
     }
     const { Service, Datacenter, Nodes } = result.value;
-    const secrets = serversOf(mesh, peers, [[Service, Datacenter]], report);
+    const secrets = yield* serversOf(mesh, peers, [[Service, Datacenter]], report);
     if (secrets === null) return null;
-    const instances = Datacenter === mesh.datacenter ? Nodes : instancesSeenFrom(Nodes, mesh.datacenter);
-    const { resources, problems } = assignmentOf(name, [{ id: query, instances }]);
+    const group = { id: query, instances: Nodes, ...(Datacenter !== mesh.datacenter && { seenFrom: mesh.datacenter }) };
+    const { resources, problems } = yield* assignmentOf(name, [group]);
     return { resources: [...secrets, ...resources], problems: [...report.problems, ...problems], parts: [] };
   },
 });

@@ -1,10 +1,10 @@
 // Each field that can concern a sidecar either changes its resources or is reported. A new field fails here until it does.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { proxy } from "../../../../../../src/config/definitions/proxy-definition.ts";
-import type { Field, Fields } from "../../../../../../src/features/mesh/config-entry/field-types.ts";
 import * as kinds from "../../../../../../src/features/mesh/config-entry/service-fields.ts";
-import { unobeyedInEntry, unobeyedInProxy } from "../../../../../../src/features/mesh/xds/resources/unobeyed.ts";
+import { judgeProxy, unobeyedInEntry } from "../../../../../../src/features/mesh/xds/resources/unobeyed.ts";
+import { finish } from "../../../../../../src/util/interruptible-work.ts";
+import { OF_PROXY, ofKind, parentOf } from "./leaves.ts";
 import { build, type Loose } from "./world.ts";
 
 /** They name or describe something, and ask nothing of a proxy. */
@@ -35,29 +35,12 @@ const VALUES: [RegExp, unknown][] = [
   [/\.Config$/, { local_idle_timeout_ms: 7 }],
 ];
 
-type Leaf = [path: string, value: unknown];
-
-function leavesOf({ type }: Pick<Field, "type">, path: string): Leaf[] {
-  if (typeof type === "string") return [[path, type === "bool" ? true : type === "string" ? "x" : 7]];
-  if ("fields" in type)
-    return Object.entries(type.fields).flatMap(([name, field]) => leavesOf(field, `${path}.${name}`));
-  if ("list" in type) return leavesOf(type.list, `${path}.0`);
-  return [[path, "words" in type ? type.words.at(-1) : { key: "x" }]];
-}
-
-const leavesOfValue = (zero: unknown, path: string): Leaf[] =>
-  typeof zero === "object"
-    ? Object.entries(zero!).flatMap(([name, value]) => leavesOfValue(value, `${path}.${name}`))
-    : [[path, typeof zero === "boolean" ? true : typeof zero === "number" ? 7 : "x"]];
-
-const ofKind = (kind: string, fields: Fields): Leaf[] => leavesOf({ type: { fields } }, kind);
-const everyList = { EnvoyExtensions: [{}], LocalServicePorts: [{}], Upstreams: [{}], Expose: { Paths: [{}] } };
 const LEAVES = [
   ...ofKind("service-defaults", kinds.serviceDefaults),
   ...ofKind("proxy-defaults", kinds.proxyDefaults),
   ...ofKind("mesh", kinds.mesh),
   ...ofKind("service-intentions", kinds.serviceIntentions),
-  ...leavesOfValue(proxy(everyList, ""), "proxy"),
+  ...OF_PROXY,
 ];
 
 /** A world in which a field can have an effect. The service calls itself, so its entries apply to both sides. */
@@ -97,9 +80,7 @@ test("every field of the entries and of a proxy is obeyed or reported", () => {
     const world = worldFor(path);
     const before = buildWorld(world);
     const steps = path.split(".");
-    const parent = steps
-      .slice(0, -1)
-      .reduce((at, step, depth) => (at[step] ??= steps[depth + 1] === "0" ? [] : {}), world);
+    const parent = parentOf(world, steps);
     // A header has one condition.
     if (/Header\.0\.(?:Present|Prefix|Suffix|Contains|Regex)/.test(path)) delete parent.Exact;
     parent[steps.at(-1)!] = VALUES.find(([pattern]) => pattern.test(path))?.[1] ?? byType;
@@ -110,7 +91,7 @@ test("every field of the entries and of a proxy is obeyed or reported", () => {
     const Proxy = { DestinationServiceName: "web", ...world.proxy };
     const alone =
       Kind === "proxy"
-        ? unobeyedInProxy({ Kind: "connect-proxy", Address: "", Port: 1, Proxy } as Loose)
+        ? finish(judgeProxy({ Kind: "connect-proxy", Address: "", Port: 1, Proxy } as Loose))
         : unobeyedInEntry({ Kind, ...world[Kind] });
     const told = alone.map(({ message }) => message).join();
     // An override for a peer's service matters only with such an upstream, which this world lacks.

@@ -8,6 +8,7 @@ import {
   onlyNames,
 } from "../../../../../../src/features/mesh/xds/resources/sidecar/identities.ts";
 import { Random } from "../../../../../../src/util/random.ts";
+import { finish } from "../../../../../../src/util/interruptible-work.ts";
 import { build, failed, loaded, LOADING, type Loose } from "./world.ts";
 
 const HTTP = { Config: { protocol: "http" } };
@@ -129,7 +130,7 @@ test("patterns of names match exactly the names that they should", () => {
   const name = (): string => Array.from({ length: 1 + random.below(3) }, () => "ab-.]"[random.below(5)]).join("");
   for (let round = 0; round < 40; round++) {
     const listed = Array.from({ length: round % 12 }, name);
-    const [but, only] = [allNamesBut(listed)!, onlyNames(listed).join("|")].map((pattern) =>
+    const [but, only] = [finish(allNamesBut(listed))!, finish(onlyNames(listed)).join("|")].map((pattern) =>
       RE2JS.compile(`^(?:${pattern})$`),
     );
     for (const each of [...listed, ...Array.from({ length: 30 }, name)]) {

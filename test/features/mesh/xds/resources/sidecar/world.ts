@@ -6,6 +6,7 @@ import { sidecarOf } from "../../../../../../src/features/mesh/xds/resources/sid
 import type { Built, Mesh, Problem, Resource } from "../../../../../../src/features/mesh/xds/resources/source.ts";
 import { loadWire } from "../../../../../../src/features/mesh/xds/wire/messages.ts";
 import { OperationalError } from "../../../../../../src/types/error.ts";
+import { finish } from "../../../../../../src/util/interruptible-work.ts";
 
 // oxlint-disable-next-line typescript/no-explicit-any -- tests write arbitrary fields
 export type Loose = any;
@@ -49,9 +50,9 @@ export function build(proxy: Loose, entries: readonly Loose[] = [], reads: Parti
   const Proxy = { DestinationServiceName: "web", LocalServicePort: 80, ...proxy };
   const instance: Loose = { Kind: "connect-proxy", Address: "", Port: 21_000, Proxy };
   const [global, own] = [entry("proxy-defaults", "global"), entry("service-defaults", "web")];
-  const whole = sidecarOf(mesh, withProxyDefaults(instance, { global, own, protocols: [] }));
+  const whole = finish(sidecarOf(mesh, withProxyDefaults(instance, { global, own, protocols: [] })));
   if (whole === null) return null;
-  const all: Built[] = [whole, ...whole.parts.flatMap((part) => part.build(mesh) ?? [])];
+  const all: Built[] = [whole, ...whole.parts.flatMap((part) => finish(part.build(mesh)) ?? [])];
   const resources: Resource[] = all.flatMap((each) => each.resources);
   const problems: Problem[] = all.flatMap((each) => each.problems);
   for (const resource of resources) wire.encodeResource(resource);
@@ -63,5 +64,5 @@ export function build(proxy: Loose, entries: readonly Loose[] = [], reads: Parti
   const named = (kind: string): string[] => resources.filter((each) => each.kind === kind).map(({ name }) => name);
   const body = (name: string): Loose => resources.find((each) => each.name === name)?.body;
   const said = problems.map(({ effect, message }) => `${effect}: ${message}`).join("\n");
-  return { resources, problems, said, named, body };
+  return { resources, problems, said, named, body, partKeys: whole.parts.map(({ key }) => key) };
 }

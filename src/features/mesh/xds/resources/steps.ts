@@ -1,0 +1,17 @@
+// What the builders need to run in turns. A step yields its cost in rows, as in `util/interruptible-work.ts`.
+import type { Work } from "../../../../util/interruptible-work.ts";
+import type { Mesh } from "./source.ts";
+
+/** A step passes through several generators, which costs more than most items. */
+const ITEMS_AT_ONCE = 32;
+
+/** Like `Array.from` with a function. Each item counts as a row. */
+export function* mapped<T, R>(items: Iterable<T>, make: (item: T) => R): Work<R[]> {
+  const made: R[] = [];
+  for (const item of items) if (made.push(make(item)) % ITEMS_AT_ONCE === 0) yield ITEMS_AT_ONCE;
+  return made;
+}
+
+/** Does work that reads nothing, or joins those who do it for the same key and the same objects. */
+export const shared = <T>(mesh: Mesh, key: string, inputs: readonly object[], work: () => Work<T>): Work<T> =>
+  mesh.share?.(key, inputs, work) ?? work();
