@@ -2,6 +2,7 @@
 // the longest turn in CPU time, and the memory. It needs Linux.
 //
 //   node bench/xds/main.ts [--streams 1000] [--runtimes node,bun] [--only sidecars] [--tool dist/cli.js]
+//   node bench/xds/main.ts --intentions 10                gives the service of each sidecar ten intentions
 //   node bench/xds/main.ts --idle ../before/agent.ts      compares an agent without streams with another version
 import { parseArgs } from "node:util";
 import { eventually } from "../../test/support/eventually.ts";
@@ -17,6 +18,7 @@ const { values: flags } = parseArgs({
     ...TURN_FLAGS,
     streams: { type: "string", default: "1000" },
     tool: { type: "string", default: here("../../agent.ts") },
+    intentions: { type: "string", default: "0" },
     idle: { type: "string" },
   },
 });
@@ -39,6 +41,8 @@ async function enrol(agent: AgentProcess, row: string, at: number): Promise<[str
   const Name = `app-${at}`;
   const { SecretID } = JSON.parse(await put(agent, "acl/token", { ServiceIdentities: [{ ServiceName: Name }] }));
   if (row === "grpc-own-tokens") return [SecretID, null];
+  const Sources = Array.from({ length: Number(flags.intentions) }, (_, n) => ({ Name: `from-${n}`, Action: "allow" }));
+  if (Sources.length > 0) await put(agent, "config", { Kind: "service-intentions", Name, Sources });
   const Upstreams = ["api", "db", "cache"].map((DestinationName, n) => ({ DestinationName, LocalBindPort: 9000 + n }));
   const Proxy = { DestinationServiceName: Name, LocalServicePort: 80, Upstreams };
   await put(agent, "agent/service/register", {
