@@ -254,9 +254,9 @@ test("no request fails while any field that sidecars obey changes", { skip: envo
     );
   };
   for (const [at, { path, before, after }] of cases.entries()) {
-    // Each change also takes back the one before it.
+    // Each change also takes back the one before it. But two settings of TLS can rule each other out.
     state.path = `${path}, after ${cases[at - 1]?.path}`;
-    if (!isDeepStrictEqual(before, cases[at - 1]?.before)) await apply(before);
+    if (path.includes(".TLS.") || !isDeepStrictEqual(before, cases[at - 1]?.before)) await apply(before);
     await apply(after);
   }
   await apply(cases[0]!.before);
