@@ -9,7 +9,7 @@ import { OperationalError } from "../../../../src/types/error.ts";
 import { manage, newToken, ROOT, withServer } from "../../../agent/acl/fixture.ts";
 import type { TestAgent, TestAgentOptions } from "../../../support/agent.ts";
 import { eventually } from "../../../support/eventually.ts";
-import { FakeClient } from "./fake-client.ts";
+import { encodeRequest, FakeClient } from "./fake-client.ts";
 
 const MIB = 2 ** 20;
 const READS_API = 'service "api" { policy = "read" } node_prefix "" { policy = "read" }';
@@ -100,6 +100,23 @@ test("a token that may read no service has few streams, and an unknown one start
     const ends = clients.map(({ ended }) => ended).filter(Boolean);
     assert.equal(ends.length, 300 - 256);
     assert.match(ends[0]!, /^permissionDenied.*service:read/);
+  }));
+
+test("messages that wait are limited, and a full room keeps no valid token out", () =>
+  withScene(async ({ server }) => {
+    const flood = (message: Uint8Array, count: number): FakeClient => {
+      const client = new FakeClient(server.agent, {});
+      for (let at = 0; at < count; at++) client.handler.receive(message);
+      return client;
+    };
+    // No turn passes in between, so all of them wait.
+    assert.match(flood(encodeRequest({}), 1024).ended, /^resourceExhausted: Too many requests are waiting/);
+    const large = encodeRequest({ type_url: "x".repeat(MIB) });
+    const ends = [flood(large, 31), flood(large, 1)].map(({ ended }) => ended.split(":")[0]);
+    assert.deepEqual(ends, ["", "resourceExhausted"]);
+    const metadata = { padding: "x".repeat(MIB) };
+    const good = new FakeClient(server.agent, { services: ["api"], token: ROOT, metadata });
+    await until(server, () => good.ports.length === 1);
   }));
 
 test("refused names block no other, and are served once the token gets the right", () =>

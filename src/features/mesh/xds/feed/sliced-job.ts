@@ -3,7 +3,7 @@ import type { Job, WorkQueue } from "../../../../host/work-queue.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 
 /** After this many rows, the other jobs come first. */
-export const SLICE_ROWS = 128;
+const SLICE_ROWS = 128;
 
 /** A change during a run does not interrupt it, so that steady changes cannot keep it from ending. */
 export class SlicedJob implements Job {

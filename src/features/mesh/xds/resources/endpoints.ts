@@ -14,7 +14,7 @@ const WEIGHT_MAX = 65_535;
 /** In percent. Envoy then keeps all traffic in a priority while one in a thousand of its instances works. */
 const OVERPROVISIONING = 100_000;
 /** Starting a reading takes about as long as handling this many rows. */
-const READING_ROWS = 8;
+const READING_ROWS = 16;
 const PROBLEMS_MAX = 100;
 
 /** How the instances of targets are read and listed. */

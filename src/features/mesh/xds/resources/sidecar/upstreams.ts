@@ -172,9 +172,19 @@ function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parame
 
 const hashOf = (text: string): string => fnv1a64(utf8(text)).toString(16).padStart(16, "0");
 
+/** Only what decides its instances, because a resolver may have thousands of targets. */
+const keyOfTarget = ({ ID, Service, Datacenter, Peer, MeshGateway, Subset }: Target): unknown => [
+  ID,
+  Service,
+  Datacenter,
+  Peer,
+  MeshGateway.Mode,
+  Subset,
+];
+
 /** Envoy opens no listener while a cluster lacks its endpoints, so targets that cannot be read get a stand-in. */
 const sidecarsSource = (name: string, targets: readonly Target[]): Source => ({
-  key: JSON.stringify(["sidecars", name, targets]),
+  key: JSON.stringify(["sidecars", name, targets.map(keyOfTarget)]),
   *build(mesh) {
     const built = yield* endpointsOf(mesh, name, targets, { connect: true });
     if (built === null || built.resources.length > 0) return built;
