@@ -118,6 +118,8 @@ export interface Platform {
   readonly weakSecrets?: readonly string[];
   /** Compresses files that the agent keeps for long. If absent, they are stored as they are. */
   readonly compression?: Compression;
+  /** Compresses a whole body. Absent if a `CompressionStream` is as fast. */
+  readonly gzip?: (body: string | Uint8Array) => Promise<Uint8Array<ArrayBuffer>>;
   /** Starts a native SHA-256, for the snapshots on a server's disk. If absent, they are slower to save and load. */
   sha256?(): Sha256;
   /** Encrypts traffic between agents (`encrypt`). Absent if the runtime has no AES. */

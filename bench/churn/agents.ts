@@ -67,14 +67,25 @@ export class Started {
   }
 
   /** Returns the reply's body. Rejects for any status but 200 and 404. */
-  send(method: string, path: string, body?: object | string, headers: Record<string, string> = {}): Promise<string> {
+  async send(...asked: Parameters<Started["exchange"]>): Promise<string> {
+    return (await this.exchange(...asked)).text;
+  }
+
+  /** Like `send`, with the reply's index. */
+  exchange(
+    method: string,
+    path: string,
+    body?: object | string,
+    headers: Record<string, string> = {},
+  ): Promise<{ text: string; index: number }> {
     return new Promise((resolve, reject) => {
       const options = { host: "127.0.0.1", port: this.#ports["http"], method, path, headers, agent: connections };
       const sent = request(options, (reply) => {
         let text = "";
         reply.setEncoding("latin1").on("data", (chunk: string) => (text += chunk));
         reply.on("end", () => {
-          if (reply.statusCode === 200 || reply.statusCode === 404) resolve(text);
+          if (reply.statusCode === 200 || reply.statusCode === 404)
+            resolve({ text, index: Number(reply.headers["x-consul-index"]) });
           else reject(new Error(`${method} ${path}: ${reply.statusCode} ${text}`));
         });
       });

@@ -1,4 +1,4 @@
-// Brotli at its fastest setting, on the thread pool. Node, Bun and Deno all have it.
+// Brotli at its fastest setting, and gzip, on the thread pool. Node, Bun and Deno all have them.
 import type { Compression } from "../../src/platform.ts";
 
 /** The platform's `compression`. */
@@ -19,5 +19,18 @@ export const compression: Compression = {
     );
   },
 };
+
+/** The platform's `gzip`. With room for the whole result, it needs one trip to the pool. */
+export async function gzip(body: string | Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
+  const zlib = await (loadedZlib ??= import("node:zlib"));
+  return new Promise((resolve, reject) =>
+    zlib.gzip(body, { chunkSize: Math.min(Math.max(body.length, 1024), 1024 * 1024) }, (error, packed) =>
+      // A copy, because the result is kept, and may be a small part of its buffer.
+      error ? reject(error) : resolve(new Uint8Array(packed)),
+    ),
+  );
+}
+
+let loadedZlib: Promise<typeof import("node:zlib")> | undefined;
 
 const plain = ({ buffer, byteOffset, length }: Uint8Array): Uint8Array => new Uint8Array(buffer, byteOffset, length);

@@ -23,7 +23,7 @@ export function writeReply(socket: Socket, reply: Reply, lastLines: string): voi
   last.bytes = null;
   const lines = head.text + lastLines;
   if (body.length === 0) socket.write(lines, "latin1");
-  else if (typeof body === "string" && head.isAscii) socket.write(lines + body, "utf8");
+  else if (typeof body === "string" && head.isAscii) socket.write(lines + body, head.encoding);
   else {
     socket.cork();
     socket.write(lines, "latin1");
@@ -65,6 +65,8 @@ type Whole = string | Uint8Array | null;
 interface Head {
   readonly text: string;
   readonly isAscii: boolean;
+  /** For a body that is a string. Node copies ASCII as Latin-1, but would measure and convert it as UTF-8. */
+  readonly encoding: "latin1" | "utf8";
 }
 
 /** Cached, because many requests can share one reply. */
@@ -79,17 +81,18 @@ function wholeHeadOf(reply: Reply): Head {
 
 /** Reuses the original reply's head, replacing the one value that differs. */
 function agedHeadOf({ origin, at, headers }: AgedReply): Head {
-  const { text, isAscii } = wholeHeadOf(origin);
+  const { text, isAscii, encoding } = wholeHeadOf(origin);
   const line = `\r\n${headers[at - 1]}: `;
   const from = text.indexOf(line) + line.length;
-  return { text: text.slice(0, from) + headers[at] + text.slice(text.indexOf("\r\n", from)), isAscii };
+  return { text: text.slice(0, from) + headers[at] + text.slice(text.indexOf("\r\n", from)), isAscii, encoding };
 }
 
 function newHeadOf(reply: Reply): Head {
   const body = reply.body as Whole;
   const length = body === null ? 0 : typeof body === "string" ? Buffer.byteLength(body) : body.length;
   const text = `${headOf(reply)}Content-Length: ${length}\r\n`;
-  return { text, isAscii: Buffer.byteLength(text) === text.length };
+  const encoding = length === body?.length && !("Bun" in globalThis) ? "latin1" : "utf8";
+  return { text, isAscii: Buffer.byteLength(text) === text.length, encoding };
 }
 
 /** The status line and the reply's own headers. */

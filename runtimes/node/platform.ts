@@ -32,7 +32,7 @@ import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
-import { compression } from "./compression.ts";
+import { compression, gzip } from "./compression.ts";
 import { dialError, dialTimeout } from "./dial-error.ts";
 import { withGossip } from "./gossip-client.ts";
 import { http2ProbeBy } from "./checks/http2-transport.ts";
@@ -115,6 +115,7 @@ export class NodePlatform implements Platform {
   readonly sendStatsd: NonNullable<Platform["sendStatsd"]> = async (...args) =>
     (await import("./statsd-sender.ts")).sendStatsd(...args);
   readonly compression: Compression = compression;
+  readonly gzip: typeof gzip = gzip;
   readonly cipher: Cipher = cipher;
   readonly webSocket: NonNullable<Platform["webSocket"]> = openWebSocket;
   readonly openArchive: NonNullable<Platform["openArchive"]>;

@@ -112,7 +112,7 @@ export class HttpApp {
     // Record 0 ms: a cache hit takes less time than reading the clock twice.
     kept.metrics.record(0, true);
     this.#agent.route.reused(kept.shared);
-    const whole = kept.large && acceptsGzip(request) ? gzipped(kept.reply) : kept.reply;
+    const whole = kept.large && acceptsGzip(request) ? gzipped(kept.reply, this.#agent.platform.gzip) : kept.reply;
     if (kept.consistency !== "stale") return whole;
     const { lastContactMs } = this.#agent.route;
     return whole instanceof Promise
@@ -225,7 +225,7 @@ export class HttpApp {
     const dressed = this.#dress(query.text !== "" && query.has("pretty") ? withFinalNewline(answer) : answer);
     const large = isLarge(dressed);
     if (kept !== null) this.#cache.add(context, { reply: dressed, ...kept, metrics, large });
-    return large && acceptsGzip(request) ? gzipped(dressed) : dressed;
+    return large && acceptsGzip(request) ? gzipped(dressed, this.#agent.platform.gzip) : dressed;
   }
 
   #failed(request: HttpRequest, error: unknown, metrics: RouteMetrics, startedMs: number): Reply {

@@ -1,4 +1,5 @@
 // Compresses replies for clients that accept gzip. A shared reply is compressed only once.
+import type { Platform } from "../platform.ts";
 import { AgedReply, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 
@@ -26,14 +27,15 @@ export function acceptsGzip(request: HttpRequest): boolean {
 const compressed = new WeakMap<Reply, Reply | Promise<Reply>>();
 
 /** The reply with its body compressed. */
-export function gzipped(reply: Reply): Reply | Promise<Reply> {
+export function gzipped(reply: Reply, gzip: Platform["gzip"] = gzipByStream): Reply | Promise<Reply> {
   if (reply instanceof AgedReply) {
-    const origin = gzipped(reply.origin);
+    const origin = gzipped(reply.origin, gzip);
     return origin instanceof Promise ? origin.then((done) => reply.on(done)) : reply.on(origin);
   }
   let result = compressed.get(reply);
   if (result === undefined) {
-    result = compress(reply).then((done) => {
+    result = gzip(reply.body as string | Uint8Array).then((body) => {
+      const done = { status: reply.status, headers: [...reply.headers, "Content-Encoding", "gzip"], body };
       compressed.set(reply, done);
       return done;
     });
@@ -42,10 +44,9 @@ export function gzipped(reply: Reply): Reply | Promise<Reply> {
   return result;
 }
 
-async function compress({ status, headers, body }: Reply): Promise<Reply> {
+async function gzipByStream(body: string | Uint8Array): Promise<Uint8Array<ArrayBuffer>> {
   const stream = new Blob([body as string | Uint8Array<ArrayBuffer>])
     .stream()
     .pipeThrough(new CompressionStream("gzip"));
-  const bytes = new Uint8Array(await new Response(stream).arrayBuffer());
-  return { status, headers: [...headers, "Content-Encoding", "gzip"], body: bytes };
+  return new Uint8Array(await new Response(stream).arrayBuffer());
 }

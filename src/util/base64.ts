@@ -19,6 +19,12 @@ function digitsOf(alphabet: string): Int32Array {
 }
 
 const native = (Uint8Array.prototype as { toBase64?: (this: Uint8Array) => string }).toBase64;
+/** Node before version 25 has its native encoder only here. */
+const NodeBuffer = (globalThis as { Buffer?: { from(...view: [ArrayBufferLike, number, number]): Base64Source } })
+  .Buffer;
+type Base64Source = { toString(encoding: "base64"): string };
+/** For fewer bytes, making a `Buffer` costs more than it saves. */
+const BUFFER_BYTES_MIN = 256;
 const ascii = new TextDecoder();
 const scratch = new Uint8Array(8192);
 /** The input size that exactly fills `scratch`. It is a multiple of 3, so pieces join without padding. */
@@ -27,6 +33,8 @@ const PIECE_BYTES = 6144;
 /** Standard base64, padded. */
 export function encodeBase64(bytes: Uint8Array): string {
   if (native !== undefined) return native.call(bytes);
+  if (NodeBuffer !== undefined && bytes.length >= BUFFER_BYTES_MIN)
+    return NodeBuffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("base64");
   if (bytes.length <= PIECE_BYTES) return encodePiece(bytes, 0, bytes.length);
   let written = "";
   for (let from = 0; from < bytes.length; from += PIECE_BYTES) {
