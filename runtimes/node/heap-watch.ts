@@ -2,6 +2,7 @@
 import { totalmem } from "node:os";
 import { getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../src/platform.ts";
+import { cacheBytesFor } from "../../src/util/memory-budget.ts";
 
 /** The heap usage that triggers the warning, and the usage below which it is re-armed. */
 const FULL = 0.8;
@@ -24,8 +25,20 @@ const oldGeneration = ({ used_heap_size: used, heap_size_limit: whole }: HeapFac
 /** Implements `HostFacts.heap`. Bun's heap has no limit, so there it compares the process with the machine. */
 export function heapUse(): HeapUse {
   if (!("Bun" in globalThis)) return oldGeneration(getHeapStatistics());
-  return { used: process.memoryUsage.rss(), limit: Math.min(totalmem(), process.constrainedMemory() || Infinity) };
+  return { used: process.memoryUsage.rss(), limit: memoryLimit() };
 }
+
+/** The memory of the machine, or of the container. Infinity if Deno may not ask. */
+function memoryLimit(): number {
+  try {
+    return Math.min(totalmem(), process.constrainedMemory?.() || Infinity);
+  } catch {
+    return Infinity;
+  }
+}
+
+/** Implements `Platform.cacheBytes`. */
+export const cacheBytes = (): number => cacheBytesFor(memoryLimit(), heapUse().limit);
 
 /** Returns a function to call periodically. @param warn called once each time the heap becomes nearly full */
 export function heapWatch(warn: (message: string) => void, facts: () => HeapFacts = getHeapStatistics): () => void {

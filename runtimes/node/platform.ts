@@ -41,7 +41,7 @@ import { knock } from "./dialler.ts";
 import { descriptorLimit } from "./descriptor-limit.ts";
 import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./forwarding-addresses.ts";
-import { heapUse } from "./heap-watch.ts";
+import { cacheBytes, heapUse } from "./heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
 import { engineFacts, hostUsage } from "./host-usage.ts";
@@ -86,6 +86,7 @@ export class NodePlatform implements Platform {
   readonly tls?: AgentTls;
   readonly watchesConfig: boolean;
   readonly grpcAddresses: Platform["grpcAddresses"];
+  readonly cacheBytes: number = cacheBytes();
   readonly dns: DnsClient = { recurse };
   readonly exec: Exec = { run: runProgram };
   readonly host: HostFacts = {

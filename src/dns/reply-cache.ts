@@ -7,6 +7,7 @@
 // close together may be identical.
 
 import type { Random } from "../util/random.ts";
+import { Sweep } from "../util/two-generation-cache.ts";
 import { type DnsAnswer, isFresh, keep, varies } from "./answer.ts";
 import { copyOf } from "./copy-bytes.ts";
 import { HEADER_BYTES } from "./wire-reader.ts";
@@ -29,6 +30,8 @@ const BYTES_MAX = 64 * 1024 * 1024;
  * drawn from thousands of them.
  */
 const RECORD_BYTES = 400;
+/** The memory of an entry without its records and replies. */
+const ENTRY_BYTES = 1024;
 
 interface Entry {
   /** The exact bytes of the question section. The reply repeats them, including letter case. */
@@ -47,12 +50,14 @@ export type Found = { encoded: Encoded } | { answer: DnsAnswer; slot: number };
 
 export class ReplyCache {
   readonly #entries = new Map<number, Entry>();
+  /** An entry keeps the rows behind it in memory, so it must go even if nobody asks its question again. */
+  readonly #sweep = new Sweep(() => this.#entries.entries());
   readonly #random: Random;
   readonly #bytesMax: number;
   #bytes = 0;
 
   constructor(random: Random, bytesMax: number = BYTES_MAX) {
-    this.#bytesMax = bytesMax;
+    this.#bytesMax = Math.min(bytesMax, BYTES_MAX);
     this.#random = random;
   }
 
@@ -63,6 +68,7 @@ export class ReplyCache {
 
   clear(): void {
     this.#entries.clear();
+    this.#sweep.restart();
     this.#bytes = 0;
   }
 
@@ -101,11 +107,12 @@ export class ReplyCache {
       entry = undefined;
     }
     if (entry === undefined) {
+      this.#sweep.step((other, old) => isFresh(old.answer) || this.#drop(other, old));
       keep(answer);
       const count = varies(answer) ? VARIANTS_MAX : 1;
       const question = copyOf(packet, HEADER_BYTES, questionEnd);
       const variants = Array.from<Encoded | undefined>({ length: count });
-      const bytes = question.length + RECORD_BYTES * recordsOf(answer);
+      const bytes = ENTRY_BYTES + question.length + RECORD_BYTES * recordsOf(answer);
       entry = { question, form, answer, variants, uses: new Uint8Array(count), bytes, used: false };
       this.#entries.set(key, entry);
       this.#bytes += entry.bytes;

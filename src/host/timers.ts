@@ -34,8 +34,9 @@ class PendingTimer implements Timer {
 export class Timers {
   /** The platform's `turnRows`, for `long-work-turns.ts`. */
   readonly turnRows: number | undefined;
-  /** The platform's `memory`, for those who have only the timers. */
+  /** The platform's `memory` and `cacheBytes`, for those who have only the timers. */
   readonly memory: Platform["memory"];
+  readonly cacheBytes: Platform["cacheBytes"];
   readonly #platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "accepted">;
   readonly #heap = new Heap<PendingTimer>();
   /** Timers that must wake a sleeping agent. Empty on platforms where agents never sleep. */
@@ -43,10 +44,13 @@ export class Timers {
   #armed: number | null = null;
   #firing = false;
 
-  constructor(platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted" | "memory">) {
+  constructor(
+    platform: Pick<Platform, "now" | "wakeAt" | "alarmAt" | "turnRows" | "accepted" | "memory" | "cacheBytes">,
+  ) {
     this.#platform = platform;
     this.turnRows = platform.turnRows;
     this.memory = platform.memory;
+    this.cacheBytes = platform.cacheBytes;
   }
 
   /** Monotonic milliseconds. */

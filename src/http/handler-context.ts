@@ -38,6 +38,7 @@ import type { QueryString } from "./query-string.ts";
 import { readOptionsOf } from "./blocking-and-consistency.ts";
 import {
   agedReply,
+  bodyLength,
   briefReply,
   emptyReply,
   jsonReply,
@@ -364,6 +365,7 @@ export class Context implements Origin {
           ? prepared(encoding.encode(answer.shared.read.value, answerHeaders(this, answer, consistency, effective)))
           : agedReply(before, answer.lastContactMs);
       if (now !== before) encodings.set(aged, now);
+      if (before === undefined) answer.shared.grew?.(bodyLength(now));
       // A read with a staleness limit must be checked every time.
       if (asked.maxStaleMs === undefined) this.kept = { shared: answer.shared, consistency };
       return now;
@@ -374,6 +376,7 @@ export class Context implements Origin {
       const encode = encoding.encode.bind(encoding, answer.shared.read.value, headers);
       reply = asked.index === 0 ? new SharedReply(prepared(encode())) : briefReply(encode, this.agent.timers);
       encodings.set(form, reply);
+      answer.shared.grew?.(bodyLength(reply));
     }
     this.kept = { shared: answer.shared, consistency: asked.maxStaleMs === undefined ? consistency : "default" };
     return reply;

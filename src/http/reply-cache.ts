@@ -2,10 +2,10 @@
 // The entries of different tokens share one reply if nothing in it is hidden from them.
 import type { Agent } from "../agent/agent.ts";
 import type { Consistency, SharedRead } from "../rpc/answer.ts";
-import { cacheSize } from "../util/memory-budget.ts";
+import { cacheShare } from "../util/memory-budget.ts";
 import { TwoGenerationCache } from "../util/two-generation-cache.ts";
 import type { Context } from "./handler-context.ts";
-import type { Reply } from "./reply.ts";
+import { bodyLength, type Reply } from "./reply.ts";
 import type { HttpRequest } from "./request.ts";
 import type { RouteMetrics } from "./route-metrics.ts";
 import { tokenOf } from "./request-token.ts";
@@ -22,22 +22,25 @@ export interface KeptReply {
 }
 
 const KEPT_REPLIES_MAX = 8192;
-/** A reply takes one cache slot, plus one per this many bytes. */
-const KEPT_REPLY_BYTES = 16 * 1024;
-const weigh = ({ reply: { body } }: KeptReply): number =>
-  1 + (typeof body === "string" || body instanceof Uint8Array ? body.length : 0) / KEPT_REPLY_BYTES;
+/** The memory of an entry without its body. */
+const ENTRY_BYTES = 2048;
+const isStale = ({ shared }: KeptReply): boolean => !shared.fresh;
 /** Replies to longer targets are not cached. */
 const KEPT_TARGET_LENGTH_MAX = 512;
 
 /** The cached replies of one agent. */
 export class HttpReplyCache {
   readonly #agent: Pick<Agent, "gate" | "tokens">;
-  readonly #replies: TwoGenerationCache<string, KeptReply>;
+  readonly #replies: TwoGenerationCache<string, KeptReply & { readonly bytes: number }>;
+  readonly #bytesOf: (reply: Reply) => number;
 
   constructor(agent: Pick<Agent, "gate" | "tokens" | "platform">) {
-    // An entry also keeps the answer behind its reply in memory.
-    const size = cacheSize(agent.platform.memory, "replies", 2 * KEPT_REPLY_BYTES) ?? KEPT_REPLIES_MAX;
-    this.#replies = new TwoGenerationCache(size, undefined, weigh);
+    const bytesMax = cacheShare(agent.platform, "replies");
+    // On storage, an entry may be all that keeps the rows behind its reply in memory.
+    const [copies, entryBytes] = agent.platform.memory === undefined ? [1, ENTRY_BYTES] : [2, 16 * ENTRY_BYTES];
+    const bytesMin = Math.ceil(bytesMax / KEPT_REPLIES_MAX);
+    this.#bytesOf = (reply) => Math.max(bytesMin, entryBytes + copies * bodyLength(reply));
+    this.#replies = new TwoGenerationCache(bytesMax, undefined, ({ bytes }) => bytes);
     this.#agent = agent;
   }
 
@@ -52,9 +55,15 @@ export class HttpReplyCache {
 
   add({ request: { method, target }, query }: Context, kept: KeptReply): void {
     if (method !== "GET" || target.length > KEPT_TARGET_LENGTH_MAX || /[?&]index=/.test(target)) return;
-    const { rights } = kept.shared;
-    if (!this.#agent.gate.isOn) this.#replies.set(target, kept);
+    const { rights, fresh } = kept.shared;
+    if (!fresh) return;
+    if (!this.#agent.gate.isOn) this.#set(target, kept);
     // Do not cache a request with `?token=`. `find` does not parse the query string, so it would miss the token.
-    else if (rights !== undefined && !query.has("token")) this.#replies.set(`${rights.accessorId} ${target}`, kept);
+    else if (rights !== undefined && !query.has("token")) this.#set(`${rights.accessorId} ${target}`, kept);
+  }
+
+  #set(key: string, { reply, shared, consistency, metrics, large }: KeptReply): void {
+    this.#replies.sweep(isStale);
+    this.#replies.set(key, { reply, shared, consistency, metrics, large, bytes: this.#bytesOf(reply) });
   }
 }

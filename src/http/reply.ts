@@ -28,6 +28,10 @@ export const isEndless = (body: ReadableStream): boolean => endlessBodies.has(bo
 /** Bodies at least this long are encoded once and shared. Shorter ones are faster to write along with the headers. */
 const SHARED_BYTES_MIN = 64 * 1024;
 
+/** The length of a body that is not a stream, or else 0. */
+export const bodyLength = ({ body }: Reply): number =>
+  typeof body === "string" || body instanceof Uint8Array ? body.length : 0;
+
 /** Encodes a large body in advance, for sending to many clients. */
 export function prepared(reply: Reply): Reply {
   const { status, headers, body } = reply;

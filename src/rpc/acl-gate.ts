@@ -128,6 +128,7 @@ export class Gate {
       const copy = shown === whole ? null : { value: shown, isFiltered: endpoint.isFiltered?.(shown, whole) ?? true };
       view = new AskerView(shared, rights, copy);
       if (shown === whole || views.copies++ < FILTERED_COPIES_MAX) views.byRights.set(rights, view);
+      else view.grew = undefined;
     }
     return view;
   }
@@ -262,6 +263,7 @@ class AskerView<R> implements SharedRead<R> {
   readonly rights: Rights;
   readonly weight: number;
   readonly work: SharedRead<R>["work"];
+  grew: SharedRead<R>["grew"];
   readonly #whole: SharedRead<R>;
   readonly #copy: Shown<R> | null;
 
@@ -272,6 +274,7 @@ class AskerView<R> implements SharedRead<R> {
     this.rights = rights;
     this.weight = whole.weight ?? 1;
     this.work = whole.work;
+    this.grew = whole.grew;
     this.read = copy === null ? whole.read : { ...whole.read, value: copy.value };
     this.encodings = copy === null ? whole.encodings : new Map();
   }

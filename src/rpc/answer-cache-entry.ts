@@ -7,7 +7,7 @@ import type { Timer, Timers } from "../host/timers.ts";
 import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { backoffMs } from "../util/backoff.ts";
 import { TokenBucket } from "../util/token-bucket.ts";
-import { answerWeight } from "./answer-weight.ts";
+import { copyBytes } from "./answer-weight.ts";
 import type { Answer, CacheUse, QueryOptions } from "./answer.ts";
 import { follow } from "./follow-query.ts";
 
@@ -30,7 +30,7 @@ export interface KeptAnswerHost {
   readonly timers: Timers;
   now(): number;
   fetchLimit(): FetchLimit | null;
-  /** Called when the entry's weight may have changed. */
+  /** Called when the entry's size may have changed. */
   weighed(): void;
   /** Called when the servers refuse the question, which invalidates the entry. */
   refused(): void;
@@ -84,6 +84,7 @@ export class KeptAnswer<R> {
   /** What ends the open blocking query. */
   readonly #gone = new Set<() => void>();
   #answer: Answer<R> | null = null;
+  #bytes = 0;
   /** When the answer was last known to be current. */
   #trueAtMs = 0;
   #usedMs: number;
@@ -108,8 +109,9 @@ export class KeptAnswer<R> {
     return this.#usedMs;
   }
 
-  get weight(): number {
-    return this.#answer === null ? 1 : answerWeight(this.#answer.shared.read.value);
+  /** The memory of the answer and its encodings. */
+  get bytes(): number {
+    return this.#bytes;
   }
 
   /**
@@ -231,6 +233,12 @@ export class KeptAnswer<R> {
     this.#answer = answer;
     this.#trueAtMs = this.#host.now();
     this.#hasFailed = false;
+    this.#bytes = copyBytes(answer.shared.read.value);
+    answer.shared.grew = (bytes) => {
+      if (this.#isDropped || this.#answer !== answer) return;
+      this.#bytes += bytes;
+      this.#host.weighed();
+    };
     this.#host.weighed();
     for (const waiting of this.#waiting)
       if (answer.index > waiting.index || answer.shared.replaced === true) waiting.end();

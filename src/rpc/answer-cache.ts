@@ -7,8 +7,10 @@ import { KeptAnswer, type Question } from "./answer-cache-entry.ts";
 
 /** Entries unused for this long are evicted. It outlasts a weekend outage (Consul: 72 h). */
 const UNUSED_MS = 72 * 3_600_000;
-/** The capacity, in small answers (see `answerWeight`). Each entry may cost a blocking query. */
-const WEIGHT_MAX = 2048;
+/** Each entry may cost a blocking query. */
+const ENTRIES_MAX = 2048;
+/** The memory of an entry and its blocking query, without its key and answer. */
+const ENTRY_BYTES = 16 * 1024;
 /** Longer questions are not cached, because an asker without rights could fill the memory with them. */
 const KEY_CHARS_MAX = 16_000;
 
@@ -19,13 +21,13 @@ export interface AnswerCacheOptions {
   /** Whether a blocking query may stay open in this datacenter. False if it sleeps when idle. */
   canFollow(datacenter: string): boolean;
   fetchLimit(): FetchLimit | null;
-  /** The capacity, in small answers. */
-  readonly weightMax?: number | undefined;
+  /** The memory for all entries. */
+  readonly bytesMax: number;
 }
 
 interface Place {
   readonly kept: KeptAnswer<unknown>;
-  weight: number;
+  bytes: number;
 }
 
 /** One agent's cached answers. */
@@ -33,7 +35,7 @@ export class AnswerCache {
   readonly #options: AnswerCacheOptions;
   /** Least recently used first. */
   readonly #places = new Map<string, Place>();
-  #weight = 0;
+  #bytes = 0;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -76,37 +78,36 @@ export class AnswerCache {
       timers,
       now,
       fetchLimit,
-      weighed: () => this.#weigh(place),
+      weighed: () => this.#weigh(key, place),
       refused: () => {
         if (this.#places.get(key) === place) this.#drop(key);
       },
     });
-    const place: Place = { kept: kept as KeptAnswer<unknown>, weight: 1 };
-    this.#weight += place.weight;
+    const place: Place = { kept: kept as KeptAnswer<unknown>, bytes: 0 };
     this.#places.set(key, place);
-    this.#makeRoom();
+    this.#weigh(key, place);
     if (this.#timer?.pending !== true) this.#timer = timers.after(UNUSED_MS, () => this.#forgetUnused());
     return place;
   }
 
-  #weigh(place: Place): void {
-    const { weight } = place.kept;
-    this.#weight += weight - place.weight;
-    place.weight = weight;
-    this.#makeRoom();
-  }
-
-  #makeRoom(): void {
-    for (const key of this.#places.keys()) {
-      if (this.#weight <= (this.#options.weightMax ?? WEIGHT_MAX)) return;
-      this.#drop(key);
+  #weigh(key: string, place: Place): void {
+    const { bytesMax } = this.#options;
+    const bytes = ENTRY_BYTES + 2 * key.length + place.kept.bytes;
+    this.#bytes += bytes - place.bytes;
+    place.bytes = bytes;
+    // An answer that can never fit must not evict the others first.
+    if (place.kept.bytes > bytesMax) this.#drop(key);
+    for (const oldest of this.#places.keys()) {
+      if (oldest === key && this.#places.size === 1) return;
+      if (this.#bytes <= bytesMax && this.#places.size <= ENTRIES_MAX) return;
+      this.#drop(oldest);
     }
   }
 
   #drop(key: string): void {
     const place = this.#places.get(key) as Place;
     this.#places.delete(key);
-    this.#weight -= place.weight;
+    this.#bytes -= place.bytes;
     place.kept.drop();
   }
 

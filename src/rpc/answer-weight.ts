@@ -38,6 +38,16 @@ export function answerWeight(value: unknown): number {
   return 1 + bytes / BYTES_AN_ANSWER;
 }
 
+/** A long list is measured by this many of its rows. */
+const SAMPLE_ROWS = 64;
+
+/** The memory of an answer from another agent. It shares no row with a store, so every field counts. */
+export function copyBytes(value: unknown): number {
+  if (!Array.isArray(value) || value.length <= SAMPLE_ROWS) return heapBytes(value);
+  const stride = value.length / SAMPLE_ROWS;
+  return stride * heapBytes(Array.from({ length: SAMPLE_ROWS }, (_, at): unknown => value[Math.floor(at * stride)]));
+}
+
 /** A cached answer is held as records, as text and as the bytes of a reply. */
 const COPIES = 4;
 

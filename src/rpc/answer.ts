@@ -73,6 +73,8 @@ export interface SharedRead<R> {
   readonly isFiltered?: boolean;
   /** Set for a wide read. Asking for the value or `isFiltered` before this work is done does all of it at once. */
   readonly work?: SharedWork<unknown> | undefined;
+  /** Reports that `encodings` keeps this many more bytes. The cache that holds the answer sets it. */
+  grew?: ((bytes: number) => void) | undefined;
   /** Counts one more use in its endpoint's metrics. The server that answers sets it, if there are such metrics. */
   countUse?: ((tookMs: number) => void) | undefined;
 }

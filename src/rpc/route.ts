@@ -32,8 +32,7 @@ import {
 import { retry } from "./retry-loop.ts";
 import { type UpstreamHost, UpstreamLink, whileUpstream } from "./forward-in-datacenter.ts";
 import { WriteBatcher } from "./write-batcher.ts";
-import { cacheSize } from "../util/memory-budget.ts";
-import { BYTES_AN_ANSWER } from "./answer-weight.ts";
+import { cacheShare } from "../util/memory-budget.ts";
 
 /** The dependencies of a route. */
 export interface RouteOptions extends UpstreamHost {
@@ -102,8 +101,9 @@ export class Route {
     this.#turns = turnsOf(timers);
     const canFollow = (datacenter: string): boolean => topology.sleeps?.(datacenter) !== true;
     const fetchLimit = (): FetchLimit | null => options.limits.settings.cacheFetch;
-    const weightMax = cacheSize(timers.memory, "remoteAnswers", 4 * BYTES_AN_ANSWER);
-    this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit, weightMax });
+    // A client agent has no other cache of answers.
+    const bytesMax = cacheShare(timers, options.server === null ? "answers" : "remoteAnswers");
+    this.#cache = new AnswerCache({ timers, now: () => options.now(), canFollow, fetchLimit, bytesMax });
   }
 
   get limits(): RequestLimits {

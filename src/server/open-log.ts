@@ -9,6 +9,7 @@ import type { RaftMetrics } from "./consensus/raft-metrics.ts";
 import type { RaftTransport } from "./consensus/raft-transport.ts";
 import type { RaftMembers } from "./group/operator-raft.ts";
 import type { ServerLeadership } from "./leadership.ts";
+import { logBytesMax } from "../util/memory-budget.ts";
 import type { ServerPart } from "./server-part.ts";
 import type { ServerOptions } from "./server-options.ts";
 
@@ -58,7 +59,14 @@ export async function openLog(host: LogHost): Promise<Consensus> {
       spaceWanted: () => store.recorder?.giveWay(),
       failed: host.failed,
     },
-    { id, seed: seedOf(platform.random(4)), loaded, snapshot, timings, limits: { trailingEntries } },
+    {
+      id,
+      seed: seedOf(platform.random(4)),
+      loaded,
+      snapshot,
+      timings,
+      limits: { trailingEntries, trailingBytes: logBytesMax(platform) },
+    },
   );
 }
 

@@ -80,7 +80,7 @@ export class Server implements Authority {
     this.#options = options;
     this.timers = timers;
     this.gate = options.gate;
-    this.cache = new ReadCache(this.watches, SHARED_ANSWERS_MAX, platform.memory);
+    this.cache = new ReadCache(this.watches, SHARED_ANSWERS_MAX, platform);
     this.#answers = new Answers(this);
     this.random = new Random(seedOf(platform.random(4)));
     const instruments = (this.instruments = new ServerInstruments(meter, now));

@@ -1,4 +1,5 @@
-// How a platform with little memory divides it. A machine sets no budget, and its caches keep their own sizes.
+// How an agent divides its memory among its caches. A machine says only how much they get together. A platform with
+// little memory has a `MemoryBudget`, which also limits the tables and the size of a reply.
 
 /** The memory that an agent may use, in bytes. */
 export interface MemoryBudget {
@@ -23,7 +24,41 @@ const SHARES: Readonly<Record<CacheName, number>> = {
   rules: 1 / 16,
 };
 
-/** How many entries of `entryBytes` fit in a cache's share. Undefined without a budget. */
+/** A machine caches no rows, and keeps its log in memory. */
+const MACHINE_SHARES: Readonly<Record<CacheName, number>> = {
+  ...SHARES,
+  rows: 0,
+  remoteAnswers: 2 / 16,
+  log: 4 / 16,
+  dns: 1 / 16,
+};
+
+/** The most that a machine's caches get, and what they get if its memory is not known. */
+const CACHE_BYTES_MAX = 1024 * 1024 * 1024;
+const LOG_BYTES_MAX = 64 * 1024 * 1024;
+
+/** What the caches may take of a machine or container, and of a heap. Garbage takes about as much again. */
+export const cacheBytesFor = (memoryBytes: number, heapLimitBytes: number): number =>
+  Math.min(CACHE_BYTES_MAX, memoryBytes / 8, heapLimitBytes / 4);
+
+/** What a platform says about its memory. */
+export interface CacheLimits {
+  readonly memory?: MemoryBudget | undefined;
+  readonly cacheBytes?: number | undefined;
+}
+
+/** A cache's share on any platform, in bytes. */
+export const cacheShare = ({ memory, cacheBytes = CACHE_BYTES_MAX }: CacheLimits, cache: CacheName): number =>
+  cacheSize(memory, cache) ?? Math.ceil(cacheBytes * MACHINE_SHARES[cache]);
+
+/**
+ * How many bytes of log a machine holds after its snapshot, and again before it for slow followers. Where memory is
+ * short, the log is limited by its number of entries instead.
+ */
+export const logBytesMax = (limits: CacheLimits): number =>
+  Math.min(LOG_BYTES_MAX, limits.memory === undefined ? cacheShare(limits, "log") / 2 : Infinity);
+
+/** How many entries of `entryBytes` fit in a cache's share of a `MemoryBudget`. Undefined on a machine. */
 export function cacheSize(budget: MemoryBudget | undefined, cache: CacheName, entryBytes = 1): number | undefined {
   return budget && Math.ceil((budget.cacheBytes * SHARES[cache]) / entryBytes);
 }

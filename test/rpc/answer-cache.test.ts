@@ -30,6 +30,7 @@ class Setting {
       now: () => time.now(),
       canFollow: () => canFollow,
       fetchLimit: () => null,
+      bytesMax: 34 * 1024 * 1024,
     });
   }
 
@@ -37,8 +38,8 @@ class Setting {
     key: string,
     options: Partial<QueryOptions> = {},
     isSimple = false,
-  ): Answer<number[]> | Promise<Answer<number[]>> {
-    const ask = async ({ index, waitMs }: QueryOptions): Promise<Answer<number[]>> => {
+  ): Answer<string[]> | Promise<Answer<string[]>> {
+    const ask = async ({ index, waitMs }: QueryOptions): Promise<Answer<string[]>> => {
       this.asked.push(`${key} ${index}`);
       const ms = this.slownessMs + (index === 0 ? 0 : waitMs);
       if (ms > 0 && this.error === null)
@@ -47,7 +48,8 @@ class Setting {
           this.time.timers.after(ms, resolve);
         });
       if (this.error !== null) throw this.error;
-      const read = { value: Array.from({ length: this.records }, () => this.asked.length), index: 7, topics: [] };
+      const record = String(this.asked.length).padEnd(1024);
+      const read = { value: Array.from({ length: this.records }, () => record), index: 7, topics: [] };
       return { shared: { read, fresh: false, encodings: new Map() }, index: 7, knownLeader: true, lastContactMs: 0 };
     };
     return this.cache.ask({ key, datacenter: "", isSimple, ask }, { ...NOW, ...options });
@@ -212,4 +214,13 @@ test("answer cache: max-age and stale-if-error limit the age of answers without 
   assert.equal(await told(10, 15), "unreachable");
   assert.equal(await told(10, 25), 20);
   assert.deepEqual(setting.asked.slice(0, 3), ["a 0", "a 0", "a 0"]);
+});
+
+test("an answer that is too large for the cache evicts nothing, and its blocking query waits at a server", async () => {
+  const setting = new Setting();
+  await setting.ask("small");
+  setting.records = 40_000;
+  void setting.ask("large", { index: 7, waitMs: 1000 });
+  await setting.time.advance(0);
+  assert.deepEqual([setting.cache.size, setting.asked.slice(2)], [1, ["large 0", "large 7"]]);
 });

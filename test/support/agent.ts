@@ -59,6 +59,7 @@ export interface TestAgentOptions {
       | "compression"
       | "tables"
       | "turnRows"
+      | "cacheBytes"
       | "tls"
       | "wall"
     >

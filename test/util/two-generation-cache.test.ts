@@ -47,3 +47,10 @@ test("the two-generation cache holds fewer entries when their values are heavier
   for (let key = 0; key < 4; key++) map.set(key, 1);
   assert.equal(map.size, 4);
 });
+
+test("the two-generation cache makes room for an entry that grows", () => {
+  const cache = new TwoGenerationCache<number, { weight: number }>(100, undefined, ({ weight }) => weight);
+  for (let key = 0; key < 40; key++) cache.set(key, { weight: 1 });
+  for (let key = 0; key < 40; key++) cache.reweigh(key, (value) => (value.weight = 25));
+  assert.ok(cache.size <= 4, `${cache.size} entries`);
+});

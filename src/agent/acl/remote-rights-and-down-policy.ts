@@ -7,7 +7,7 @@ import type { AclConfig } from "../../config/config-types.ts";
 import { isSilence } from "../../rpc/answer-cache-entry.ts";
 import { OperationalError } from "../../types/error.ts";
 import { type Cached, SecretCache } from "./secret-cache.ts";
-import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";
+import { type ResolvedToken, type RightsClock, TOKEN_BYTES, TokenRights } from "./token-rights.ts";
 
 const TOKENS_MAX = 8192;
 const UNRESOLVED_MAX = 1024;
@@ -24,7 +24,7 @@ export const INACTIVE_ACCESSOR = "acls-not-active";
 export interface RemoteRightsHost extends RightsClock {
   readonly acl: AclConfig;
   readonly seed: number;
-  readonly tokensMax?: number | undefined;
+  readonly bytesMax: number;
   /** Resolves to null if ACLs are not active on the other agent. @throws OperationalError */
   fetch(secret: string): Promise<ResolvedToken | null>;
   compile(token: ResolvedToken): TokenRights;
@@ -70,7 +70,11 @@ export class RemoteRights {
 
   constructor(host: RemoteRightsHost) {
     this.#host = host;
-    this.#tokens = new SecretCache(host.tokensMax ?? TOKENS_MAX, host.seed);
+    this.#tokens = new SecretCache(host.bytesMax, host.seed, ({ rights }) => {
+      // Each entry has its own copy of its policies.
+      const chars = (rights?.token?.records.policies ?? []).reduce((sum, { Rules }) => sum + Rules.length, 0);
+      return Math.max(TOKEN_BYTES + chars, Math.ceil(host.bytesMax / TOKENS_MAX));
+    });
     this.#unresolved = new SecretCache(UNRESOLVED_MAX, host.seed);
     this.#fetches = new SecretCache(Infinity, host.seed);
     this.#defaultRules = defaultRules(host.acl);

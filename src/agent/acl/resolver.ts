@@ -22,15 +22,15 @@ import { StoreRights } from "./store-rights.ts";
 import { type ResolvedToken, type RightsClock, TokenRights } from "./token-rights.ts";
 import { UnloadedRights } from "./rights-before-catch-up.ts";
 import { AclWarnings } from "./warnings.ts";
-import { cacheSize } from "../../util/memory-budget.ts";
+import { cacheShare } from "../../util/memory-budget.ts";
 
 /** Consul's names for its built-in rule sets. They are never tokens. */
 const ROOT_NAMES: readonly string[] = ["allow", "deny", "manage"];
 /** The minimum time to live for cached reads. Without it, `role_ttl = 0` would make every such read cost a call. */
 const CACHED_TTL_MIN_MS = 1000;
-/** The memory of one cached token, and of one entry of the rule cache. */
-const TOKEN_BYTES = 2048;
+/** The memory of one entry of the rule cache, and how many it has at most. */
 const RULES_BYTES = 8192;
+const RULES_MAX = 4096;
 const OPERATOR_RULE = 'operator = "write"';
 /** What it takes to see why a server has no leader: its members, metrics and log. */
 const INSPECTION_RULE = 'agent_prefix "" { policy = "read" } node_prefix "" { policy = "read" }';
@@ -38,7 +38,7 @@ const INSPECTION_RULE = 'agent_prefix "" { policy = "read" } node_prefix "" { po
 /** What the resolver needs from its agent. */
 export interface ResolverAgent extends RightsClock {
   readonly config: AgentConfig;
-  readonly platform: Pick<Platform, "wall" | "random" | "memory">;
+  readonly platform: Pick<Platform, "wall" | "random" | "memory" | "cacheBytes">;
   readonly tokens: AgentTokens;
   readonly logs: Logs;
   readonly metrics: Meter;
@@ -52,8 +52,8 @@ export class TokenResolver implements RightsResolver {
   readonly rules: RuleCache;
   readonly warnings: AclWarnings;
   readonly #agent: ResolverAgent;
-  /** The size of each cache of tokens. Undefined on a machine. */
-  readonly #tokensMax: number | undefined;
+  /** The memory for each cache of tokens. */
+  readonly #bytesMax: number;
   readonly #seed: number;
   readonly #remote: RemoteRights;
   readonly #hits: Counter;
@@ -78,15 +78,15 @@ export class TokenResolver implements RightsResolver {
     const { config, platform, timers, metrics, tokens, logs } = agent;
     const { acl } = config;
     this.#agent = agent;
-    this.rules = new RuleCache(cacheSize(platform.memory, "rules", RULES_BYTES));
-    this.#tokensMax = cacheSize(platform.memory, "tokens", TOKEN_BYTES);
+    this.rules = new RuleCache(Math.min(RULES_MAX, Math.ceil(cacheShare(platform, "rules") / RULES_BYTES)));
+    this.#bytesMax = cacheShare(platform, "tokens");
     this.#seed = seedOf(platform.random(4));
     this.warnings = new AclWarnings(acl, timers, logs.logger("agent.acl"));
     this.#hits = metrics.counter("acl.token.cache_hit", "Counts tokens whose rights were cached");
     this.#misses = metrics.counter("acl.token.cache_miss", "Counts tokens whose rights had to be resolved");
     this.#times = metrics.sample("acl.ResolveToken", "Time it takes to resolve a token that is not cached");
     this.#remote = new RemoteRights({
-      tokensMax: this.#tokensMax,
+      bytesMax: this.#bytesMax,
       platform,
       timers,
       // If `role_ttl` is 0, a server uses `token_ttl`. Otherwise a token with a role would cost a WAN call per request.
@@ -112,7 +112,7 @@ export class TokenResolver implements RightsResolver {
     };
     this.#server = server;
     this.#store = new StoreRights({
-      tokensMax: this.#tokensMax,
+      bytesMax: this.#bytesMax,
       server,
       replicatesTokens: this.#agent.config.acl.enableTokenReplication,
       seed: this.#seed,

@@ -17,6 +17,7 @@ export interface Cached {
 interface Slot<V> {
   readonly secret: string;
   readonly value: V;
+  readonly weight: number;
   wasUsed: boolean;
 }
 
@@ -33,8 +34,12 @@ export class SecretCache<V extends Cached> {
   readonly #slots = new Map<number, Slot<V>>();
   readonly #sizeMax: number;
   readonly #seed: number;
+  readonly #weigh: (value: V) => number;
+  #size = 0;
 
-  constructor(sizeMax: number, seed: number) {
+  /** @param weigh how much of `sizeMax` a value takes. */
+  constructor(sizeMax: number, seed: number, weigh: (value: V) => number = () => 1) {
+    this.#weigh = weigh;
     this.#sizeMax = sizeMax;
     this.#seed = seed | 0;
   }
@@ -49,9 +54,11 @@ export class SecretCache<V extends Cached> {
   set(secret: string, value: V): void {
     const hash = this.#hash(secret);
     this.#drop(hash);
+    const weight = this.#weigh(value);
+    this.#size += weight;
     this.#makeRoom();
     // Copy the secret. It may be a slice that keeps a whole request in memory.
-    this.#slots.set(hash, { secret: wellFormed(secret), value, wasUsed: false });
+    this.#slots.set(hash, { secret: wellFormed(secret), value, weight, wasUsed: false });
   }
 
   delete(secret: string): void {
@@ -63,17 +70,21 @@ export class SecretCache<V extends Cached> {
   }
 
   #drop(hash: number): void {
-    this.#slots.get(hash)?.value.end();
+    const slot = this.#slots.get(hash);
+    if (slot === undefined) return;
     this.#slots.delete(hash);
+    this.#size -= slot.weight;
+    slot.value.end();
   }
 
   #makeRoom(): void {
     let steps = 0;
     for (const [hash, slot] of this.#slots) {
-      if (this.#slots.size < this.#sizeMax || ++steps > EVICTION_STEPS) return;
-      this.#slots.delete(hash);
-      if (slot.value.isPinned || (slot.wasUsed && steps < EVICTION_STEPS / 2)) this.#slots.set(hash, slot);
-      else slot.value.end();
+      if (this.#size <= this.#sizeMax || ++steps > EVICTION_STEPS) return;
+      if (slot.value.isPinned || (slot.wasUsed && steps < EVICTION_STEPS / 2)) {
+        this.#slots.delete(hash);
+        this.#slots.set(hash, slot);
+      } else this.#drop(hash);
       slot.wasUsed = false;
     }
   }

@@ -10,7 +10,7 @@ import { FEDERATION_TOPIC } from "../../state/tables/federation.ts";
 import type { AclGrants, AclLink, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { SecretCache } from "./secret-cache.ts";
-import type { ResolvedToken, TokenRights } from "./token-rights.ts";
+import { type ResolvedToken, TOKEN_BYTES, type TokenRights } from "./token-rights.ts";
 
 const TOKENS_MAX = 16_384;
 /** How long a request with an unknown token waits for a lagging follower. */
@@ -23,7 +23,7 @@ export interface StoreRightsHost {
   readonly server: Server;
   readonly replicatesTokens: boolean;
   readonly seed: number;
-  readonly tokensMax?: number | undefined;
+  readonly bytesMax: number;
   compile(token: ResolvedToken): TokenRights;
   /** `isInitialized` or `primary` has changed. */
   sourceChanged(): void;
@@ -42,7 +42,7 @@ export class StoreRights {
 
   constructor(host: StoreRightsHost) {
     this.#host = host;
-    this.#cache = new SecretCache(host.tokensMax ?? TOKENS_MAX, host.seed);
+    this.#cache = new SecretCache(Math.min(TOKENS_MAX, host.bytesMax / TOKEN_BYTES), host.seed);
     this.#changes = new ChangeSignal(host.server.timers);
     this.#findSource();
     host.server.watches.onTouch([FEDERATION_TOPIC, aclTokenTopic(ANONYMOUS_ACCESSOR_ID)], () => this.#checkSource());
@@ -86,7 +86,11 @@ export class StoreRights {
     const rights = this.#host.compile(resolvedToken(state, token, topics));
     if (rights.isExpired) return null;
     const handle = watches.onTouch(topics, () => rights.end());
-    rights.onEnd = () => handle.cancel();
+    rights.onEnd = () => {
+      handle.cancel();
+      // A deleted token is never asked for again.
+      this.#cache.delete(token.SecretID);
+    };
     this.#cache.set(secret, rights);
     return rights;
   }

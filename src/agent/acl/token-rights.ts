@@ -11,6 +11,8 @@ import { hex, utf8 } from "../../util/bytes.ts";
 
 /** The shortest pause between two refreshes of watched rights. */
 const REFRESH_MIN_MS = 1000;
+/** The memory of one cached token, without its policies. */
+export const TOKEN_BYTES = 2048;
 
 /** What decides a token's rights. It is plain data without the secret, and is sent to other agents. */
 export interface ResolvedToken {

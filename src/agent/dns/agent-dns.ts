@@ -5,7 +5,7 @@ import type { QueryOptions } from "../../rpc/answer.ts";
 import { dnsConfig, dnsQueryOptions } from "./dns-settings.ts";
 import { type DnsAgent, dnsSource, type ExtraLookups } from "./dns-lookups.ts";
 import { DnsTiming } from "./dns-metrics.ts";
-import { cacheSize } from "../../util/memory-budget.ts";
+import { cacheShare, cacheSize } from "../../util/memory-budget.ts";
 
 /** The DNS interface of one agent. */
 export class AgentDns {
@@ -27,7 +27,7 @@ export class AgentDns {
       datacenter,
       source: dnsSource(agent, () => this.#read, this.extra),
       random,
-      cacheBytes: cacheSize(platform.memory, "dns", sharers),
+      cacheBytes: cacheSize(platform.memory, "dns", sharers) ?? cacheShare(platform, "dns"),
       wall: () => platform.wall(),
       // `rpc_rate` protects the servers, so it does not apply to a client agent that answers from its cache.
       admit: () => (!config.server && this.#read.cache !== undefined) || limits.refusal("read", "dns") === null,

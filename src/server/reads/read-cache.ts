@@ -11,7 +11,7 @@ import type { Read } from "../../state/read-results.ts";
 import type { StateStore } from "../../state/store.ts";
 import { wholeOf } from "../../state/topic.ts";
 import type { Watches, WatchHandle } from "../../state/topic-waiters.ts";
-import { cacheSize, type MemoryBudget } from "../../util/memory-budget.ts";
+import { type CacheLimits, cacheShare } from "../../util/memory-budget.ts";
 import { TwoGenerationCache } from "../../util/two-generation-cache.ts";
 import { SharedWork, type Work } from "../../util/interruptible-work.ts";
 import { inPages } from "./lazy-list-pages.ts";
@@ -21,12 +21,17 @@ import { inPages } from "./lazy-list-pages.ts";
  * a key as long as a whole request.
  */
 const KEY_CHARS_AN_ANSWER = 1024;
+/** The memory of an entry, its watch and its views, without its rows and encodings. */
+const ENTRY_BYTES = 4096;
 
 class CachedRead<R> implements SharedRead<R> {
   readonly read: Read<R>;
   readonly encodings = new Map<string, unknown>();
   readonly weight: number;
   fresh = true;
+  /** What it counts as in the cache. */
+  bytes = 0;
+  grew: SharedRead<R>["grew"];
   countUse: SharedRead<R>["countUse"];
   handle: WatchHandle | null = null;
 
@@ -96,16 +101,20 @@ export function uncachedWide<A, R>(
 export class ReadCache {
   readonly #watches: Watches;
   readonly #kept: TwoGenerationCache<string, CachedRead<unknown>>;
+  /** Where memory is short, a weight is measured, and already allows for the encodings. */
+  readonly #isMeasured: boolean;
   readonly #weigh: (value: unknown) => number;
 
-  /** @param answersMax the capacity without a budget, in small answers. The least recently used are evicted first. */
-  constructor(watches: Watches, answersMax: number, budget?: MemoryBudget) {
+  /** @param answersMax how many answers it holds, however small they are. The least recently used are evicted first. */
+  constructor(watches: Watches, answersMax: number, limits: CacheLimits = {}) {
+    const bytesMax = cacheShare(limits, "answers");
     this.#watches = watches;
-    this.#weigh = budget === undefined ? answerWeight : measuredWeight;
+    this.#isMeasured = limits.memory !== undefined;
+    this.#weigh = this.#isMeasured ? measuredWeight : answerWeight;
     this.#kept = new TwoGenerationCache(
-      cacheSize(budget, "answers", BYTES_AN_ANSWER) ?? answersMax,
+      bytesMax,
       (kept) => kept.drop(),
-      ({ weight }) => weight,
+      ({ bytes }) => Math.max(bytes, Math.ceil(bytesMax / answersMax)),
     );
   }
 
@@ -144,7 +153,12 @@ export class ReadCache {
     const { topics, beside } = kept.read;
     // An answer must not outlive its index, or a client could get a lower one here than from another server.
     const raising = beside === undefined ? [...new Set(topics.map(wholeOf))] : [beside.all];
-    kept.handle = this.#watches.onTouch(raising, () => kept.drop());
+    kept.handle = this.#watches.onTouch(raising, () => this.#kept.delete(key));
+    kept.bytes = Math.ceil(
+      this.#isMeasured ? kept.weight * BYTES_AN_ANSWER : ENTRY_BYTES + (kept.weight - 1) * BYTES_AN_ANSWER,
+    );
+    if (!this.#isMeasured)
+      kept.grew = (bytes) => void (kept.fresh && this.#kept.reweigh(key, () => (kept.bytes += bytes)));
     this.#kept.set(key, kept);
     return kept;
   }

@@ -10,7 +10,7 @@ import type { ServerPart } from "../server-part.ts";
 import type { ServerInstruments } from "../server-metrics.ts";
 import type { ServerOptions } from "../server-options.ts";
 import { saveSnapshot } from "./snapshot-store.ts";
-import { cacheSize } from "../../util/memory-budget.ts";
+import { cacheSize, logBytesMax } from "../../util/memory-budget.ts";
 
 /** At this multiple of a threshold, take a snapshot without waiting for the interval. */
 const THRESHOLD_FACTOR_MAX = 8;
@@ -24,7 +24,7 @@ const ENTRY_BYTES = 512;
 
 /** What `SnapshotTaker` needs from the server. */
 export interface SnapshotTakerHost extends Pick<ServerOptions, "snapshotThreshold" | "snapshotIntervalMs" | "log"> {
-  readonly platform: Pick<Platform, "now" | "blobs" | "sha256" | "memory">;
+  readonly platform: Pick<Platform, "now" | "blobs" | "sha256" | "memory" | "cacheBytes">;
   readonly timers: Timers;
   readonly instruments: ServerInstruments;
   readonly store: Pick<AppliedStore, "state" | "appliedIndex" | "isStored" | "isRestoring" | "recorder">;
@@ -84,9 +84,10 @@ export class SnapshotTaker implements ServerPart {
 
   /** True at this multiple of a threshold. Table storage has no interval, and compacts its log for free. */
   #isDue(factor: number): boolean {
-    const { store, snapshotThreshold } = this.#host;
+    const { platform, store, snapshotThreshold } = this.#host;
     const configured = Math.min(snapshotThreshold * ENTRY_BYTES, LOG_BYTES_MIN * THRESHOLD_FACTOR_MAX);
-    if (this.#logBytes > Math.max(LOG_BYTES_MIN * factor, configured, this.#snapshotBytes)) return true;
+    const fitting = Math.min(LOG_BYTES_MIN * factor, logBytesMax(platform));
+    if (this.#logBytes > Math.max(fitting, configured, this.#snapshotBytes)) return true;
     return this.#grown >= snapshotThreshold * (store.isStored ? 1 : factor);
   }
 

@@ -5,6 +5,9 @@ import { ReadCache } from "../../../src/server/reads/read-cache.ts";
 import { StateStore } from "../../../src/state/store.ts";
 import { Watches } from "../../../src/state/topic-waiters.ts";
 
+/** Answers get a quarter of it. */
+const LIMITS = { cacheBytes: 64 * 1024 * 1024 };
+
 /** An endpoint that returns the same answer for every key. */
 const giving = (value: unknown): QueryEndpoint<number, unknown> =>
   ({ key: String, run: () => ({ value, index: 1, topics: ["nodes"] }) }) as Partial<
@@ -18,7 +21,7 @@ test("the read cache holds many short answers, but only a few long lists", () =>
     [1600, 4, 12],
   ] as const) {
     const watches = new Watches();
-    const cache = new ReadCache(watches, 1024);
+    const cache = new ReadCache(watches, 1024, LIMITS);
     const records = Array.from({ length }, () => 0);
     for (let number = 0; number < 3000; number++) cache.run(state, giving(records), number);
     // Each cached answer holds a watch on its source.
@@ -31,7 +34,7 @@ test("the read cache limits the memory that large values use", () => {
   const entry = { Key: "k", Value: new Uint8Array(512 * 1024) };
   for (const value of [entry, [entry]]) {
     const watches = new Watches();
-    const cache = new ReadCache(watches, 1024);
+    const cache = new ReadCache(watches, 1024, LIMITS);
     for (let number = 0; number < 3000; number++) cache.run(state, giving(value), number);
     assert.ok(watches.size <= 64, `${watches.size} answers of 512 KiB`);
   }

@@ -1,0 +1,23 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { cacheBytesFor, cacheShare, logBytesMax } from "../../src/util/memory-budget.ts";
+
+const MIB = 1024 * 1024;
+
+test("caches get an eighth of the memory, a quarter of the heap at most, and never more than 1 GiB", () => {
+  const sizes = [
+    cacheBytesFor(512 * MIB, Infinity),
+    cacheBytesFor(Infinity, 128 * MIB),
+    cacheBytesFor(2 ** 40, 2 ** 40),
+  ];
+  assert.deepEqual(sizes, [64 * MIB, 32 * MIB, 1024 * MIB]);
+});
+
+test("a machine's caches and its log together take exactly its bytes for caches", () => {
+  const limits = { cacheBytes: 64 * MIB };
+  const caches = ["answers", "replies", "remoteAnswers", "dns", "tokens", "rules"] as const;
+  assert.equal(
+    caches.reduce((sum, cache) => sum + cacheShare(limits, cache), 2 * logBytesMax(limits)),
+    64 * MIB,
+  );
+});
