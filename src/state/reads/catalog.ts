@@ -152,6 +152,9 @@ function findNode(tables: Tables, nameOrId: string): { node: Node | null; topics
   return byId === undefined ? { node: null, topics } : { node: byId, topics: [...topics, nodeTopic(byId.Node)] };
 }
 
+/** What each terminating gateway lists, in lower case. One read may ask for many services. */
+const linkedNames = new WeakMap<object, ReadonlySet<string>>();
+
 /** A service's proxies and native instances, then its terminating gateways, with the topics that they depend on. */
 function meshInstances(tables: Tables, name: string): { found: readonly NodeService[]; topics: Set<string> } {
   const own = tables.services.targeting(name);
@@ -159,12 +162,13 @@ function meshInstances(tables: Tables, name: string): { found: readonly NodeServ
   const topics = new Set([connectTopic(name), ...terms.map((term) => configTermTopic("terminating-gateway", term))]);
   let found = own;
   for (const entry of tables.config.withAny("terminating-gateway", terms)) {
-    const linked = linkedServices(entry).map(fold);
-    const hasWildcard = linked.includes("*") && fold(name) !== "consul";
+    const linked = linkedNames.get(entry) ?? new Set(linkedServices(entry).map(fold));
+    linkedNames.set(entry, linked);
+    const hasWildcard = linked.has("*") && fold(name) !== "consul";
     if (hasWildcard) topics.add(serviceTopic(name));
     // "*" covers the services that are not in the mesh themselves.
     const isCovered = hasWildcard && own.length === 0 && tables.servicesNamed(name).some(({ Kind }) => Kind === "");
-    if (!isCovered && !linked.includes(fold(name))) continue;
+    if (!isCovered && !linked.has(fold(name))) continue;
     topics.add(serviceTopic(entry.Name));
     found = found.concat(tables.servicesNamed(entry.Name).filter(({ Kind }) => Kind === entry.Kind));
   }

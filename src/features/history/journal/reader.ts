@@ -13,6 +13,8 @@ import { expand, type Forgetting, isHidden, type Segment } from "./segment.ts";
 const SKEW_MS = 60_000;
 /** The work between two pauses is counted in heads. Decoding a row counts as this many. */
 const ROW_WORK = 16;
+/** A large row counts for more. */
+const BYTES_A_WORK = 64;
 
 /** Everything that a chain must hide. A prefix that is excluded now also hides the values from before it was. */
 export function hiddenRanges({ journal }: JournalHost, chain: readonly Pick<Segment, "forgets">[]): Forgetting[] {
@@ -71,7 +73,7 @@ export class JournalReader implements JournalView {
             await pause(host);
           }
           if (head.index > until || head.index <= segment.from.index || !scan.wants(head)) continue;
-          work += ROW_WORK;
+          work += ROW_WORK + head.bytes / BYTES_A_WORK;
           let entry = readEntry(head, (bodies ??= await expand(content, block[1], compression)));
           if (thinned.some((span) => isIn(span, head))) entry = { ...entry, isThinned: true };
           if (!scan.take(isHidden(head, hidden) ? withoutValues(entry) : entry, head.bytes)) return;

@@ -1,13 +1,10 @@
 // /v1/config: https://developer.hashicorp.com/consul/api-docs/config.
 import type { Context } from "../../../http/handler-context.ts";
-import { type Encoding, jsonEncoding } from "../../../http/json-encoding.ts";
 import { parseUint64 } from "../../../http/query-values.ts";
-import { boolReply, jsonReply, type Reply, textReply } from "../../../http/reply.ts";
+import { boolReply, jsonReply, type Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { ConfigEntry, Uint64 } from "../../../types/records.ts";
-import { stringifyJson } from "../../../util/json.ts";
-import { quote } from "../../../util/quote.ts";
+import type { Uint64 } from "../../../types/records.ts";
 import { logUnobeyed } from "../actions/unobeyed.ts";
 import { isRoutingKind } from "../config-entry/chain-rules.ts";
 import {
@@ -15,10 +12,10 @@ import {
   configEntryGet,
   filteredEntryList,
   configEntrySet,
-  configEntryShape,
   readConfigEntry,
   requireKind,
 } from "../endpoints/config-entry.ts";
+import { allEntries, oneEntry } from "./entry-encodings.ts";
 import { meshSettingsOrLast } from "./settings.ts";
 
 /** The routes of /v1/config. */
@@ -76,8 +73,8 @@ function get(c: Context): Reply | Promise<Reply> {
   const { kind, name } = parts(c.tail);
   // Validate before reading, because this error must not carry the headers of a read.
   if (kind !== "" || name !== null) requireKind(kind);
-  if (name !== null) return c.read(configEntryGet, { kind, name }, one(kind, name, c.pretty));
-  return c.read(filteredEntryList, { kind, filter: c.query.get("filter") ?? "" }, all(c.pretty));
+  if (name !== null) return c.read(configEntryGet, { kind, name }, oneEntry(kind, name, c.pretty));
+  return c.read(filteredEntryList, { kind, filter: c.query.get("filter") ?? "" }, allEntries(c.pretty));
 }
 
 async function remove(c: Context): Promise<Reply> {
@@ -92,15 +89,3 @@ async function remove(c: Context): Promise<Reply> {
   const deleted = await c.command(configEntryDelete, { kind, name, cas });
   return cas === null ? c.reply({}) : boolReply(deleted);
 }
-
-const one = (kind: string, name: string, pretty: boolean): Encoding<ConfigEntry | null> => ({
-  form: `entry:${pretty}`,
-  encode: (entry, headers) =>
-    entry === null
-      ? textReply(404, `Config entry not found for ${quote(kind)} / ${quote(name)}`, headers)
-      : jsonReply(stringifyJson(configEntryShape(entry), pretty), headers),
-});
-
-const all = jsonEncoding<readonly ConfigEntry[]>("entries", (list, pretty) =>
-  stringifyJson(list.map(configEntryShape), pretty),
-);
