@@ -10,7 +10,7 @@ import { turnsOf } from "../../../host/long-work-turns.ts";
 import type { Timers } from "../../../host/timers.ts";
 import type { ConfigEntryInput } from "../../../types/records.ts";
 import type { XdsProblem, XdsUnobeyed } from "../../../types/xds.ts";
-import { finish, type Work } from "../../../util/interruptible-work.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { lazy } from "../../../util/lazy.ts";
 
@@ -28,9 +28,9 @@ const inTurns = <T>(timers: Timers, work: Work<T>): T | Promise<T> =>
   soon(turnsOf(timers), work, { asker: "", name: "xds.unobeyed" });
 
 /** Warns of what sidecars will not obey in an entry that was just written. */
-export async function logUnobeyed(log: Logger, entry: ConfigEntryInput, timers?: Timers): Promise<void> {
+export async function logUnobeyed(log: Logger, entry: ConfigEntryInput, timers: Timers): Promise<void> {
   const work = (await loadBuilders()).judgeEntry(entry);
-  for (const { message } of timers === undefined ? finish(work) : await inTurns(timers, work))
+  for (const { message } of await inTurns(timers, work))
     log.warn("a config entry is not obeyed as written", { kind: entry.Kind, name: entry.Name, problem: message });
 }
 

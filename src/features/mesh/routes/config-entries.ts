@@ -49,7 +49,7 @@ async function apply(c: Context): Promise<Reply> {
   const entry = await c.json(readConfigEntry, "Request decoding failed");
   const isWritten = await c.command(configEntrySet, { entry, cas: casOf(c) });
   if (!isWritten) return boolReply(false);
-  await logUnobeyed(c.agent.log, entry);
+  await logUnobeyed(c.agent.log, entry, c.agent.timers);
   // The entry is written, so a failure to ask must not look like a failure to write.
   const settings = isRoutingKind(entry.Kind) ? await meshSettingsOrLast(c).catch(() => null) : null;
   return settings?.isEnabled === false ? jsonReply("true", ["X-Proconsul-Warning", MESH_IS_OFF]) : boolReply(true);
