@@ -11,7 +11,7 @@ const VARIABLE = /\$\{([^}]*)(\}|$)/g;
 /** The number of variables multiplies with the length of the name. */
 const FILLED_MIB_MAX = 4;
 
-/** Expands every `${…}` in the query's `Service`. @throws OperationalError for an unknown variable, or too much text. */
+/** Expands every `${…}` in the query's `Service`. @throws OperationalError for an unknown one, or too much text. */
 export function renderTemplate(query: PreparedQuery, name: string): PreparedQuery {
   const groups = groupsOf(query.Template.Regexp, name);
   let chars = 0;

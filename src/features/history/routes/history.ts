@@ -6,6 +6,7 @@ import { turnsOf } from "../../../host/long-work-turns.ts";
 import type { Context } from "../../../http/handler-context.ts";
 import { explainOldServer } from "../../../http/error-replies.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
+import { isHuge } from "../../../http/large-value.ts";
 import { listReply } from "../../../http/long-list.ts";
 import { type Reply, TRUE } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -35,6 +36,8 @@ import { restoreUndo } from "../undo-restore.ts";
 import { blockedPaths, isUnblocked, kindsOf, limitOf } from "./row-selection.ts";
 
 const LIMIT_DEFAULT = 100;
+
+type HistoryAnswer = ReturnType<typeof historyRead.run>["value"];
 
 const explained =
   (handle: (c: Context) => Promise<Reply>) =>
@@ -105,16 +108,21 @@ async function read(c: Context, of: HistorySubject): Promise<Reply> {
   const recurse = of === "kv" && rangeOf(c).recurse;
   const name = of.includes("/") ? c.requireTail(`Missing ${of.split("/")[1]} name`) : c.tail;
   const bounds = { since: query.get("since") ?? "", until: query.get("until") ?? "", limit: limitOf(c, LIMIT_DEFAULT) };
+  const parts = ({ rows, start, next }: HistoryAnswer): History => ({
+    Rows: rows.filter(isUnblocked(c)),
+    Begins: { Index: start.index, Time: timeOf(start.atMs) },
+    Next: next,
+  });
   return await c.read(
     historyRead,
     { of, name, recurse, kinds: kindsOf(c), ...bounds },
     {
       form: "",
       list: "rows",
-      encode({ rows, start, next }, headers) {
-        const Begins = { Index: start.index, Time: timeOf(start.atMs) };
-        return c.reply({ Rows: rows.filter(isUnblocked(c)), Begins, Next: next } satisfies History, 200, headers);
-      },
+      encode: (answer, headers) => c.reply(parts(answer), 200, headers),
+      parts,
+      // A config entry counts as one row, however large it is.
+      isHuge: ({ rows }) => rows.some(({ Kind }) => Kind === "config") && isHuge(rows),
     },
     { shared: false },
   );

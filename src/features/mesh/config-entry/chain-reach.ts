@@ -2,7 +2,6 @@
 // cheaper than compiling.
 import { fold } from "../../../state/row-key.ts";
 import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
-import type { ChainReference, EntryView } from "./chain-rules.ts";
 import { items } from "./rule-helpers.ts";
 import { textSize } from "./text-size.ts";
 
@@ -10,6 +9,19 @@ import { textSize } from "./text-size.ts";
 const COSTLY_CHARS = 4096;
 /** After this many rounds, checking every chain is cheaper than finding the right ones. */
 const ROUNDS_MAX = 8;
+
+/** Looks up an entry. */
+export type EntryView = (kind: string, name: string) => ConfigEntryInput | null;
+
+/** Where a route, a split, a redirect or a failover sends traffic. */
+export interface ChainReference {
+  Service?: string;
+  ServiceSubset?: string;
+  Datacenter?: string;
+  Datacenters?: string[];
+  Peer?: string;
+  Targets?: ChainReference[];
+}
 
 interface Outline {
   /** The services that it names, with its own. */

@@ -5,7 +5,9 @@ import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
-import { leadingTo } from "./chain-reach.ts";
+import { type ChainReference, type EntryView, leadingTo } from "./chain-reach.ts";
+
+export type { ChainReference, EntryView };
 
 /** The kinds that affect chains. */
 export const CHAIN_KINDS: ReadonlySet<string> = new Set([
@@ -44,9 +46,6 @@ export function checkChains(state: StateStore, kind: string, name: string, view:
   }
 }
 
-/** Looks up an entry. */
-export type EntryView = (kind: string, name: string) => ConfigEntryInput | null;
-
 /** A view that looks up each entry once. Thousands of routes may name one service, whose name may be long. */
 export function remembered(view: EntryView): EntryView {
   const kinds = new Map<string, Map<string, ConfigEntryInput | null>>();
@@ -63,16 +62,6 @@ export function remembered(view: EntryView): EntryView {
 type Step = "splitter" | "resolver" | ChainReference;
 /** The steps known to be valid, by protocol and service. Shared between chains. */
 type Walked = Map<string, Map<string, Set<Step>>>;
-
-/** Where a route, a split, a redirect or a failover sends traffic. */
-export interface ChainReference {
-  Service?: string;
-  ServiceSubset?: string;
-  Datacenter?: string;
-  Datacenters?: string[];
-  Peer?: string;
-  Targets?: ChainReference[];
-}
 
 class Fault extends Error {}
 

@@ -4,7 +4,8 @@ import type { Intention } from "../../../../types/intention.ts";
 import type { ConfigEntry, ConfigEntryInput, NodeService } from "../../../../types/records.ts";
 import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../../util/json.ts";
-import { compileChain } from "../../config-entry/chain-compiler.ts";
+import { compileChain, compileChainInSteps } from "../../config-entry/chain-compiler.ts";
+import { type EntryView, isRoutingKind } from "../../config-entry/chain-rules.ts";
 import { upstreamOverrides, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
 import { items } from "../../config-entry/rule-helpers.ts";
 import type { Upstream } from "./sidecar/registration.ts";
@@ -66,9 +67,9 @@ function upstreamsFor(service: string, entry: ConfigEntryInput): Upstream[] {
 }
 
 function* problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null): Work<Problem[]> {
-  const mesh = meshWith(entry);
   let problems: Problem[];
   try {
+    const mesh = yield* meshWith(entry);
     const whole = (yield* sidecarOf(mesh, instance()))!;
     problems = [...whole.problems];
     for (const part of whole.parts) problems.push(...((yield* part.build(mesh))?.problems ?? []));
@@ -91,7 +92,7 @@ function* problemsOf(instance: () => NodeService, entry: ConfigEntryInput | null
 }
 
 /** A mesh that has only this entry, and what the entry relies on. */
-function meshWith(given: ConfigEntryInput | null): Mesh {
+function* meshWith(given: ConfigEntryInput | null): Work<Mesh> {
   const stored = given && ({ ...given, CreateIndex: 1, ModifyIndex: 1 } as ConfigEntry);
   const entry = (kind: string, name: string): ConfigEntry | null =>
     stored?.Kind === kind && (!kind.startsWith("service-") || stored.Name === name) ? stored : null;
@@ -112,15 +113,21 @@ function meshWith(given: ConfigEntryInput | null): Mesh {
     ({ Name, Peer, ...rest }) =>
       ({ ...rest, DestinationName: stored!.Name, SourceName: Name, SourcePeer: Peer, ModifyIndex: 1 }) as Intention,
   );
+  const view: EntryView = (kind, name) => entry(kind, name) ?? assumed(kind, name);
+  const trustDomain = "consul";
+  // A sidecar asks for a chain without steps, so the one that can be large is built beforehand.
+  const own =
+    given !== null && isRoutingKind(given.Kind)
+      ? yield* compileChainInSteps({ service: given.Name, datacenter: THERE, overrides: {}, trustDomain }, view)
+      : null;
   return {
     datacenter: HERE,
     allowsByDefault: () => loaded(false),
     chain: (service, datacenter = HERE, overrides = {}) =>
       loaded(
-        compileChain(
-          { service, datacenter, overrides, trustDomain: "consul" },
-          (kind, name) => entry(kind, name) ?? assumed(kind, name),
-        ),
+        own?.ServiceName === service && datacenter === THERE && Object.keys(overrides).length === 0
+          ? own
+          : compileChain({ service, datacenter, overrides, trustDomain }, view),
       ),
     intentions: () =>
       loaded(intentions.toSorted((a, b) => Number(a.SourceName === "*") - Number(b.SourceName === "*"))),
