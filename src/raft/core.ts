@@ -5,7 +5,6 @@ import { Random } from "../util/random.ts";
 import { ConfigurationHistory, findServer, isVoter, NO_SERVERS } from "./configuration.ts";
 import type { Leadership } from "./leader-state.ts";
 import { Log } from "./log.ts";
-import type { Silence } from "./patience.ts";
 import { Persistence } from "./persistence.ts";
 import type { VoteTally } from "./quorum.ts";
 import type {
@@ -179,6 +178,17 @@ export class RaftCore {
   emitConfiguration(): void {
     this.emit({ type: "configuration", configuration: this.members.current, index: this.members.index });
   }
+}
+
+/** What is known about one stretch of a peer's silence (patience.ts). */
+export interface Silence {
+  /** When the peer was last heard. Hearing it again ends this silence. */
+  readonly sinceMs: number;
+  /** When to knock next. Infinity once the peer is known not to be stalled. */
+  knockAtMs: number;
+  /** There is reason to wait until this time, but never beyond `limitMs`. */
+  reasonUntilMs: number;
+  limitMs: number;
 }
 
 export interface Transfer {

@@ -3,23 +3,12 @@
 //
 // Patience only delays campaigns, pre-votes and stepping down. The lease and the commit rule never look at it.
 import { isWitness } from "./configuration.ts";
-import type { RaftCore } from "./core.ts";
+import type { RaftCore, Silence } from "./core.ts";
 
 /** A peer gets a knock after half an election timeout of silence, so that the answer is there before the timeout. */
 const KNOCK_SHARE = 1 / 2;
 /** An accepted knock counts for this many election timeouts, in case the next ones are late. */
 const ACCEPTED_TIMEOUTS = 2;
-
-/** What is known about one stretch of a peer's silence. */
-export interface Silence {
-  /** When the peer was last heard. Hearing it again ends this silence. */
-  readonly sinceMs: number;
-  /** When to knock next. Infinity once the peer is known not to be stalled. */
-  knockAtMs: number;
-  /** There is reason to wait until this time, but never beyond `limitMs`. */
-  reasonUntilMs: number;
-  limitMs: number;
-}
 
 /** The time from the start of a silence to the first knock, and between knocks. */
 export const knockIntervalMs = (core: RaftCore): number => KNOCK_SHARE * core.timings.electionTimeoutMs;

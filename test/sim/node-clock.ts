@@ -17,6 +17,9 @@ export class NodeClock {
   #wallDrift = 0;
   /** How late timers go off. */
   lateMs: (() => number) | null = null;
+  /** How late the timers that have gone off were, in all, and how late the next will be. */
+  lateSumMs = 0;
+  #nextLateMs = 0;
   #wakeAt: number | null = null;
   #event: EventHandle | null = null;
   readonly #fire: () => void;
@@ -24,6 +27,7 @@ export class NodeClock {
   constructor(events: EventQueue, wake: () => void) {
     this.#events = events;
     this.#fire = () => {
+      this.lateSumMs += this.#nextLateMs;
       this.#event = null;
       this.#wakeAt = null;
       wake();
@@ -70,6 +74,7 @@ export class NodeClock {
     this.#wakeAt = at;
     if (at === null) return;
     const late = (this.lateMs === null ? 0 : this.lateMs()) + (this.#sinceMs === 0 ? 0 : ROUNDING_MS);
+    this.#nextLateMs = late;
     const ms = this.#sinceMs + (at - this.#baseMs) / this.#rate + late;
     this.#event = this.#events.at(ms, this.#fire);
   }

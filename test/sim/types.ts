@@ -33,6 +33,7 @@ export interface SimNode {
   readonly isReleased?: boolean;
   /** The longest that it may wait for a stalled server. */
   readonly patienceMs?: number;
+  readonly clock?: { readonly lateSumMs: number };
 }
 
 /** A machine as seen by the checkers that inspect its disk and its outgoing messages. */

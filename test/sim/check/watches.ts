@@ -27,6 +27,9 @@ const LATE_MS = 4000;
 const EARLY_MAX = 8;
 const PREFIX = "kv prefix watch/";
 
+/** The time without the lateness of a node's timers. An answer that takes many turns waits for a timer in each. */
+const punctualMs = ({ clock }: SimNode, atMs: number): number => atMs - (clock?.lateSumMs ?? 0);
+
 const kv = (prefix: string, isPrefix: boolean): Followed => ({
   concerns: (change) => change.table === "kv" && (isPrefix ? change.key.startsWith(prefix) : change.key === prefix),
   digest: (state) => {
@@ -62,7 +65,7 @@ interface Asked {
   readonly committed: number;
   /** The highest index returned for this query before it was sent. */
   readonly floor: number;
-  /** When this server applied a change that the answer must show, or null if it has not. */
+  /** When this server applied a change that the answer must show, by `punctualMs`. Null if it has not. */
   dueMs: number | null;
   /** True if this server answers the query from its own store, without forwarding it. */
   readonly isOwn: boolean;
@@ -163,7 +166,8 @@ export class Watches implements Checker {
         if (asked.dueMs !== null || asked.server !== server) continue;
         // A server answers nothing from its store until it has caught up. Version 0.1.0 does not know that state.
         if ((server as Partial<Server>).reads?.catchUp?.isDone === false) continue;
-        if (server.state.lastIndex >= this.#reference.nextChange(asked.question, asked.index)) asked.dueMs = sim.now;
+        if (server.state.lastIndex >= this.#reference.nextChange(asked.question, asked.index))
+          asked.dueMs = punctualMs(node, sim.now);
       }
     }
     if (this.#answers.length === 0) return;
@@ -196,8 +200,9 @@ export class Watches implements Checker {
     if (!isStale) this.#current.set(question, Math.max(index, this.#current.get(question) ?? 0));
     else if (isSameLife) this.#shownBy(server).set(question, Math.max(index, this.#shownBy(server).get(question) ?? 0));
     if (asked.index > 0) this.#judgeWait(sim, asked, index, atMs, isSameLife, what);
-    if (asked.dueMs !== null && isSameLife && asked.isOwn && !this.#hasFrozen(asked) && atMs - asked.dueMs > WAKE_MS)
-      sim.fail("lost wake-up", `${what}: the change was applied there ${atMs - asked.dueMs} ms before`);
+    const sinceDueMs = asked.dueMs === null ? 0 : punctualMs(node, atMs) - asked.dueMs;
+    if (isSameLife && asked.isOwn && !this.#hasFrozen(asked) && sinceDueMs > WAKE_MS)
+      sim.fail("lost wake-up", `${what}: the change was applied there ${sinceDueMs} ms before`);
     if (index > asked.index && tookMs < waitMs) this.woken += 1;
   }
 
