@@ -191,7 +191,11 @@ export function onRequestVote(core: RaftCore, from: string, message: RequestVote
     core.drop("leader-alive");
     return;
   }
-  if (core.persistence.isBlocked(core.now)) return;
+  if (core.persistence.isBlocked(core.now)) {
+    // A full disk can store no vote. A former leader says so, or its followers would take it for stalled and wait.
+    if (preVote) answer(core, from, core.term, true, false);
+    return;
+  }
   const isUpToDate = core.log.isUpToDate(message.lastIndex, message.lastTerm);
   if (preVote) {
     const granted = isUpToDate && (term > core.term || mayVoteFor(core, from));

@@ -109,6 +109,18 @@ test("a follower's patience ends for good when its leader shows that it no longe
   }
 });
 
+test("a leader that stepped down for a full disk refuses pre-votes aloud, which ends its followers' patience", () => {
+  const machine = leader();
+  machine.writes = false;
+  machine.propose("x");
+  machine.step({ type: "persist-refused", token: machine.pending[0]!.token });
+  const { role, term } = machine.raft;
+  assert.equal(role, "follower");
+  assert.deepEqual(sent(machine.from("b", preVote(term + 1)), "b"), [
+    { type: "vote-response", term, preVote: true, granted: false },
+  ]);
+});
+
 test("a patient follower gives no pre-vote to a third server, but it votes in an election that has begun", () => {
   const machine = follower();
   wait(machine, 4 * T, "open");
