@@ -26,14 +26,14 @@ interface Progress {
 }
 
 /** Runs files in this order. No test runs twice. */
-export async function runOnNode(files: readonly string[]): Promise<Run> {
-  if (files.length <= 1) return files.length === 0 ? { reports: [], output: "" } : runAlone(files[0]!);
+export async function runOnNode(files: readonly string[], limitMs: number = PROCESS_LIMIT_MS): Promise<Run> {
+  if (files.length <= 1) return files.length === 0 ? { reports: [], output: "" } : runAlone(files[0]!, limitMs);
   const dir = mkdtempSync(join(tmpdir(), "proconsul-joined-"));
   const [module, progress] = [join(dir, "joined.mjs"), join(dir, "progress.json")];
   writeFileSync(module, joined(files, progress));
   writeFileSync(progress, JSON.stringify({ stage: "loading", at: 0 }));
   const reports = files.map(emptyReport);
-  const { output, ending } = await collect(module, reports, [...LARGE_HEAP, ...NODE_FLAGS]);
+  const { output, ending } = await collect(module, reports, [...LARGE_HEAP, ...NODE_FLAGS], limitMs);
   const { stage, at } = JSON.parse(readFileSync(progress, "utf8")) as Progress;
   rmSync(dir, { recursive: true });
 
@@ -47,13 +47,13 @@ export async function runOnNode(files: readonly string[]): Promise<Run> {
   for (const report of finished) requireTests(report);
   const crashed = stage === "loading" ? emptyReport(files[at]!) : reports[at]!;
   crashed.failures.push({ name: WHOLE_FILE, message: ending ?? "it ended its process" });
-  const rest = await runOnNode(stage === "loading" ? files.toSpliced(at, 1) : files.slice(at + 1));
+  const rest = await runOnNode(stage === "loading" ? files.toSpliced(at, 1) : files.slice(at + 1), limitMs);
   return { reports: [...finished, crashed, ...rest.reports], output: rest.output + output };
 }
 
-async function runAlone(file: string): Promise<Run> {
+async function runAlone(file: string, limitMs: number): Promise<Run> {
   const report = emptyReport(file);
-  const { output, ending, isComplete } = await collect(resolve(root, file), [report], NODE_FLAGS);
+  const { output, ending, isComplete } = await collect(resolve(root, file), [report], NODE_FLAGS, limitMs);
   if (ending !== null || !isComplete)
     report.failures.push({ name: WHOLE_FILE, message: ending ?? "it has no test, or ended its process" });
   requireTests(report);
@@ -89,10 +89,12 @@ loaded.resolve();
  * Runs a module in a process of its own, and adds each result to its file's report.
  * @returns in `ending`, how the process failed apart from its tests
  */
-async function collect(path: string, reports: readonly FileReport[], execArgv: string[]) {
+async function collect(path: string, reports: readonly FileReport[], execArgv: string[], limitMs: number) {
   let report: FileReport | undefined = reports[0];
   const result = { output: "", ending: null as string | null, isComplete: false };
-  for await (const { type, data } of run({ files: [path], execArgv, timeout: PROCESS_LIMIT_MS })) {
+  // Node's own `timeout` is for each test. It does not end a process that a failed test has left with open handles.
+  const signal = AbortSignal.timeout(limitMs);
+  for await (const { type, data } of run({ files: [path], execArgv, signal })) {
     if (type === "test:stdout" || type === "test:stderr") {
       result.output += data.message;
     } else if (type === "test:diagnostic" && data.message.startsWith("Error: ")) {
@@ -108,6 +110,7 @@ async function collect(path: string, reports: readonly FileReport[], execArgv: s
       else report = error === null ? reports[Number(data.name.slice(NEXT_FILE.length))] : undefined;
     }
   }
+  if (signal.aborted) result.ending = `its process did not end within ${limitMs / 1000} s`;
   return result;
 }
 

@@ -63,6 +63,12 @@ for (const [what, body] of Object.entries({
       assert.ok((await runOnNode(some)).reports.some(({ failures }) => failures.length > 0));
   });
 
+test("a process on Node that never ends is stopped at the limit, and fails", async (t) => {
+  const { files } = write(t, { a: 'test("a", () => void setInterval(() => {}, 1000));' });
+  const { reports } = await runOnNode(files, 1000);
+  assert.match(reports[0]!.failures.at(-1)!.message, /did not end within 1 s/);
+});
+
 for (const runtime of ["node", ...OTHERS.keys()])
   test(`a crash on ${runtime} is one failure that names the signal`, async (t) => {
     const { files } = write(t, { a: `test("a", () => ${KILL}); test("b", () => {});` });

@@ -170,6 +170,7 @@ export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
   const result: NemesisResult = { happened: new Map(), answered: 0, unknown: 0, healedMs: 0, faults: [] };
   const until = performance.now() + minutes * 60_000;
   let group: GroupProcesses | null = null;
+  let history: History | null = null;
   try {
     group = await GroupProcesses.start(runtimes, {
       canSicken: true,
@@ -179,7 +180,7 @@ export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
     let queue = [...faults];
     while (queue.length > 0 && result.faults.length === 0) {
       // Each fault gets its own history, so that a long run is checked as it goes.
-      const history = new History(random.next()).start(group.servers);
+      history = new History(random.next()).start(group.servers);
       const name = queue.shift() as string;
       await sleep(CALM_MS);
       const undo = await (PROCESS_FAULTS[name] ?? (NETWORK_FAULTS[name] as Fault))(scene);
@@ -200,7 +201,7 @@ export async function nemesis(options: NemesisOptions): Promise<NemesisResult> {
   } catch (error) {
     throw new Error(`${(error as Error).message}\n${group?.logs() ?? ""}`, { cause: error });
   } finally {
-    await group?.stop();
+    await Promise.all([history?.stop(), group?.stop()]);
     network?.remove();
   }
 }
