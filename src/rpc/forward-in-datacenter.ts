@@ -14,6 +14,8 @@ const BACKOFF_MAX_MS = 250;
 const STEPPED_DOWN_MS = 200;
 /** How long to wait after contact with the same leader was lost and regained. The connection may be dead. */
 const REGAINED_MS = 1000;
+/** How much longer a write waits for a stalled server. In all that is about as long as its followers wait. */
+const STALLED_MS = 3000;
 /** If a server has not replied after this long, check that it is alive. */
 const DOUBT_MS = 1000;
 
@@ -114,8 +116,11 @@ export function whileUpstream<T>(
         "leadership lost while waiting for an answer",
       );
       // A former leader still reports the results of its writes, so wait for them. A read is simply retried.
-      if (isWrite) timer = timers.after(isRegained ? REGAINED_MS : STEPPED_DOWN_MS, () => giveUp(error));
-      else giveUp(error);
+      if (!isWrite) return giveUp(error);
+      timer = timers.after(isRegained ? REGAINED_MS : STEPPED_DOWN_MS, () => {
+        if (upstream.isStalled?.(peer) === true) timer = timers.after(STALLED_MS, () => giveUp(error));
+        else giveUp(error);
+      });
     });
     const doubt = timers.after(DOUBT_MS, () => upstream.doubt(peer));
     return () => {

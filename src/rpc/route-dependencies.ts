@@ -11,6 +11,8 @@ export interface Upstream {
   readonly peer: Peer | null;
   /** True if there is no point in waiting for the peer: it has failed, or another server leads. */
   isLost(peer: Peer): boolean;
+  /** True if a lost peer still accepts connections, so that it may yet answer. */
+  isStalled?(peer: Peer): boolean;
   /** Reports that a call to the peer got no reply. */
   failed(peer: Peer): void;
   /** Reports that a call to the peer is taking long, so that its health can be checked. */

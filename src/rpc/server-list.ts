@@ -20,6 +20,8 @@ export interface ServerListOptions {
   readonly random: Random;
   /** Resolves when the server replies. Rejects after a short timeout. */
   ping(peer: Peer): Promise<unknown>;
+  /** As `Platform.knock`. */
+  knock?(peer: Peer, told: (isOpen: boolean) => void): void;
   readonly readReplicas?: ReadReplicas;
 }
 
@@ -29,21 +31,23 @@ export class ServerList implements Upstream {
   readonly #timers: Timers;
   readonly #random: Random;
   readonly #ping: (peer: Peer) => Promise<unknown>;
+  readonly #knock: ServerListOptions["knock"];
   readonly #changed: ChangeSignal;
   /** Ids of servers that are being pinged, each with whether it has replied to another call since. */
   readonly #doubted = new Map<string, boolean>();
-  /** Ids of servers that did not answer. */
-  readonly #silent = new Set<string>();
+  /** Ids of servers that did not answer, each with whether it still accepts connections. */
+  readonly #silent = new Map<string, boolean>();
   #peers: Peer[] = [];
   #timer: Timer | null = null;
   #returnTimer: Timer | null = null;
   #isStopped = false;
 
-  constructor({ timers, random, ping, readReplicas }: ServerListOptions) {
+  constructor({ timers, random, ping, knock, readReplicas }: ServerListOptions) {
     if (readReplicas !== undefined) this.readReplicas = readReplicas;
     this.#timers = timers;
     this.#random = random;
     this.#ping = ping;
+    this.#knock = knock;
     this.#changed = new ChangeSignal(timers);
   }
 
@@ -68,7 +72,7 @@ export class ServerList implements Upstream {
     for (const { id } of kept) known.delete(id);
     for (const peer of known.values()) kept.splice(this.#random.below(kept.length + 1), 0, peer);
     kept.sort(votersFirst);
-    for (const id of this.#silent) if (!kept.some((peer) => peer.id === id)) this.#silent.delete(id);
+    for (const id of this.#silent.keys()) if (!kept.some((peer) => peer.id === id)) this.#silent.delete(id);
     const isSame = kept.length === this.#peers.length && kept.every((peer, at) => isEqual(peer, this.#peers[at]));
     this.#peers = kept;
     if (!isSame) this.#changed.tell();
@@ -90,6 +94,10 @@ export class ServerList implements Upstream {
     return this.#silent.has(peer.id) || !this.#peers.some((known) => isEqual(known, peer));
   }
 
+  isStalled({ id }: Peer): boolean {
+    return this.#silent.get(id) === true;
+  }
+
   doubt(peer: Peer): void {
     const { id } = peer;
     if (this.#doubted.has(id)) return;
@@ -104,7 +112,8 @@ export class ServerList implements Upstream {
         this.#doubted.delete(id);
         // Abandoned calls would come back as retries, and add to its load. But it may have frozen since that reply.
         if (isBusy && !this.#isStopped) return this.doubt(peer);
-        this.#silent.add(id);
+        this.#silent.set(id, false);
+        if (!this.#isStopped) this.#knock?.(peer, (isOpen) => this.#silent.has(id) && this.#silent.set(id, isOpen));
         this.failed(peer);
         this.#changed.tell();
       },

@@ -182,6 +182,35 @@ for (const [kind, reply] of [
     assert.equal(list.isLost(used), false, "a late reply shows that it is back");
   });
 
+for (const [port, waitsMs] of [
+  ["open", 3200],
+  ["closed", 200],
+  ["lost", 200],
+] as const)
+  test(`a write waits ${waitsMs} ms more for a server that misses a ping and whose port is ${port}`, async () => {
+    let nowMs = 0;
+    const timers = new Timers({ now: () => nowMs, wakeAt: () => {} });
+    const list = new ServerList({
+      timers,
+      random: new Random(1),
+      ping: () => Promise.reject(new OperationalError("timeout", "no answer in time")),
+      knock: (_peer, told) => port === "lost" || told(port === "open"),
+    });
+    list.update(three);
+    const used = list.peer;
+    const codes: string[] = [];
+    whileUpstream({ timers, upstream: list }, used!, true, new Promise(() => {})).catch((error) =>
+      codes.push(error.code),
+    );
+    while (codes.length === 0 && nowMs < 10_000) {
+      nowMs += 100;
+      timers.wake();
+      await new Promise((resolve) => setTimeout(resolve));
+    }
+    assert.deepEqual([codes, nowMs], [["outcome-unknown"], 1000 + waitsMs]);
+    assert.notEqual(list.peer, used, "new requests go to another server");
+  });
+
 test("a client agent that was stalled itself pings once more", async () => {
   for (const [tookMs, wanted] of [
     [1010, 1],
