@@ -50,7 +50,11 @@ export async function openLog(host: LogHost): Promise<Consensus> {
       send: (to, message) => transport.send(to, message),
       knock: (other, holdMs, told) => {
         const address = server.addressOf(other);
-        if (address !== null) platform.knock?.(address, holdMs, told);
+        if (address === null) return;
+        platform.knock?.(address, holdMs, (isOpen) => {
+          if (isOpen) reports.peerStalled(other);
+          told(isOpen);
+        });
       },
       sendSnapshot: (to, term) => transport.sendSnapshot(to, term),
       install: (point) => install(host, point),

@@ -6,14 +6,33 @@ import type { ServerOptions } from "../server-options.ts";
 
 /** The delay before reporting lost data. A server that missed the bootstrap is also empty for a short time. */
 const LOST_FOR_SURE_MS = 5000;
+/** The least time between two warnings about the same stalled server. */
+const STALL_REPEAT_MS = 60_000;
+
+interface OperatorLog extends Pick<ConsensusHost, "spaceChanged" | "peerLostData"> {
+  snapshotDamaged(name: string, error: unknown): void;
+  /** A silent server has accepted a connection. */
+  peerStalled(id: string): void;
+}
 
 /** @param addressOf returns a server's address, or null if it is unknown. */
 export function operatorLog(
   { log, timers }: Pick<ServerOptions, "log" | "timers">,
   group: Pick<RaftMembers, "nameOf" | "isLost">,
   addressOf: (id: string) => string | null,
-): Pick<ConsensusHost, "spaceChanged" | "peerLostData"> & { snapshotDamaged(name: string, error: unknown): void } {
+): OperatorLog {
+  const warned = new Set<string>();
   return {
+    peerStalled(id: string): void {
+      if (warned.has(id)) return;
+      warned.add(id);
+      timers.after(STALL_REPEAT_MS, () => warned.delete(id));
+      log(
+        "warn",
+        "a server accepts connections but is slow to answer: if this repeats, check both machines for lack of CPU time or memory",
+        { id, name: group.nameOf(id), address: addressOf(id) ?? "" },
+      );
+    },
     spaceChanged(error: OperationalError | null): void {
       if (error === null) log("info", "the log has space again");
       else

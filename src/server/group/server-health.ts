@@ -17,6 +17,8 @@ export const WITNESS_NAME = "witness";
 
 /** The interval between checks (Consul's `ServerHealthInterval`). */
 const INTERVAL_MS = 2000;
+/** How long a leader that has heard nobody waits for replies that queued up while it was stalled. */
+const LISTEN_MS = 250;
 /** A lagging server that makes no progress for this long is stuck, most likely on a full disk. */
 const STUCK_MS = 5000;
 
@@ -66,6 +68,7 @@ export class HealthMonitor {
   /** For each lagging server, its match index and when that last changed. */
   readonly #lacking = new Map<string, { match: number; sinceMs: number }>();
   #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #hasListened = false;
   #timer: Timer | null = null;
 
   constructor(host: AutopilotHost) {
@@ -76,7 +79,7 @@ export class HealthMonitor {
   get health(): GroupHealth {
     const { raft, sleeps } = this.#host;
     if ((sleeps() && raft.configuration.servers.length === 1) || this.#host.now() - this.#lookedAtMs >= INTERVAL_MS)
-      this.look();
+      this.#lookWhenDue();
     return this.#health;
   }
 
@@ -143,11 +146,22 @@ export class HealthMonitor {
     this.#host.looked(this.#health);
   }
 
-  #lookLater(): void {
+  /** If nobody was heard, this server may have been stalled itself. It must not blame the others for that. */
+  #lookWhenDue(): void {
+    const peers = this.#host.raft.progress;
+    const recentMs = this.#host.now() - this.#host.thresholds().lastContactMs;
+    const isAlone = peers.length > 0 && peers.every(({ lastContactMs }) => lastContactMs < recentMs);
+    const wouldBlame = this.#health.servers.some(({ healthy, leader }) => healthy && !leader);
+    this.#hasListened = isAlone && wouldBlame && !this.#hasListened;
+    if (this.#hasListened) this.#lookLater(LISTEN_MS);
+    else this.look();
+  }
+
+  #lookLater(afterMs = INTERVAL_MS): void {
     const { raft, timers } = this.#host;
     this.#lookedAtMs = this.#host.now();
     timers.cancel(this.#timer);
-    this.#timer = raft.configuration.servers.length > 1 ? timers.after(INTERVAL_MS, () => this.look()) : null;
+    this.#timer = raft.configuration.servers.length > 1 ? timers.after(afterMs, () => this.#lookWhenDue()) : null;
   }
 
   #conclude(servers: readonly ServerHealth[]): void {

@@ -119,6 +119,17 @@ test("autopilot: three healthy servers have a failure tolerance of one", () => {
   );
 });
 
+test("autopilot: a leader that was stalled listens before it blames its followers", () => {
+  for (const heard of [["b", "c"], []]) {
+    const group = new Group();
+    group.pass(2000);
+    group.pass(3000, []);
+    assert.deepEqual(group.healthy(), { a: true, b: true, c: true });
+    group.pass(250, heard);
+    assert.deepEqual(group.healthy(), { a: true, b: heard.length > 0, c: heard.length > 0 });
+  }
+});
+
 test("autopilot: a leader or follower with a full disk is unhealthy, and lowers the failure tolerance", () => {
   const group = new Group();
   group.pass(2000);
