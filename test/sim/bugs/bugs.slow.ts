@@ -10,6 +10,7 @@ import { callComesAgain, copyBegins, hearsay, replicatedRestore } from "./federa
 import type { Hunt } from "./hunt.ts";
 import { clockAhead, historyFillsDisk, hotKey } from "./journal-scripts.ts";
 import { mutated } from "./plant.ts";
+import { leaderThaws } from "./read-scripts.ts";
 import { type Directed, runScript } from "./script.ts";
 import { askedWhileStarting, heldQuery, tokenInSnapshot } from "./start-scripts.ts";
 import { BUGS } from "./table.ts";
@@ -41,6 +42,7 @@ const QUICK: readonly [string, string, RegExp][] = [
   ["update-without-cas", "1", /the counter is exact/],
   ["failed-read-ends-lock", "2", /a lock holds until its TTL is over/],
   ["read-replica-promoted", "2", /a read replica never votes or leads/],
+  ["renewal-without-token", "1", /a deleted token renews nothing/],
   ["vote-not-durable", "1", /before it is durable/],
   ["level-rises-without-asking", "35", /no server stops by itself|no bug reported/],
 ];
@@ -93,6 +95,7 @@ test("hashicorp/raft #661: a server that crashes while voting does not vote agai
 });
 
 for (const [script, bug, checker] of [
+  [leaderThaws, "stale-leader-answers", "current reads"],
   [hearsay, "given-up-by-hearsay", "only who needs it is hurt"],
   [copyBegins, "copy-keeps-deleted-keys", "progress"],
   [replicatedRestore, "restore-undone-silently", "a restore holds, or says so"],

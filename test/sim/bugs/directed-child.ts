@@ -10,8 +10,10 @@ const { heartbeatRace, twoWriteVote } = await import("./directed.ts");
 const { callComesAgain, copyBegins, hearsay, replicatedRestore } = await import("./federation-scripts.ts");
 const { clockAhead, historyFillsDisk, hotKey } = await import("./journal-scripts.ts");
 const { askedWhileStarting, heldQuery, tokenInSnapshot } = await import("./start-scripts.ts");
+const { leaderThaws } = await import("./read-scripts.ts");
 const { runScript } = await import("./script.ts");
 const scripts: Record<string, Directed> = {
+  "stale-leader-answers": leaderThaws,
   "heartbeat-race": heartbeatRace,
   "two-write-vote": twoWriteVote,
   "given-up-by-hearsay": hearsay,

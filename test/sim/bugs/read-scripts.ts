@@ -20,7 +20,7 @@ function judge(script: Script, reads: readonly Asked[], what: string): void {
       script.world.found("current reads", `${what} shows what was overwritten before it began`);
 }
 
-const leaderThaws: Directed = {
+export const leaderThaws: Directed = {
   name: "a paused leader gets a read after a new leader has written",
   async run(script) {
     const [a, ...others] = await script.settled();
@@ -118,12 +118,9 @@ const transferUnheard: Directed = {
   async run(script) {
     const [a, b, c] = await script.settled();
     await script.pass(1000);
-    script.ask(a, "POST", `/v1/operator/raft/transfer-leader?id=${b.id}`);
-    await script.until(() => a.server?.raft.configuration !== undefined, 1);
-    const toldBy = script.world.now + 5;
-    await script.until(() => script.world.now >= toldBy, 10);
     script.cut(b, a);
     script.cut(c, a);
+    script.ask(a, "POST", `/v1/operator/raft/transfer-leader?id=${b.id}`);
     const isLed = await script.until(() => b.server?.raft.role === "leader", 300);
     await script.pass(600);
     return isLed;

@@ -44,8 +44,8 @@ export const SERVER_BUGS: readonly Bug[] = [
     edits: [
       edit(
         "server/consensus/consensus.ts",
-        "      refused();\n    } else this.#stopped(error);",
-        "    } else this.#stopped(error);",
+        "      this.#host.spaceWanted?.();\n      refused();",
+        "      this.#host.spaceWanted?.();",
       ),
     ],
   },
@@ -166,7 +166,7 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "stale-leader-answers",
     what: "a leader answers default reads without its lease",
-    edits: [edit("server/server.ts", "return this.leading && (this.alone || this.readable);", "return this.leading;")],
+    edits: [edit("server/server.ts", " && this.#running.raft.canReadLocally(this.#options.platform.now());", ";")],
   },
   {
     name: "read-before-first-commit",

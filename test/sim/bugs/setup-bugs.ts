@@ -86,7 +86,7 @@ export const SETUP_BUGS: readonly Bug[] = [
     "a server renews a certificate without looking at the token",
     `${FEATURE}/answer-join-and-renew.ts`,
     "    const { route, resolver } = this.#agent;",
-    "    if (token) return this.#sign(csr, from);\n    const { route, resolver } = this.#agent;",
+    "    if (token) return;\n    const { route, resolver } = this.#agent;",
   ),
   door(
     "restore-replaces-access",
