@@ -77,6 +77,8 @@ export class Promises implements Checker {
     let last = lastIndex;
     while (last > baseIndex && (log.termAt(last) ?? 0) >= term) last -= 1;
     const lastTerm = log.termAt(last) ?? 0;
+    // So did a snapshot from this term, which has replaced the log that the decision was based on.
+    if (lastTerm >= term) return;
     if (asked.lastTerm < lastTerm || (asked.lastTerm === lastTerm && asked.lastIndex < last))
       sim.fail(
         "vote for who is up to date",
