@@ -4,13 +4,18 @@ import { listenHttpOnSockets, listenNodeHttp } from "../../../runtimes/node/http
 import type { HttpRequest } from "../../../src/http/request.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
 
-const LISTENERS: Record<string, typeof listenNodeHttp> = { "the fast path": listenHttpOnSockets };
+const LISTENERS: Record<string, typeof listenNodeHttp> = {
+  "the fast path": listenHttpOnSockets,
+  "node:http": listenNodeHttp,
+};
 if ("Bun" in globalThis) LISTENERS["Bun.serve"] = (await import("../../../runtimes/bun/http.ts")).listenNative;
-else LISTENERS["node:http"] = listenNodeHttp;
 if ("Deno" in globalThis) LISTENERS["Deno.serve"] = (await import("../../../runtimes/deno/http.ts")).listenHttp;
 
+/** Agents on Bun do not use its node:http. */
+const optionsFor = (name: string) => ({ timeout: 20_000, skip: name === "node:http" && "Bun" in globalThis });
+
 for (const [name, listen] of Object.entries(LISTENERS))
-  test(`${name} reports a hang-up to those who listen before it and after it`, { timeout: 20_000 }, async () => {
+  test(`${name} reports a hang-up to those who listen before it and after it`, optionsFor(name), async () => {
     const arrived = Promise.withResolvers<{ request: HttpRequest; gone: Promise<void> }>();
     const listener = await listen(
       (request) => {
