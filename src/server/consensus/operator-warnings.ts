@@ -27,11 +27,11 @@ export function operatorLog(
       if (warned.has(id)) return;
       warned.add(id);
       timers.after(STALL_REPEAT_MS, () => warned.delete(id));
-      log(
-        "warn",
-        "a server accepts connections but is slow to answer: if this repeats, check both machines for lack of CPU time or memory",
-        { id, name: group.nameOf(id), address: addressOf(id) ?? "" },
-      );
+      log("warn", "a server is stalled: check its CPU time and memory", {
+        id,
+        name: group.nameOf(id),
+        address: addressOf(id) ?? "",
+      });
     },
     spaceChanged(error: OperationalError | null): void {
       if (error === null) log("info", "the log has space again");
