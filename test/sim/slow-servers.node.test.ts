@@ -33,6 +33,22 @@ scripted("a leader that is paused for 4 s keeps the lead, and a write waits for 
   assert.deepEqual([script.world.leader?.name, termOf(a), write.reply?.status], [a.name, term, 200]);
 });
 
+scripted("a follower names its stalled leader in the log, once a minute", async (script, [a, b]) => {
+  const warnings = () => b.log.filter(({ message }) => message.startsWith("a server seems slow"));
+  for (const [calmMs, count] of [
+    [0, 1],
+    [3000, 1],
+    [60_000, 2],
+  ] as const) {
+    await script.pass(calmMs);
+    a.freeze();
+    await script.pass(2000);
+    a.thaw();
+    assert.equal(warnings().length, count);
+  }
+  assert.equal(warnings()[0]?.fields?.["name"], a.name);
+});
+
 scripted("a leader keeps the lead while both followers are paused for 4 s", async (script, [a, b, c]) => {
   const term = termOf(a);
   for (const each of [b, c]) each.freeze();

@@ -21,17 +21,14 @@ export function operatorLog(
   group: Pick<RaftMembers, "nameOf" | "isLost">,
   addressOf: (id: string) => string | null,
 ): OperatorLog {
-  const warned = new Set<string>();
+  const about = (id: string) => ({ id, name: group.nameOf(id), address: addressOf(id) ?? "" });
+  const warnedAtMs = new Map<string, number>();
   return {
     peerStalled(id: string): void {
-      if (warned.has(id)) return;
-      warned.add(id);
-      timers.after(STALL_REPEAT_MS, () => warned.delete(id));
-      log("warn", "a server is stalled: check its CPU time and memory", {
-        id,
-        name: group.nameOf(id),
-        address: addressOf(id) ?? "",
-      });
+      if (timers.now < (warnedAtMs.get(id) ?? -Infinity) + STALL_REPEAT_MS) return;
+      warnedAtMs.set(id, timers.now);
+      // The silence may be this server's own stall.
+      log("warn", "a server seems slow: check CPU time and memory on both machines", about(id));
     },
     spaceChanged(error: OperationalError | null): void {
       if (error === null) log("info", "the log has space again");
@@ -45,7 +42,7 @@ export function operatorLog(
           "error",
           `a server has lost its data and receives no entries: remove it with "proconsul operator raft remove-peer -id=${id}", ` +
             "or delete the file node-id in its data directory and start it again",
-          { id, name: group.nameOf(id), address: addressOf(id) ?? "" },
+          about(id),
         );
       }),
     snapshotDamaged: (name, error) => log("error", "snapshot is damaged and was skipped", { name, error }),
