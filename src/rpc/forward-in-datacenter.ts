@@ -14,7 +14,7 @@ const BACKOFF_MAX_MS = 250;
 const STEPPED_DOWN_MS = 200;
 /** How long to wait after contact with the same leader was lost and regained. The connection may be dead. */
 const REGAINED_MS = 1000;
-/** How much longer a write waits for a stalled server. In all that is about as long as its followers wait. */
+/** The extra wait of a write at a stalled server. The total is about 5 s, as long as followers wait for a leader. */
 const STALLED_MS = 3000;
 /** If a server has not replied after this long, check that it is alive. */
 const DOUBT_MS = 1000;

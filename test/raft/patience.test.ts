@@ -109,7 +109,7 @@ test("a follower's patience ends for good when its leader shows that it no longe
   }
 });
 
-test("a leader that stepped down for a full disk refuses pre-votes aloud, which ends its followers' patience", () => {
+test("a leader that stepped down for a full disk answers a pre-vote with a refusal", () => {
   const machine = leader();
   machine.writes = false;
   machine.propose("x");
