@@ -179,7 +179,8 @@ async function writeWhole(path: string, content: Uint8Array | ReadableStream<Uin
       await rename(temporary, path);
     });
   } catch (error) {
-    await rm(temporary, { force: true });
+    // This fails too if the folder cannot be used, and its error would show the path.
+    await rm(temporary, { force: true }).catch(() => {});
     throw error;
   }
 }

@@ -16,7 +16,8 @@ const REASONS: Readonly<Record<string, string>> = {
  */
 export function readableError(path: string, error: unknown, holdsSecret: boolean = false): Error {
   const { code = "", message } = error as NodeJS.ErrnoException;
-  const plain = `open ${path}: ${REASONS[code] ?? message}`;
+  // The system may name only a part of the path, such as its folder, which would then not be hidden.
+  const plain = `open ${path}: ${REASONS[code] ?? message.replace(/, \w+ '.*/s, "")}`;
   if (code !== "ENOENT" && existsSync(path))
     return Object.assign(new Error(plain, { cause: error }), { isOnDisk: true });
   const shown = (holdsSecret ? withoutOwnSecret : withoutSecret)(plain, path);

@@ -50,6 +50,8 @@ const PEM = String(
 );
 const GENERATED = [
   PEM,
+  // Too long for the name of a folder.
+  `${"wjalrUtnFEMI7K7MDENG".repeat(13)}/bPxRfiCYzT0pQ3vLmN=`,
   "5b1e7f0a-1c2d-4e3f-8a9b-0c1d2e3f4a5b",
   "/UqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s=",
   "wjalr/UtnFEMI7K7MDENG/bPxRfiCYzT0pQ3vLmN",
@@ -239,6 +241,15 @@ test("a path is still shown", () => {
   assert.equal(readableError("config", { code: "ENOENT" }).message, "open config: no such file or directory");
 });
 
+test("an error that names only the folder of a secret does not show it", () => {
+  const message = "ENOTDIR: not a directory, open 'wjalr/UtnFEMI7K7MDENG/.1-2.tmp'";
+  const secret = "wjalr/UtnFEMI7K7MDENG/bPxRfiCYzT0pQ3vLmN";
+  assert.match(
+    readableError(secret, { code: "ENOTDIR", message }).message,
+    /^open <hidden>: ENOTDIR: not a directory\. The value is hidden/,
+  );
+});
+
 test("a name that exists is shown, and for a hidden one the error says why", async () => {
   for (const name of ["c1", "x7Kq2Zp9"]) {
     mkdirSync(name);
@@ -246,6 +257,6 @@ test("a name that exists is shown, and for a hidden one the error says why", asy
     const login = ["login", "-method=web", "-token-sink-file=sink", `-bearer-token-file=${name}`];
     assert.ok((await errorsOf(login)).includes(`open ${name}: is a directory`));
   }
-  assert.match(await errorsOf(["kv", "get", `-token-file=${GENERATED[1]}`, "a"]), /because it looks like a token/);
+  assert.match(await errorsOf(["kv", "get", `-token-file=${GENERATED[2]}`, "a"]), /because it looks like a token/);
   assert.match(await errorsOf(["kv", "get", "-token-file=y7Kq2Zp9", "a"]), /<hidden>.*looks like a secret/);
 });
