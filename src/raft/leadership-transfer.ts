@@ -30,7 +30,9 @@ function bestSuccessor(core: RaftCore, lead: Leadership): Progress | undefined {
   for (const progress of lead.progress.values()) {
     if (!core.members.voters.includes(progress.id) || progress.isWitness || progress.state === "lost") continue;
     if (!progress.hasAnswered || core.now - progress.lastContactMs >= core.timings.electionTimeoutMs) continue;
-    if (best === undefined || progress.match > best.match) best = progress;
+    // Among equals, one that has just stalled is the one that was heard longer ago.
+    if (best === undefined || (progress.match - best.match || progress.lastContactMs - best.lastContactMs) > 0)
+      best = progress;
   }
   return best;
 }

@@ -237,6 +237,21 @@ test("leadership transfer: proposals pause, and TimeoutNow is sent only once the
   assert.equal(machine.raft.canReadLocally(machine.now), false);
 });
 
+test("leadership transfer: of two voters with the whole log, the one that was heard last is chosen", () => {
+  for (const [stalled, live] of ["bc", "cb"]) {
+    const machine = new Machine();
+    machine.lead("b");
+    machine.from(stalled, ok(2));
+    machine.now += 10;
+    machine.from(live, ok(2));
+    const told = sent(machine.step({ type: "transfer", ref: 7, to: null }), live);
+    assert.ok(
+      told.some(({ type }) => type === "timeout-now"),
+      live,
+    );
+  }
+});
+
 test("leadership transfer: TimeoutNow is accepted only from the current leader", () => {
   for (const [from, term] of [
     ["c", 2],
