@@ -17,7 +17,7 @@ export const WITNESS_NAME = "witness";
 
 /** The interval between checks (Consul's `ServerHealthInterval`). */
 const INTERVAL_MS = 2000;
-/** How long a leader that has heard nobody waits for replies that queued up while it was stalled. */
+/** How long a leader that misses a follower waits for replies that queued up while it was stalled. */
 const LISTEN_MS = 250;
 /** A lagging server that makes no progress for this long is stuck, most likely on a full disk. */
 const STUCK_MS = 5000;
@@ -146,13 +146,13 @@ export class HealthMonitor {
     this.#host.looked(this.#health);
   }
 
-  /** If nobody was heard, this server may have been stalled itself. It must not blame the others for that. */
+  /** A follower may seem silent because this server was stalled, and has not read its reply yet. */
   #lookWhenDue(): void {
     const peers = this.#host.raft.progress;
     const recentMs = this.#host.now() - this.#host.thresholds().lastContactMs;
-    const isAlone = peers.length > 0 && peers.every(({ lastContactMs }) => lastContactMs < recentMs);
-    const wouldBlame = this.#health.servers.some(({ healthy, leader }) => healthy && !leader);
-    this.#hasListened = isAlone && wouldBlame && !this.#hasListened;
+    const silent = new Set(peers.filter(({ lastContactMs }) => lastContactMs < recentMs).map(({ id }) => id));
+    const wouldBlame = this.#health.servers.some(({ id, healthy, witness }) => healthy && !witness && silent.has(id));
+    this.#hasListened = wouldBlame && !this.#hasListened;
     if (this.#hasListened) this.#lookLater(LISTEN_MS);
     else this.look();
   }

@@ -120,13 +120,18 @@ test("autopilot: three healthy servers have a failure tolerance of one", () => {
 });
 
 test("autopilot: a leader that was stalled listens before it blames its followers", () => {
-  for (const heard of [["b", "c"], []]) {
+  for (const [first, then] of [
+    [[], ["b", "c"]],
+    [[], []],
+    [["b"], ["b", "c"]],
+    [["b"], ["b"]],
+  ]) {
     const group = new Group();
     group.pass(2000);
-    group.pass(3000, []);
+    group.pass(3000, first);
     assert.deepEqual(group.healthy(), { a: true, b: true, c: true });
-    group.pass(250, heard);
-    assert.deepEqual(group.healthy(), { a: true, b: heard.length > 0, c: heard.length > 0 });
+    group.pass(250, then);
+    assert.deepEqual(group.healthy(), { a: true, b: then.includes("b"), c: then.includes("c") });
   }
 });
 
@@ -171,7 +176,14 @@ test("autopilot resets server health on a new leader, so a failing server gets a
 });
 
 const ailments: readonly [string, (group: Group) => void, Record<string, boolean>][] = [
-  ["that is silent for longer than the threshold", (group) => group.pass(2000, ["c"]), { a: true, b: false, c: true }],
+  [
+    "that is silent for longer than the threshold",
+    (group) => {
+      group.pass(2000, ["c"]);
+      group.pass(250, ["c"]);
+    },
+    { a: true, b: false, c: true },
+  ],
   [
     "that is too far behind",
     (group) => {
@@ -259,9 +271,10 @@ test("autopilot: StableSince changes only when health changes", () => {
   group.pass(2000);
   assert.equal(since(), 1_002_000);
   group.pass(2000, ["c"]);
-  assert.equal(since(), 1_006_000);
+  group.pass(250, ["c"]);
+  assert.equal(since(), 1_006_250);
   group.pass(2000);
-  assert.equal(since(), 1_008_000);
+  assert.equal(since(), 1_008_250);
 });
 
 test("autopilot checks health periodically in a cluster, and on demand on a single server", () => {
