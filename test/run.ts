@@ -165,7 +165,9 @@ function summary(): number {
   );
   list(
     "failed",
-    all.flatMap(({ runtime, file, failures }) => failures.map(({ name }) => `${runtime} ${file}: ${name}`)),
+    all.flatMap(({ runtime, file, failures }) =>
+      failures.flatMap(({ name, message }) => [`${runtime} ${file}: ${name}`, ...gistOf(message)]),
+    ),
   );
   if (parts.length > 0)
     list(
@@ -185,6 +187,12 @@ function summary(): number {
   }
   console.log(`${total.passed} passed, ${total.failed} failed`);
   return total.failed === 0 ? 0 : 1;
+}
+
+/** The start and the end of a failure's message. A CI service may keep only the last lines of its log. */
+function gistOf(message: string): string[] {
+  const lines = message.split("\n").filter((line) => !/^\s*(?:at |$)/.test(line));
+  return lines.toSpliced(5, Math.max(0, lines.length - 10)).map((line) => `    ${line.slice(0, 200)}`);
 }
 
 function sumsOf(found: readonly FileReport[]): { passed: number; failed: number; skipped: number } {
