@@ -3,7 +3,7 @@
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
 
-const loadServer = lazy(() => import("./server.ts"));
+const loadServer = lazy(() => import("./attach-server.ts"));
 const loadClient = lazy(() => import("./client-certificate.ts"));
 
 /** The feature. */
