@@ -5,7 +5,6 @@ import type { Agent } from "../../agent/agent.ts";
 import { serverTags } from "../../agent/pool/member-tags.ts";
 import { decode, encode } from "../../codec/value.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
-import { loadPatterns } from "../../filter/regex.ts";
 import { encodeAnswer, encodeError } from "../../rpc/envelope.ts";
 import { malformedCall } from "../../rpc/legacy-calls.ts";
 import { askedBy, newRequest } from "../../rpc/request.ts";
@@ -13,10 +12,9 @@ import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
 import { OperationalError } from "../../types/error.ts";
 import type { UserMap } from "../../types/records.ts";
 import { uuid } from "../../util/bytes.ts";
+import { lazy } from "../../util/lazy.ts";
 import { quote } from "../../util/quote.ts";
 import { flag, record, text } from "../../util/shape-check.ts";
-import { type MethodDefinition, parseMethodConfig } from "../login/config-and-algorithms.ts";
-import { bind, type Binding, validateBindingRule } from "../login/binding-rules.ts";
 import type { Authenticator } from "../login/verifiers/authenticator.ts";
 import { caIntroduce, caSign } from "./actions.ts";
 import type { Introduction, Welcome } from "./enrolment-call.ts";
@@ -33,8 +31,7 @@ export interface Enrolment {
 const enrolmentForm = record<Enrolment>({ token: text, node: text, csr: text });
 const introductionForm = record<Introduction>({ jwt: text, node: text, csr: text, wantsSettings: flag });
 
-const denied = (why: string): OperationalError =>
-  new OperationalError("permission-denied", `Permission denied: ${why}`);
+const loadClaims = lazy(() => import("./intro-claims.ts"));
 
 /** Enrolment on one server. */
 export class EnrolmentServer {
@@ -91,24 +88,11 @@ export class EnrolmentServer {
     if (authorization === null) throw disabled();
     // The name is inserted into assertions, so it must not contain their syntax (CVE-2021-41803).
     checkHolder({ kind: "node", name: node });
-    const method = methodOf(authorization.method);
     this.#authenticator ??= import("../login/verifiers/authenticator.ts").then(
       (login) => new login.Authenticator(this.#agent),
     );
-    const identity = await (await this.#authenticator).verify(method, jwt).catch((error: unknown) => {
-      throw error instanceof OperationalError ? denied(`Failed JWT authorization: ${error.message}`) : error;
-    });
-    for (const assertion of authorization.assertions) {
-      try {
-        bind(method, [asRule(assertion, node)], identity, {
-          datacenter: this.#agent.datacenter,
-          roleByName: () => null,
-          policyByName: () => null,
-        });
-      } catch (error) {
-        throw error instanceof OperationalError ? denied("Failed JWT claim assertion") : error;
-      }
-    }
+    const [authenticator, { checkClaims }] = [await this.#authenticator, await loadClaims()];
+    await checkClaims(authenticator, authorization, jwt, node, this.#agent.datacenter);
   }
 
   /** Returns the secret of a new local token with the node's identity, or "" while ACLs are off. */
@@ -161,36 +145,7 @@ export class EnrolmentServer {
 const disabled = (): OperationalError =>
   new OperationalError("refused", "auto_config.authorization is not enabled on this server");
 
-const methodOf = (Config: UserMap<unknown>): MethodDefinition => ({ Type: "jwt", Config });
-
-/** Converts an assertion to a binding rule, whose selector has the same syntax and treats missing claims alike. */
-function asRule(assertion: string, node: string): Binding {
-  const values = new Map([
-    ["node", node],
-    ["segment", ""],
-    ["partition", "default"],
-  ]);
-  const Selector = assertion.replaceAll(/\$\{([^${}]*)\}/g, (_, name: string, at: number) => {
-    const value = values.get(name.trim());
-    if (value === undefined) throw new OperationalError("refused", `unknown variable ${quote(name)}`);
-    // In a pattern, a dot would match any character.
-    return /matches\s+["`][^"`]*$/.test(assertion.slice(0, at)) ? value.replaceAll(".", "[.]") : value;
-  });
-  return { Selector, BindType: "node", BindName: "unused" };
-}
-
 /** @throws OperationalError if the settings in `auto_config.authorization` are invalid. */
 export async function checkAuthorization({ enrolment: { authorization } }: AgentConfig): Promise<void> {
-  if (authorization === null) return;
-  // Assertions may have patterns. This runs at the start, so it serves the enrolments too.
-  await loadPatterns();
-  const method = methodOf(authorization.method);
-  let setting = "auto_config.authorization.static";
-  try {
-    parseMethodConfig(method);
-    setting += ".claim_assertions";
-    for (const assertion of authorization.assertions) validateBindingRule(asRule(assertion, "example"), method);
-  } catch (error) {
-    throw new OperationalError("invalid-request", `${setting}: ${(error as Error).message}`, { cause: error });
-  }
+  if (authorization !== null) await (await loadClaims()).checkSettings(authorization);
 }
