@@ -4,7 +4,7 @@
 import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
 import { ACL_LEVEL } from "../../../src/acl/rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
-import { managementToken } from "../../../src/endpoint/acl/token-writes-and-bootstrap.ts";
+import { managementToken } from "../../../src/acl/new-token.ts";
 import type { StoredTable } from "../../../src/platform.ts";
 import type { Server } from "../../../src/server/server.ts";
 import { OperationalError } from "../../../src/types/error.ts";

@@ -1,14 +1,13 @@
 // Writes of tokens, and the bootstrap: https://developer.hashicorp.com/consul/api-docs/acl/tokens
 // A local token is written in the datacenter that was asked, and a global one in the primary.
-import { ANONYMOUS_ACCESSOR_ID, GLOBAL_MANAGEMENT_ID, RESERVED_ID_PREFIX } from "../../acl/builtin.ts";
-import { tokenHash } from "../../acl/hash.ts";
+import { ANONYMOUS_ACCESSOR_ID, RESERVED_ID_PREFIX } from "../../acl/builtin.ts";
+import { hashedToken, managementToken } from "../../acl/new-token.ts";
 import { nothingToDelete } from "../../state/acl/rows.ts";
 import { bootstrapRefusal } from "../../state/acl/tokens.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import type { AclToken } from "../../types/acl.ts";
 import { OperationalError, refused } from "../../types/error.ts";
-import type { Unindexed } from "../../types/records.ts";
 import { isUuid } from "../../util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../util/duration.ts";
 import { quote } from "../../util/quote.ts";
@@ -37,14 +36,6 @@ interface TokenDraft extends LinkedGrants, ForPrimary {
 }
 
 type ByAccessor = ForPrimary & { id: string };
-type TokenFields = Omit<Unindexed<AclToken>, "Hash">;
-
-/** Adds the `Hash` to a token. */
-export const hashedToken = (fields: TokenFields): Unindexed<AclToken> => ({ ...fields, Hash: tokenHash(fields) });
-
-/** A global token with the `global-management` policy. */
-export const managementToken = (fields: Omit<TokenFields, "Local">): Unindexed<AclToken> =>
-  hashedToken({ ...fields, Policies: [{ ID: GLOBAL_MANAGEMENT_ID, Name: "global-management" }], Local: false });
 
 /** The result of a command that has written a token. */
 export function writtenToken(state: StateStore, id: string): AclToken | null {

@@ -1,15 +1,11 @@
 // Auth methods, binding rules, login and logout: https://developer.hashicorp.com/consul/api-docs/acl/auth-methods
 // Each datacenter has its own methods and rules.
 import { validateAuthMethodName } from "../../acl/name-rules.ts";
+import { hashedToken } from "../../acl/new-token.ts";
 import { aclNotFound } from "../../acl/permission-denied.ts";
 import { aclCommand, aclQuery, requireAclId } from "../../endpoint/acl/endpoint.ts";
 import { isInReach } from "../../endpoint/acl/token-reads.ts";
-import {
-  expiryAfter,
-  hashedToken,
-  TOKEN_TTL_MIN_MS,
-  writtenToken,
-} from "../../endpoint/acl/token-writes-and-bootstrap.ts";
+import { expiryAfter, TOKEN_TTL_MIN_MS, writtenToken } from "../../endpoint/acl/token-writes-and-bootstrap.ts";
 import { requireLocalTokens } from "../../endpoint/acl/server-view.ts";
 import { type CommandEndpoint, noToken, type PrepareContext, type QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { ForPrimary } from "../../endpoint/federation.ts";

@@ -3,7 +3,7 @@ import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
 import { ANONYMOUS_SECRET_ID, anonymousToken, builtinPolicies } from "../../acl/builtin.ts";
 import { ACL_LEVEL } from "../../acl/rights.ts";
-import { managementToken } from "../../endpoint/acl/token-writes-and-bootstrap.ts";
+import { managementToken } from "../../acl/new-token.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { Change } from "../../state/change.ts";
 import type { Command } from "../../state/command.ts";

@@ -6,7 +6,7 @@ import { SqlBlobs } from "../../../runtimes/cloudflare/storage/blobs.ts";
 import { createTables, INLINE_BYTES_MAX, PART_BYTES } from "../../../runtimes/cloudflare/storage/schema.ts";
 import { SqlTables } from "../../../runtimes/cloudflare/storage/tables.ts";
 import { decode, encode } from "../../../src/codec/value.ts";
-import { managementToken } from "../../../src/endpoint/acl/token-writes-and-bootstrap.ts";
+import { managementToken } from "../../../src/acl/new-token.ts";
 import type { Command } from "../../../src/state/command.ts";
 import { createOrderedMap, type OrderedMapView } from "../../../src/state/ordered-map.ts";
 import { TABLE_BY_NAME } from "../../../src/state/schema.ts";
