@@ -5,10 +5,11 @@ import { OperationalError } from "../types/error.ts";
 import { quote } from "../util/quote.ts";
 import type { Expression, Match } from "./expression.ts";
 import { coerce, type Field, type FieldSet, type Literal, operatorsOf, subfieldOf } from "./field-types.ts";
+import { MatchBudget } from "./match-budget.ts";
 import { parseExpression } from "./parser.ts";
 import { checkPatterns, type Pattern, re2 } from "./regex.ts";
 
-/** Returns true to keep a record. */
+/** Returns true to keep a record. @throws OperationalError `refused` if its patterns take too many steps. */
 export type Filter = (record: object) => boolean;
 
 /** Every comparison runs for every row, and parsing takes time in proportion to the text. */
@@ -31,7 +32,7 @@ export function compileFilter(text: string, fields: FieldSet): Filter {
   if (patterns.length > 0) re2();
   return refusing(() => {
     checkPatterns(patterns);
-    return compile(expression, { kind: "object", fields });
+    return compile(expression, { kind: "object", fields }, new MatchBudget());
   });
 }
 
@@ -60,26 +61,26 @@ function comparisonsOf(expression: Expression): Match[] {
   return expression.type === "match" ? [expression] : expression.operands.flatMap(comparisonsOf);
 }
 
-function compile(expression: Expression, record: Field): Test {
+function compile(expression: Expression, record: Field, budget: MatchBudget): Test {
   switch (expression.type) {
     case "not": {
-      const operand = compile(expression.operand, record);
+      const operand = compile(expression.operand, record, budget);
       return (value) => !operand(value);
     }
     case "and": {
-      const operands = expression.operands.map((operand) => compile(operand, record));
+      const operands = expression.operands.map((operand) => compile(operand, record, budget));
       return (value) => operands.every((operand) => operand(value));
     }
     case "or": {
-      const operands = expression.operands.map((operand) => compile(operand, record));
+      const operands = expression.operands.map((operand) => compile(operand, record, budget));
       return (value) => operands.some((operand) => operand(value));
     }
     case "match":
-      return compileMatch(expression, record);
+      return compileMatch(expression, record, budget);
   }
 }
 
-function compileMatch(match: Match, record: Field): Test {
+function compileMatch(match: Match, record: Field, budget: MatchBudget): Test {
   let field: Field | undefined = record;
   for (const [index, part] of match.selector.entries()) {
     field = subfieldOf(field, part);
@@ -90,11 +91,11 @@ function compileMatch(match: Match, record: Field): Test {
   if (!operatorsOf(field).includes(match.operator)) {
     throw new Error(`Invalid match operator ${quote(match.operator)} for selector ${selector}`);
   }
-  return reach(record, match, 0, leafTest(match, field, selector));
+  return reach(record, match, 0, leafTest(match, field, selector, budget));
 }
 
 /** Builds the test for the value at the end of the selector. */
-function leafTest(match: Match, field: Field, selector: string): Test {
+function leafTest(match: Match, field: Field, selector: string, budget: MatchBudget): Test {
   const { operator } = match;
   switch (operator) {
     case "Is Empty":
@@ -102,9 +103,9 @@ function leafTest(match: Match, field: Field, selector: string): Test {
     case "Is Not Empty":
       return (value) => !isEmpty(value);
     case "Matches":
-      return matches(match.value ?? "");
+      return matches(match.value ?? "", budget);
     case "Not Matches": {
-      const test = matches(match.value ?? "");
+      const test = matches(match.value ?? "", budget);
       return (value) => !test(value);
     }
     default:
@@ -164,10 +165,10 @@ function contains(literal: Literal, field: Field): Test {
   return (value) => (typeof value === "string" ? value : "").includes(String(literal));
 }
 
-function matches(pattern: string): Test {
+function matches(pattern: string, budget: MatchBudget): Test {
   let regex: Pattern;
   try {
-    regex = re2().compile(pattern);
+    regex = budget.charge(re2().compile(pattern), false);
   } catch (error) {
     const message = `Failed to compile regular expression ${quote(pattern)}: ${(error as Error).message}`;
     throw new Error(message, { cause: error });
@@ -177,7 +178,8 @@ function matches(pattern: string): Test {
   let isMatch = false;
   return (value) => {
     const text = typeof value === "string" ? value : "";
-    if (text !== last) isMatch = regex.test((last = text));
+    if (text !== last) isMatch = regex.test(text);
+    last = text;
     return isMatch;
   };
 }

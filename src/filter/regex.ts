@@ -1,19 +1,20 @@
 // User-supplied regular expressions, in the RE2 syntax that Go users know.
-import type { Matcher } from "re2js";
+import type { Matcher, RE2JS } from "re2js";
 import { assert } from "../util/assert.ts";
 import { lazy } from "../util/lazy.ts";
 import { checkPatterns } from "../util/pattern-size.ts";
+import { MatchBudget } from "./match-budget.ts";
 
 export { checkPatterns };
 
-/** The part of a compiled pattern that we use. */
+/** The part of a compiled pattern that we use. A match throws the OperationalError `refused` if it takes too long. */
 export interface Pattern {
   test(text: string): boolean;
   matcher(text: string): Pick<Matcher, "find" | "group" | "groupCount">;
 }
 
 interface Compiler {
-  compile(pattern: string): Pattern;
+  compile(pattern: string): RE2JS;
 }
 
 let loaded: Compiler | null = null;
@@ -32,18 +33,24 @@ export function re2(): Compiler {
   return loaded;
 }
 
-/** Compiles a user's regular expression. @throws Error if it is invalid or too expensive. */
+/** Compiles a user's regular expression, with a budget of its own. @throws Error if it is invalid or too large. */
 export function compilePattern(pattern: string): Pattern {
   checkPatterns([pattern]);
-  return re2().compile(pattern);
+  return new MatchBudget().charge(re2().compile(pattern), true);
 }
 
-/** Tests whether any part of a text matches. An invalid pattern matches nothing; an empty one matches everything. */
+/** Tests whether any part of a text matches. An invalid or too costly pattern matches nothing, an empty one all. */
 export function patternTest(pattern: string): (text: string) => boolean {
   if (pattern === "") return () => true;
   try {
     const compiled = compilePattern(pattern);
-    return (text) => compiled.test(text);
+    return (text) => {
+      try {
+        return compiled.test(text);
+      } catch {
+        return false;
+      }
+    };
   } catch (error) {
     if (loaded === null) throw error;
     return () => false;

@@ -90,13 +90,22 @@ export class Instances {
       for (const row of rows) {
         if (++this.#tests > TESTS_MAX) throw new TooLarge();
         yield 1 + (text.length >> 5);
-        if (filter !== null && !filter(healthShape(row))) continue;
+        if (filter !== null && !passes(filter, row)) continue;
         if (whyOut(row, isStrict) === null) return null;
         out.push(row);
       }
       if (out.length > 0) return lackAmong(out, isStrict);
     }
     return { why: "no-instance", node: "", instance: "" };
+  }
+}
+
+function passes(filter: Filter, row: InstanceHealth): boolean {
+  try {
+    return filter(healthShape(row));
+  } catch (error) {
+    // Its pattern takes too many steps. That must not stop the check of other services.
+    throw error instanceof OperationalError ? new TooLarge() : error;
   }
 }
 
