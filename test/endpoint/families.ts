@@ -126,6 +126,12 @@ export const CREATIONS: Record<string, Write> = {
 
 /** In this order they rename, extend and then delete a family. */
 export const CHANGES: Record<string, Write> = {
+  "route to a service": (f, to) => entry("service-router", f.name, { Routes: [{ Destination: { Service: to.exit } }] }),
+  "split it": (f, to) => entry("service-splitter", f.exit, { Splits: [{ Weight: 100, Service: to.template }] }),
+  "redirect the split": (f, to) => entry("service-resolver", f.template, { Redirect: { Service: to.folder } }),
+  "fail over from the redirect": (f, to) =>
+    entry("service-resolver", f.folder, { Failover: { "*": { Targets: [{ Service: to.web.toUpperCase() }] } } }),
+  "fail over elsewhere": (f, to) => entry("service-resolver", f.folder, { Failover: { "*": { Service: to.db } } }),
   "register a gateway's service": (f, to) => instance(f, to.legacy, {}),
   "deregister a gateway's service": (f) => deregister(f.node, { serviceId: f.legacy }),
   "add intentions to the web": (f, to, turn) => intentions(f.web, to.db, turn),
@@ -136,6 +142,9 @@ export const CHANGES: Record<string, Write> = {
   "rename the role": (f, to, turn, store) => role(f, `${to.name}-new`, to, turn, store),
   "name another source": (f, to, turn) => intentions(f.db, to.ingress, turn),
   "rename an instance": (f, to) => instance(f, to.legacy, { ID: f.db }),
+  "delete the splitter": (f) => noEntry("service-splitter", f.exit),
+  "delete the router": (f) => noEntry("service-router", f.name),
+  "delete the redirect": (f) => noEntry("service-resolver", f.template),
   "delete the policy": (f) => ({ type: "acl.policy-delete", id: f.id.policy }),
   "delete the role": (f) => ({ type: "acl.role-delete", id: f.id.role }),
   "delete the method, with its rule and token": (f) => ({

@@ -19,6 +19,7 @@ const gateways = (f: Family) => [f.ingress, f.exit];
 const idOrName = (f: Family, id: string) => [{ id }, { name: f.name }, { name: `${f.name}-new` }];
 const queryNames = (f: Family) => [f.id.query, f.name, `${f.template}-x`];
 const noFilter = { policy: "", role: "", authMethod: "", serviceName: "" };
+const routing = { datacenter: "dc1", primaryDatacenter: "dc1", datacenters: ["dc1"], isEnabled: true };
 const feed = (f: Family) => ({ prefix: f.folder, index: 0, after: "", versionsMax: 10, bytesMax: 10_000 });
 
 export const NARROW: Record<string, Narrow> = {
@@ -79,6 +80,7 @@ export const NARROW: Record<string, Narrow> = {
   },
   "mesh.proxy-defaults": { ask: (f) => [{ service: f.web, upstreams: [f.db] }] },
   "mesh.discovery-chain": { ask: (f) => [{ service: f.web, datacenter: "dc1", trustDomain: "t", overrides: {} }] },
+  "mesh.route-health": { ask: (f) => [f.web, f.db, f.template].map((service) => ({ ...routing, service })) },
   "virtual-ip.get": { ask: (f) => [f.web, f.legacy] },
   "ui.node": { ask: nodeNames },
   "ui.gateway-services": { ask: gateways },
@@ -108,7 +110,6 @@ export const WHOLE: Record<string, [reason: string, ...args: unknown[]]> = {
   "ui.locks": [LIST, null],
   "ui.acl-tokens": [LIST, { words: "" }],
   "mesh.exported-services": ["it lists all that is exported, which may be every service", ""],
-  "mesh.route-health": ["it checks all routes, even if it is asked about one service"],
   "acl.digests": ["it sums up whole tables for another datacenter"],
   "operator.usage": ["it counts the rows of all tables"],
   "ui.catalog-overview": ["it counts the whole catalog", null],

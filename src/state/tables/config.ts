@@ -31,7 +31,7 @@ export function configTermTopic(kind: string, term: string): string {
 export const sourceTerm = (source: string): string => "source:" + source;
 /** The term of the intentions among which one has this ID. */
 export const intentionIdTerm = (id: string): string => "id:" + id;
-/** The term of the gateways that list this service, or `*`. */
+/** The term of the gateways that list this service or `*`, and of the entries that route to it. */
 export const linkTerm = (service: string): string => "link:" + fold(service);
 
 /** One field of each item of a list. The store does not check the fields of entries, so this trusts none. */
@@ -46,6 +46,13 @@ export function linkedServices({ Kind, Services }: ConfigEntry): string[] {
   return Kind === "terminating-gateway" ? textOfEach(Services, "Name") : [];
 }
 
+/** Where a router, a splitter or a resolver sends requests. */
+function destinationsOf({ Routes, Splits, Redirect, Failover }: ConfigEntry): unknown[] {
+  const failovers = Object.values(Failover ?? {});
+  const targets = fieldOfEach(failovers, "Targets");
+  return [fieldOfEach(Routes, "Destination"), Splits, Redirect, failovers, ...targets].flat();
+}
+
 /** What finds an entry, other than its name. */
 function termsOf(entry: ConfigEntry | null): string[] {
   if (entry === null) return [];
@@ -53,7 +60,8 @@ function termsOf(entry: ConfigEntry | null): string[] {
     const { Sources } = entry;
     return [...textOfEach(Sources, "Name").map(sourceTerm), ...textOfEach(Sources, "LegacyID").map(intentionIdTerm)];
   }
-  if (entry.Kind !== "ingress-gateway") return linkedServices(entry).map(linkTerm);
+  if (entry.Kind !== "ingress-gateway")
+    return [...linkedServices(entry), ...new Set(textOfEach(destinationsOf(entry), "Service"))].map(linkTerm);
   return fieldOfEach(entry["Listeners"], "Services").flatMap((list) => textOfEach(list, "Name").map(linkTerm));
 }
 

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { ALL_RIGHTS } from "../../../src/acl/rights.ts";
 import { Chains } from "../../../src/features/mesh/route-health/chains.ts";
 import { routeProblems } from "../../../src/features/mesh/route-health/problems.ts";
+import { scopeOf } from "../../../src/features/mesh/route-health/scope.ts";
 import type { RouteHealth } from "../../../src/types/route-health.ts";
 import { finish } from "../../../src/util/interruptible-work.ts";
 import { as, manage, newToken, nextMessage, openStream, ROOT, withServer } from "../../agent/acl/fixture.ts";
@@ -138,6 +139,12 @@ for (const [title, [change, ...expected]] of Object.entries(CASES))
       assert.deepEqual(await lines(agent), []);
       await Promise.all([change(agent)].flat());
       assert.deepEqual(await lines(agent), expected);
+      const { state } = agent.agent.server;
+      for (const service of ["api", "API", "web", "old", "nwe", "a", "b", "db", "pay", "none"]) {
+        const among = (routed?: readonly string[]) =>
+          finish(routeProblems(state, { ...HERE, service }, ALL_RIGHTS, routed)).problems;
+        assert.deepEqual(among(scopeOf(state, "dc1", service).routed), among(), `asked about ${service}`);
+      }
     }));
 
 test("a service has an outage only if all of its ways fail", () =>
@@ -265,6 +272,16 @@ test("1,000 routes with 1,000 failover targets each are checked while healthy, a
     assert.deepEqual(await lines(agent), [
       "unchecked: big has routing entries that are too large or too tangled to follow.",
     ]);
+  }));
+
+test("a question about a service that 3,000 routes surround depends on all routes", () =>
+  withServer(async (agent) => {
+    const Routes = Array.from({ length: 3000 }, (_, at) => route(`/${at}`, { Service: `s${at}` }));
+    await speakHttp(agent);
+    await during(agent, write(agent, "router", "big", { Routes }));
+    const scope = (service: string) => scopeOf(agent.agent.server.state, "dc1", service);
+    assert.deepEqual(scope("s1"), scope(""));
+    assert.deepEqual(scope("other").routed, []);
   }));
 
 test("1,000 routes that share a resolver with 1,000 failover targets compile it once", () =>

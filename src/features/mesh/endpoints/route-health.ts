@@ -3,9 +3,9 @@ import { toRead } from "../../../acl/rights.ts";
 import { anyToken, keyOf, type QueryEndpoint } from "../../../endpoint/endpoint.ts";
 import { wideQuery } from "../../../endpoint/wide-reads.ts";
 import type { RouteHealth } from "../../../types/route-health.ts";
-import { Chains, ENTRY_TOPICS } from "../route-health/chains.ts";
-import { topicsOfService } from "../route-health/instances.ts";
+import { ROUTING_KINDS } from "../config-entry/chain-rules.ts";
 import { routeProblems, type RouteQuestion } from "../route-health/problems.ts";
+import { scopeOf } from "../route-health/scope.ts";
 
 const PROBLEMS_MAX = 1000;
 const NAMES_MAX = 100;
@@ -13,7 +13,7 @@ const NAMES_MAX = 100;
 /** The arguments of `routeHealth`. */
 export type RouteHealthArgs = RouteQuestion & { readonly primaryDatacenter: string };
 
-/** Only a change to an entry, or to a service that one names, wakes it. */
+/** Only a change to the routes that it asks about, or to a service that they name, wakes it. */
 export const routeHealth: QueryEndpoint<RouteHealthArgs, RouteHealth> = {
   kind: "query",
   name: "mesh.route-health",
@@ -22,13 +22,12 @@ export const routeHealth: QueryEndpoint<RouteHealthArgs, RouteHealth> = {
   key: (args) => keyOf("mesh.route-health", JSON.stringify(args)),
   ...wideQuery<RouteHealthArgs, RouteHealth>({
     // Even one entry can be large.
-    rows: (state, { datacenter }, max) => (Chains.of(state, datacenter).routed.length === 0 ? 0 : max),
+    rows: (state, _args, max) => (ROUTING_KINDS.some((kind) => state.hasConfigEntries(kind)) ? max : 0),
     // The work goes on reading the store. If its answer is newer than its index, the next one follows at once.
     read(state, args, rights) {
-      const services = [...Chains.of(state, args.datacenter).named, ...(args.service ? [args.service] : [])];
-      const topics = [...ENTRY_TOPICS, ...services.flatMap(topicsOfService)];
+      const { routed, topics } = scopeOf(state, args.datacenter, args.service ?? "");
       function* work() {
-        const { problems, isPartial } = yield* routeProblems(state, args, rights);
+        const { problems, isPartial } = yield* routeProblems(state, args, rights, routed);
         const Problems = problems.slice(0, PROBLEMS_MAX).map((each) => ({
           ...each,
           Routed: each.Routed.slice(0, NAMES_MAX),

@@ -3,6 +3,7 @@ import { loadPatternsFor } from "../../../filter/regex.ts";
 import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import { configKindTopic } from "../../../state/tables/config.ts";
+import type { ConfigEntry } from "../../../types/records.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { ownValue, type Place } from "../config-entry/chain-compiler.ts";
 import { servicesIn } from "../config-entry/chain-reach.ts";
@@ -48,10 +49,8 @@ const isSound = ({ instances, lack }: Stop): boolean => instances !== null && la
 
 /** The routes of one store, as long as its entries stay the same. */
 export class Chains {
-  /** The services that have a router, a splitter or a resolver. */
-  readonly routed: readonly string[];
-  /** Those, and all that their entries name, in lower case. */
-  readonly named: ReadonlySet<string>;
+  #routed: readonly string[] | undefined;
+  #named: ReadonlySet<string> | undefined;
   readonly #state: StateStore;
   readonly #datacenter: string;
   readonly #stamp: string;
@@ -72,18 +71,28 @@ export class Chains {
     this.#state = state;
     this.#datacenter = datacenter;
     this.#stamp = stamp;
-    const entries = ROUTING_KINDS.flatMap((kind) =>
-      state.hasConfigEntries(kind) ? state.configEntries(kind).value : [],
-    );
-    this.routed = [...new Map(entries.map(({ Name }) => [fold(Name), Name])).values()].sort();
-    this.named = new Set(entries.flatMap(servicesIn).map(fold));
   }
 
-  /** The chain of each routed service. */
-  *all(): Work<Chain[]> {
+  /** The services that have a router, a splitter or a resolver. */
+  get routed(): readonly string[] {
+    return (this.#routed ??= [...new Map(this.#entries().map(({ Name }) => [fold(Name), Name])).values()].sort());
+  }
+
+  /** Those, and all that their entries name, in lower case. */
+  get named(): ReadonlySet<string> {
+    return (this.#named ??= new Set(this.#entries().flatMap(servicesIn).map(fold)));
+  }
+
+  #entries(): ConfigEntry[] {
+    const state = this.#state;
+    return ROUTING_KINDS.flatMap((kind) => (state.hasConfigEntries(kind) ? state.configEntries(kind).value : []));
+  }
+
+  /** The chain of each of these routed services. */
+  *all(routed: readonly string[] = this.routed): Work<Chain[]> {
     const chains: Chain[] = [];
     let steps = 0;
-    for (const service of this.routed) {
+    for (const service of routed) {
       let chain = this.#chains.get(service);
       if (steps > ALL_STEPS_MAX) chain = { service, ways: null, isSound: false, read: new Set(), steps: 0 };
       else if (chain === undefined || [...chain.read].some((each) => !each.isCurrent(this.#state)))

@@ -37,17 +37,24 @@ export interface RouteProblems {
 
 const STATES: readonly RouteProblem["State"][] = ["failing", "off", "failover", "planned", "unchecked"];
 
-/** It reads the store as it goes, so its result may be newer than its start. */
-export function* routeProblems(state: StateStore, question: RouteQuestion, rights: Rights): Work<RouteProblems> {
+/**
+ * It reads the store as it goes, so its result may be newer than its start.
+ * @param routed the services whose routes can concern the question.
+ */
+export function* routeProblems(
+  state: StateStore,
+  question: RouteQuestion,
+  rights: Rights,
+  routed: readonly string[] = Chains.of(state, question.datacenter).routed,
+): Work<RouteProblems> {
   const { datacenter, datacenters, isEnabled, service = "" } = question;
-  const chains = Chains.of(state, datacenter);
   const isAsked = (name: string): boolean => service === "" || fold(name) === fold(service);
-  const isPartial = chains.routed.some((name) => !seesService(rights, name));
+  const isPartial = routed.some((name) => !seesService(rights, name));
   if (!isEnabled) {
-    const names = chains.routed.filter((name) => isAsked(name) && seesService(rights, name));
+    const names = routed.filter((name) => isAsked(name) && seesService(rights, name));
     return { problems: names.map(ignored), isPartial, skipped: [], atWorst: new Map() };
   }
-  const all = yield* chains.all();
+  const all = yield* Chains.of(state, datacenter).all(routed);
   const sees = seer(rights);
   const runsHere = witness(state);
   const isLost = ({ place }: Stop): boolean =>
