@@ -1,5 +1,6 @@
 // The longest turn and the CPU time of requests whose limited lists multiply, beside another build. It needs Linux.
-//   node bench/products.ts [--side "before=node OTHER/dist/cli.js"] [--only chain|explain|patterns|largest] [--over 50]
+//   node bench/products.ts [--side "before=node OTHER/dist/cli.js"] [--only chain|explain|identities|patterns|largest]
+//     [--over 50]
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -82,11 +83,64 @@ async function explain(server: AgentProcess): Promise<void> {
   });
 }
 
+async function identities(server: AgentProcess): Promise<void> {
+  const put = async (path: string, body: object) => JSON.parse(await must(server, "PUT", `/v1/acl/${path}`, body));
+  const services = (count: number, prefix = "") => names(count).map((name) => ({ ServiceName: prefix + name }));
+  const Roles = names(8).map((Name) => ({ Name }));
+  for (const { Name } of Roles) await put("role", { Name, ServiceIdentities: services(8000, Name) });
+  const templated = (name: string) => ({ TemplateName: "builtin/service", TemplateVariables: { name } });
+  const grants = {
+    "8,000 service identities": { ServiceIdentities: services(8000) },
+    "16,000 service identities": { ServiceIdentities: services(16_000) },
+    "8,000 node identities": { NodeIdentities: names(8000).map((NodeName) => ({ NodeName, Datacenter: "dc1" })) },
+    "6,000 templated policies": { TemplatedPolicies: names(6000).map(templated) },
+    "8 roles of 8,000 service identities": { Roles },
+  };
+  const questions = names(64).map((Segment) => ({ Resource: "service", Segment, Access: "write" }));
+  for (const [title, body] of Object.entries(grants)) {
+    let [accessor, own] = ["", {}];
+    await row(server, `write a token with ${title}`, async () => {
+      const token = await put("token", body);
+      [accessor, own] = [token.AccessorID, { "X-Consul-Token": token.SecretID }];
+    });
+    const status = async (...request: Parameters<typeof send>) => (await send(...request)).status;
+    await row(server, "  its first request", () => status(server, "GET", "/v1/catalog/services", undefined, own));
+    await row(server, "  explain 64 questions", () => status(server, "POST", "/v1/acl/explain", questions, own));
+    await row(server, "  read it expanded", () => status(server, "GET", `/v1/acl/token/${accessor}?expanded`));
+  }
+  const draft = { Kind: "role", ServiceIdentities: services(16_000) };
+  await row(
+    server,
+    "preview a role with 16,000 service identities",
+    async () => void (await must(server, "POST", "/v1/internal/ui/acl-preview", draft)),
+  );
+}
+
 async function patterns(server: AgentProcess): Promise<void> {
   const spaces = { Kind: "service-defaults", Name: "web", MaxInboundConnections: `${" ".repeat(50_000)}x` };
   await row(server, "a number of 50,000 spaces in an entry, without a token", async () => {
     await send(server, "PUT", "/v1/config", spaces, {});
   });
+  const [Regexp, long] = [`${"[ab]{1000}".repeat(4)}\\d`, "a".repeat(20_000)];
+  await must(server, "PUT", "/v1/catalog/register", {
+    Node: "n",
+    Address: "10.0.0.1",
+    Check: { Name: "c", Output: long },
+  });
+  await must(server, "POST", "/v1/query", {
+    Name: "a",
+    Template: { Type: "name_prefix_match", Regexp },
+    Service: { Service: "s" },
+  });
+  for (const [name, path] of Object.entries({
+    filter: `/v1/health/node/n?filter=${encodeURIComponent(`Output matches \`${Regexp}\``)}`,
+    template: `/v1/query/${long}/explain`,
+  }))
+    await row(
+      server,
+      `a ${name} with a pattern of 4,000 characters, on a text of 20,000`,
+      async () => (await send(server, "GET", path)).status,
+    );
   const Service = { Service: "${".repeat(50_000) };
   await row(server, "write and use a query's template with 50,000 unclosed variables", async () => {
     await must(server, "POST", "/v1/query", { Name: "q", Template: { Type: "name_prefix_match" }, Service });
@@ -145,7 +199,7 @@ const ALERTS = `alerts { receivers = [{ name = "r", url = "${url}", services = [
 
 for (const side of [...flags.side, `this=${process.execPath} ${resolve("agent.ts")}`]) {
   console.log(side.slice(0, side.indexOf("=")));
-  for (const [name, measure] of Object.entries({ chain, explain, patterns, largest })) {
+  for (const [name, measure] of Object.entries({ chain, explain, identities, patterns, largest })) {
     if (flags.only !== "" && !flags.only.split(",").includes(name)) continue;
     const server = await startServer(side.slice(side.indexOf("=") + 1), name === "patterns" ? ["-hcl", ALERTS] : []);
     try {

@@ -2,11 +2,11 @@
 // where their rules came from, so this file looks for the deciding ones in each policy, once for all questions.
 import type { Work } from "../util/interruptible-work.ts";
 import { quote } from "../util/quote.ts";
-import { type ParsedPolicy, type Rule, targetOf } from "./policy.ts";
+import { type ParsedPolicy, parsePolicy, type Rule, targetOf } from "./policy.ts";
 import type { Need } from "./rights.ts";
 import type { RuleCache } from "./rule-cache.ts";
 import type { RuleSet, RuleSettings } from "./rule-set.ts";
-import { type RuleOrigin, ruleSources, type TokenRecords } from "./rule-sources.ts";
+import { type RuleOrigin, ruleSourcesInSteps, type TokenRecords } from "./rule-sources.ts";
 
 /** Roles multiply with policies, so an explanation cites only the first rules of each sort. */
 const CITED_MAX = 100;
@@ -44,14 +44,16 @@ export function* explain(
   settings: RuleSettings,
   cache: RuleCache,
 ): Work<Explanation[]> {
-  const sources = ruleSources(records, datacenter);
+  const sources = yield* ruleSourcesInSteps(records, datacenter);
   const policies = new Map<string, ParsedPolicy>();
-  for (const { rules: text } of sources) {
-    if (policies.has(text)) continue;
-    policies.set(text, cache.parsed(text));
-    yield 1 + text.length / ROW_CHARS;
+  for (const { origin, rules: text } of sources) {
+    const isNew = !policies.has(text);
+    // Thousands of identities would push the policies out of the cache.
+    if (isNew) policies.set(text, origin.kind === "policy" ? cache.parsed(text) : parsePolicy(text));
+    yield 1 + (isNew ? text.length / ROW_CHARS : 0);
   }
-  const rules = cache.compile([...policies.keys()], settings);
+  yield* cache.prepare(records, datacenter) ?? [];
+  const rules = cache.forToken(records, datacenter, settings);
   const ruleCount = [...policies.values()].reduce((sum, { length }) => sum + length, 0);
   const decisions: Decision[] = [];
   for (const need of asked) {

@@ -1,4 +1,5 @@
-// Finds the rule that applies to a name, among the merged rules of one resource. Lookups allocate nothing.
+// Finds the rule that applies to a name, among the merged rules of one resource. Lookups allocate nothing, unless
+// there are `NamedRules`.
 import type { Rule } from "./policy.ts";
 import type { Access } from "./rights.ts";
 
@@ -6,6 +7,13 @@ interface Prefix {
   readonly rule: Rule;
   /** The longest other prefix that this one starts with. */
   readonly parent: Prefix | undefined;
+}
+
+/** Rules for exact names that are made on demand. They differ only in their names. */
+export interface NamedRules {
+  readonly sample: Rule;
+  forName(name: string): Rule | undefined;
+  names(): Iterable<string>;
 }
 
 /** True if the rule gives the access. */
@@ -18,11 +26,17 @@ export class RuleIndex {
   readonly #rules: readonly Rule[];
   readonly #exact = new Map<string, Rule>();
   readonly #prefixes: Prefix[] = [];
+  readonly #named: NamedRules | undefined;
 
   /** @param rules in the order that `mergePolicies` returns. */
-  constructor(rules: readonly Rule[]) {
-    this.#rules = rules;
-    for (const rule of rules) {
+  constructor(rules: readonly Rule[], named?: NamedRules) {
+    this.#named = named;
+    this.#rules = rules.map((rule) =>
+      named === undefined || rule.isPrefix || rule.rank >= named.sample.rank
+        ? rule
+        : (named.forName(rule.name) ?? rule),
+    );
+    for (const rule of this.#rules) {
       if (rule.isPrefix) this.#prefixes.push({ rule, parent: this.#longestPrefix(rule.name) });
       else this.#exact.set(rule.name, rule);
     }
@@ -30,7 +44,7 @@ export class RuleIndex {
 
   /** The exact rule for a name, or else the rule with the longest prefix. */
   forName(name: string): Rule | undefined {
-    return this.#exact.get(name) ?? this.#longestPrefix(name)?.rule;
+    return this.#exact.get(name) ?? this.#named?.forName(name) ?? this.#longestPrefix(name)?.rule;
   }
 
   /** The deciding rule for access to all names under a prefix. If any rule there denies access, it wins. */
@@ -48,6 +62,10 @@ export class RuleIndex {
       const rule = this.#rules[at]!;
       if (grants(rule, access) === isGranted && rule.name.startsWith(prefix)) return rule;
     }
+    const named = this.#named;
+    if (named !== undefined && grants(named.sample, access) === isGranted)
+      for (const name of named.names())
+        if (name.startsWith(prefix) && !this.#exact.has(name)) return named.forName(name);
     return undefined;
   }
 

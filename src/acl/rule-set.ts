@@ -3,6 +3,7 @@
 import { sha256 } from "@noble/hashes/sha2.js";
 import { encodeBase64Url } from "../util/base64.ts";
 import { utf8 } from "../util/bytes.ts";
+import type { ManyIdentities } from "./many-identities.ts";
 import { mergePolicies, type ParsedPolicy, parsePolicy, RESOURCES, type Rule, targetOf } from "./policy.ts";
 import type { Access, Need, Resource } from "./rights.ts";
 import { grants, RuleIndex } from "./rule-index.ts";
@@ -29,23 +30,29 @@ function withoutIdleLimits(rules: ParsedPolicy, allowsByDefault: boolean): Parse
 export class RuleSet {
   /** 22 URL-safe characters. They are equal for equal merged rules and settings, on every agent and in every run. */
   readonly fingerprint: string;
+  /** The fingerprint covers the token's identities in all datacenters. */
+  readonly coversIdentities: boolean;
   readonly #indexes = new Map<Resource, RuleIndex>();
   readonly #allowsByDefault: boolean;
   readonly #checksKeyList: boolean;
 
-  constructor(policies: readonly ParsedPolicy[], settings: RuleSettings) {
+  constructor(policies: readonly ParsedPolicy[], settings: RuleSettings, many: ManyIdentities | null = null) {
+    this.coversIdentities = many !== null;
     this.#allowsByDefault = settings.defaultPolicy === "allow";
-    const rules = withoutIdleLimits(mergePolicies(policies), this.#allowsByDefault);
+    const rules = withoutIdleLimits(mergePolicies([...policies, many?.shared ?? []]), this.#allowsByDefault);
     this.#checksKeyList = settings.enableKeyListPolicy;
     for (const resource of RESOURCES) {
       let own = rules.filter((rule) => rule.resource === resource);
       if (own.length === 0 && followsOperator(resource)) {
         own = rules.filter((rule) => rule.resource === "operator");
       }
-      if (own.length > 0) this.#indexes.set(resource, new RuleIndex(own));
+      const named = many?.rulesOf(resource);
+      if (own.length > 0 || named !== undefined) this.#indexes.set(resource, new RuleIndex(own, named));
     }
     const effective = rules.map((rule) => [targetOf(rule), rule.disposition]);
-    const digest = sha256(utf8(JSON.stringify([this.#allowsByDefault, this.#checksKeyList, effective])));
+    const digest = sha256(
+      utf8(JSON.stringify([this.#allowsByDefault, this.#checksKeyList, effective]) + (many?.digest ?? "")),
+    );
     this.fingerprint = encodeBase64Url(digest.subarray(0, 16));
   }
 

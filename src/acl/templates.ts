@@ -19,7 +19,8 @@ export interface PolicyTemplate {
   readonly Description: string;
 }
 
-const NAME = "{{.Name}}";
+/** The variable in a template's rules. */
+export const NAME = "{{.Name}}";
 const NAME_SCHEMA = JSON.stringify(
   { type: "object", properties: { name: { type: "string", minLength: 1 } }, required: ["name"] },
   null,
@@ -85,11 +86,15 @@ export function templateProblem(template: PolicyTemplate, variables: AclTemplate
  * any.
  */
 export function renderTemplate(templateName: string, name: string): string {
+  return hasRules(templateName, name) ? POLICY_TEMPLATES.get(templateName)!.Template.replaceAll(NAME, name) : "";
+}
+
+/** False for an unknown template or an invalid name. */
+export function hasRules(templateName: string, name: string): boolean {
   const template = POLICY_TEMPLATES.get(templateName);
   // auto_config gives identities to nodes whose names the API would refuse, such as `DB.example.com`.
   const isNodeName = templateName === "builtin/node" && /^[\w.-]+$/.test(name);
-  if (template === undefined || (!isNodeName && templateProblem(template, { name }) !== null)) return "";
-  return template.Template.replaceAll(NAME, name);
+  return template !== undefined && (isNodeName || templateProblem(template, { name }) === null);
 }
 
 /** The policy that a templated policy stands for. @throws OperationalError `invalid-request` */

@@ -1,5 +1,5 @@
 // The routes of /v1/acl that deal with tokens: https://developer.hashicorp.com/consul/api-docs/acl/tokens
-import { aclTokenGet, aclTokenList, aclTokenSelf } from "../endpoint/acl/token-reads.ts";
+import { aclTokenGet, aclTokenList, aclTokenSelf, type TokenDetails } from "../endpoint/acl/token-reads.ts";
 import {
   aclTokenBootstrap,
   aclTokenClone,
@@ -15,8 +15,8 @@ import { stringifyJson } from "../util/json.ts";
 import { bootstrapBody, tokenBody } from "./acl-body.ts";
 import { aclReadRoute, aclRecord, aclRoute, agreedId } from "./acl-shared.ts";
 import type { Context } from "./handler-context.ts";
-import { jsonEncoding } from "./json-encoding.ts";
-import type { Reply } from "./reply.ts";
+import { type Encoding, jsonEncoding } from "./json-encoding.ts";
+import { jsonReply, type Reply } from "./reply.ts";
 import type { RouteRow } from "./route-table.ts";
 
 /** The routes for tokens and bootstrap. */
@@ -82,9 +82,15 @@ async function readSelf(c: Context): Promise<Reply> {
 }
 
 function get(c: Context): Reply | Promise<Reply> {
-  const { acl, nodeName } = c.agent.config;
   const expanded = c.query.has("expanded");
-  const expandedShape = (token: AclToken): object => ({
+  const encoding = expanded ? expandedToken(c) : aclRecord(c, "token", tokenShape);
+  return c.read(aclTokenGet, { id: accessorOf(c), expanded }, encoding);
+}
+
+/** A token has a policy for each identity, so they are encoded in steps. Its other fields are encoded only once. */
+function expandedToken(c: Context): Encoding<TokenDetails | null> {
+  const { acl, nodeName } = c.agent.config;
+  const shape = (token: AclToken): object => ({
     ...tokenShape(token),
     NamespaceDefaultPolicyIDs: null,
     NamespaceDefaultRoleIDs: null,
@@ -92,11 +98,20 @@ function get(c: Context): Reply | Promise<Reply> {
     AgentACLDownPolicy: acl.downPolicy,
     ResolvedByAgent: nodeName,
   });
-  return c.read(
-    aclTokenGet,
-    { id: accessorOf(c), expanded },
-    aclRecord(c, "token", expanded ? expandedShape : tokenShape),
-  );
+  const plain = aclRecord(c, "token", shape);
+  let others: { of: unknown; text: string } | undefined;
+  return {
+    form: plain.form,
+    list: "ExpandedPolicies",
+    encode(token, headers) {
+      if (token?.ExpandedPolicies === undefined) return plain.encode(token, headers);
+      const { ExpandedPolicies, ...rest } = token;
+      if (others === undefined || others.of !== rest.ExpandedRoles)
+        others = { of: rest.ExpandedRoles, text: stringifyJson(shape(rest), c.pretty).slice(1) };
+      const policies = stringifyJson({ ExpandedPolicies }, c.pretty);
+      return jsonReply(`${policies.slice(0, policies.lastIndexOf("]") + 1)},${others.text}`, headers);
+    },
+  };
 }
 
 /** Without trailing zeros, as in Go, so that a time in whole seconds is read as it was written. */

@@ -6,6 +6,7 @@ import { ACL_LEVEL, type Asker, type Rights } from "../../acl/rights.ts";
 import { RuleCache } from "../../acl/rule-cache.ts";
 import { agentRecoveryRules, defaultRules } from "../../acl/rule-set.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
+import { turnsOf } from "../../host/long-work-turns.ts";
 import type { Platform } from "../../platform.ts";
 import { noLeader } from "../../rpc/errors.ts";
 import type { RightsResolver, RightsUse } from "../../rpc/acl-gate.ts";
@@ -146,6 +147,19 @@ export class TokenResolver implements RightsResolver {
     if (this.peek(asker) !== null || ROOT_NAMES.includes(asker)) return null;
     this.#misses.add(1);
     const secret = asker || ANONYMOUS_SECRET_ID;
+    // One record has a limited size, but a token can have any number of roles.
+    const preparing = this.#prepare(this.#store?.withRoles(secret) ?? null, secret);
+    return preparing?.then(() => this.#load(asker, use) ?? undefined) ?? this.#load(asker, use);
+  }
+
+  /** Collects very many identities in turns. Null if there is nothing to wait for. */
+  #prepare(token: ResolvedToken | null, asker: Asker): Promise<void> | null {
+    const work = token && this.rules.prepare(token.records, this.#agent.config.datacenter);
+    return work && turnsOf(this.#agent.timers).run(work, { asker, name: "acl.resolve" });
+  }
+
+  #load(asker: Asker, use: RightsUse): Promise<void> | null {
+    const secret = asker || ANONYMOUS_SECRET_ID;
     const store = this.#store;
     if (this.#fromStore(secret) !== null) return null;
     if (store === null || store.primary !== null)
@@ -249,6 +263,8 @@ export class TokenResolver implements RightsResolver {
     const token = await fetch(secret, datacenter);
     this.#times.add(timers.now - startedMs);
     if (token === null) this.warnings.inactive(datacenter);
+    const preparing = this.#prepare(token, secret);
+    if (preparing !== null) await preparing;
     return token;
   }
 

@@ -95,6 +95,13 @@ export class StoreRights {
     return rights;
   }
 
+  /** The records of a token that has roles. Null for any other. */
+  withRoles(secret: string): ResolvedToken | null {
+    const { state } = this.#host.server;
+    const token = state.aclTokenBySecret(secret).value;
+    return token?.Roles?.length ? resolvedToken(state, token) : null;
+  }
+
   /** Waits a while for the server to catch up. Null if it has, or if there is no leader to catch up with. */
   untilCaughtUp(): Promise<void> | null {
     const { leader, alone, reads } = this.#host.server;

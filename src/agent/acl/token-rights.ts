@@ -3,7 +3,7 @@ import { sha256 } from "@noble/hashes/sha2.js";
 import { permissionDenied } from "../../acl/permission-denied.ts";
 import type { Access, Need, Resource, Rights } from "../../acl/rights.ts";
 import type { RuleSet } from "../../acl/rule-set.ts";
-import type { TokenRecords } from "../../acl/rule-sources.ts";
+import { type TokenRecords, withoutIdentities } from "../../acl/rule-sources.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { Platform } from "../../platform.ts";
 import type { OperationalError } from "../../types/error.ts";
@@ -74,7 +74,11 @@ export class TokenRights implements Rights {
   /** Identifies these rights. It includes the rules for other datacenters, since this agent may cache their answers. */
   get fingerprint(): string {
     if (this.#fingerprint === "") {
-      const records = JSON.stringify(this.token?.records ?? null, DECIDING_FIELDS);
+      const all = this.token?.records ?? null;
+      const records = JSON.stringify(
+        all && this.#rules.coversIdentities ? withoutIdentities(all) : all,
+        DECIDING_FIELDS,
+      );
       this.#fingerprint = hex(sha256(utf8(this.#rules.fingerprint + records)).subarray(0, 12));
     }
     return this.#fingerprint;

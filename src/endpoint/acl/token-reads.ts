@@ -1,18 +1,22 @@
 // Reads of tokens: https://developer.hashicorp.com/consul/api-docs/acl/tokens
 // A request that a secondary has forwarded sees only global tokens.
 import { policyHash } from "../../acl/hash.ts";
+import { identityCount } from "../../acl/many-identities.ts";
 import type { Rights } from "../../acl/rights.ts";
 import { previewTemplate } from "../../acl/templates.ts";
 import { aclPartTopic } from "../../state/acl/grant-form.ts";
 import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
+import type { Read } from "../../state/read-results.ts";
 import { fold } from "../../state/row-key.ts";
 import type { StateStore } from "../../state/store.ts";
 import { ACL_TOKENS_TOPIC } from "../../state/tables/acl-tokens.ts";
 import type { AclGrants, AclPolicy, AclRole, AclTemplateVariables, AclToken } from "../../types/acl.ts";
 import { OperationalError } from "../../types/error.ts";
 import { hex, utf8 } from "../../util/bytes.ts";
+import { finish, type Work } from "../../util/interruptible-work.ts";
 import { anyToken, everything, keyOf, type QueryEndpoint } from "../endpoint.ts";
 import type { ForPrimary } from "../federation.ts";
+import type { Shown } from "../wide-reads.ts";
 import { aclQuery, requireAclId } from "./endpoint.ts";
 import { linkedPart, linkedRead, linkedTopics, linksTo, withCurrentLinks } from "./links.ts";
 
@@ -36,15 +40,37 @@ export const isInReach = (token: AclToken | null, { forwarded }: ForPrimary): to
 const seesSecrets = (rights: Rights): boolean => rights.allows("acl", "", "write");
 const hidden = (token: AclToken): AclToken => ({ ...token, SecretID: HIDDEN_SECRET });
 
+/** Making a synthetic policy takes about as long as handling this many rows. */
+const SYNTHETIC_ROWS = 32;
+
+const rolesOf = (state: StateStore, token: AclToken): AclRole[] =>
+  (token.Roles ?? []).flatMap(({ ID }) => state.aclRole(ID).value ?? []);
+
+function tokenRead(state: StateStore, args: GetArgs, showsSecret: boolean): Read<Work<Shown<TokenDetails | null>>> {
+  const read = state.aclToken(requireAclId(args.id, "Accessor"));
+  const token = isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null;
+  const roles = token !== null && args.expanded ? rolesOf(state, token) : [];
+  const expanded = token !== null && args.expanded ? expand(state, token, roles) : null;
+  function* work(): Work<Shown<TokenDetails | null>> {
+    const whole = expanded === null ? token : yield* expanded;
+    return { value: whole === null || showsSecret ? whole : hidden(whole), isFiltered: false };
+  }
+  return state.alsoOn({ ...read, value: work() }, linkedTopics([read.value, ...roles]));
+}
+
 /** One token, by accessor. */
 export const aclTokenGet: QueryEndpoint<GetArgs, TokenDetails | null> = {
   ...aclQuery("acl.token-get", (state, args: GetArgs) => {
-    const read = state.aclToken(requireAclId(args.id, "Accessor"));
-    const token = isInReach(read.value, args) ? withCurrentLinks(state, read.value) : null;
-    if (token === null || !args.expanded) return state.alsoOn({ ...read, value: token }, linkedTopics([read.value]));
-    const roles = (token.Roles ?? []).map(({ ID }) => state.aclRole(ID).value);
-    return state.alsoOn({ ...read, value: expand(state, token) }, linkedTopics([read.value, ...roles]));
+    const read = tokenRead(state, args, true);
+    return { ...read, value: finish(read.value).value };
   }),
+  wide: {
+    rows(state, { id, expanded }) {
+      const token = expanded ? state.aclToken(requireAclId(id, "Accessor")).value : null;
+      return token === null ? 0 : SYNTHETIC_ROWS * identityCount([token, ...rolesOf(state, token)]);
+    },
+    read: (state, args, rights) => tokenRead(state, args, seesSecrets(rights)),
+  },
   acl: { readsTokens: true },
   visible: (token, rights) => (token === null || seesSecrets(rights) ? token : hidden(token)),
   isFiltered: () => false,
@@ -105,28 +131,31 @@ function servicesOf({ ServiceIdentities = [], TemplatedPolicies = [] }: AclGrant
   ];
 }
 
-function expand(state: StateStore, token: AclToken): TokenDetails {
-  const roles = (token.Roles ?? []).flatMap(({ ID }) => state.aclRole(ID).value ?? []);
-  const policies = [token, ...roles].flatMap((owner) => policiesOf(state, owner));
-  return {
-    ...token,
-    ExpandedPolicies: [
-      ...new Map(policies.map((each) => [keyOf(each.ID, ...(each.Datacenters ?? [])), each])).values(),
-    ],
-    ExpandedRoles: roles.map((role) => withCurrentLinks(state, role)),
-  };
+/** It reads the store at once, and leaves the synthetic policies to the work. */
+function expand(state: StateStore, token: AclToken, roles: readonly AclRole[]): Work<TokenDetails> {
+  const ExpandedRoles = roles.map((role) => withCurrentLinks(state, role));
+  const owners = [token, ...roles];
+  const stored = owners.map(({ Policies = [] }) => Policies.flatMap(({ ID }) => state.aclPolicy(ID).value ?? []));
+  function* work(): Work<TokenDetails> {
+    const policies = new Map<string, AclPolicy>();
+    for (const [at, owner] of owners.entries())
+      for (const each of policiesOf(owner, stored[at]!)) {
+        policies.set(keyOf(each.ID, ...(each.Datacenters ?? [])), each);
+        yield SYNTHETIC_ROWS;
+      }
+    return { ...token, ExpandedPolicies: [...policies.values()], ExpandedRoles };
+  }
+  return work();
 }
 
-function policiesOf(state: StateStore, grants: AclGrants): AclPolicy[] {
-  const { Policies = [], ServiceIdentities = [], NodeIdentities = [], TemplatedPolicies = [] } = grants;
-  return [
-    ...Policies.flatMap(({ ID }) => state.aclPolicy(ID).value ?? []),
-    ...ServiceIdentities.map((each) =>
-      syntheticPolicy("builtin/service", { name: each.ServiceName }, each.Datacenters),
-    ),
-    ...NodeIdentities.map((each) => syntheticPolicy("builtin/node", { name: each.NodeName }, [each.Datacenter])),
-    ...TemplatedPolicies.map((each) => syntheticPolicy(each.TemplateName, each.TemplateVariables, each.Datacenters)),
-  ];
+function* policiesOf(grants: AclGrants, stored: readonly AclPolicy[]): Generator<AclPolicy> {
+  const { ServiceIdentities = [], NodeIdentities = [], TemplatedPolicies = [] } = grants;
+  yield* stored;
+  for (const each of ServiceIdentities)
+    yield syntheticPolicy("builtin/service", { name: each.ServiceName }, each.Datacenters);
+  for (const each of NodeIdentities) yield syntheticPolicy("builtin/node", { name: each.NodeName }, [each.Datacenter]);
+  for (const each of TemplatedPolicies)
+    yield syntheticPolicy(each.TemplateName, each.TemplateVariables, each.Datacenters);
 }
 
 /** Consul's ID of a synthetic policy is its rules in hexadecimal, followed by the offset basis of FNV-128. */

@@ -1,7 +1,8 @@
 // What a change of one ACL record does to the tokens that use it. Tokens with the same grants are compared once.
+import { FEW_IDENTITIES, identityCount, ManyIdentities } from "../../../acl/many-identities.ts";
 import { type ParsedPolicy, parsePolicy } from "../../../acl/policy.ts";
 import { RuleSet, type RuleSettings } from "../../../acl/rule-set.ts";
-import { ruleSources, type TokenRecords } from "../../../acl/rule-sources.ts";
+import { linkedRoles, ruleSourcesInSteps, type TokenRecords } from "../../../acl/rule-sources.ts";
 import type { AclToken } from "../../../types/acl.ts";
 import type { AclPreview, PermissionChange, PermissionChanges, TokenGroup } from "../../../types/acl-preview.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
@@ -40,7 +41,7 @@ export interface Place extends RuleSettings {
 
 type Effect = Omit<AclPreview, "Problem" | "Ignored">;
 /** The policies of a token. Null if it does not exist. */
-type Policies = readonly ParsedPolicy[] | null;
+type Policies = Omit<Side, "settings"> | null;
 
 /** The effect of a change that concerns nobody. */
 export const noEffect = (): Effect => ({
@@ -69,9 +70,9 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
   let [comparedRules, losesManager, keepsManager] = [0, false, false];
   for (const users of alike) {
     const first = users[0]!;
-    const before = engine.policiesOf(first, proposal.before);
+    const before = yield* engine.policiesOf(first, proposal.before);
     yield 4;
-    const after = engine.policiesOf(proposal.grantsAfter(first), proposal.after);
+    const after = yield* engine.policiesOf(proposal.grantsAfter(first), proposal.after);
     const [managed, manages] = [engine.manages(before), engine.manages(after)];
     const HasYours = first.AccessorID === yours;
     effect.Users += users.length;
@@ -82,7 +83,10 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
     if (comparedRules > COMPARED_RULES_MAX) continue;
 
     const changes = yield* engine.changes(before, after);
-    const rules = [...(before ?? []), ...(after ?? [])].reduce((sum, policy) => sum + policy.length, 16);
+    const rules = [...(before?.policies ?? []), ...(after?.policies ?? [])].reduce(
+      (sum, policy) => sum + policy.length,
+      16,
+    );
     comparedRules += rules;
     yield rules;
     // A token that is deleted is always named, even if it had no permissions.
@@ -98,7 +102,7 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
       group.Tokens.push({ AccessorID, Description });
   }
   for (const token of losesManager ? others : []) {
-    keepsManager ||= isLasting(token) && engine.manages(engine.policiesOf(token, proposal.after));
+    keepsManager ||= isLasting(token) && engine.manages(yield* engine.policiesOf(token, proposal.after));
     if (keepsManager) break;
     yield 4;
   }
@@ -109,7 +113,10 @@ export function* effectOf(proposal: Proposal, tokens: readonly AclToken[], yours
   const { standIn, before, after } = proposal;
   if (effect.Users === 0 && standIn !== null)
     effect.Alone = firstOf(
-      yield* engine.changes(engine.policiesOf(standIn.before, before), engine.policiesOf(standIn.after, after)),
+      yield* engine.changes(
+        yield* engine.policiesOf(standIn.before, before),
+        yield* engine.policiesOf(standIn.after, after),
+      ),
     );
   return effect;
 }
@@ -146,23 +153,33 @@ class Engine {
     this.#place = place;
   }
 
-  policiesOf(token: Grants | null, records: Records): Policies {
+  *policiesOf(token: Grants | null, records: Records): Work<Policies> {
     if (token === null) return null;
     const roles = (token.Roles ?? []).flatMap(({ ID }) => records.roles.get(ID) ?? []);
     const links = [token, ...roles].flatMap((owner) => owner.Policies ?? []);
     const policies = links.flatMap(({ ID }) => records.policies.get(ID) ?? []);
-    return ruleSources({ token, roles, policies }, this.#place.datacenter).map(({ rules }) => this.#parse(rules));
+    const [linked, { datacenter }] = [{ token, roles, policies }, this.#place];
+    const [all, stored]: [ParsedPolicy[], ParsedPolicy[]] = [[], []];
+    for (const { origin, rules } of yield* ruleSourcesInSteps(linked, datacenter)) {
+      const policy = this.#parse(rules);
+      all.push(policy);
+      if (origin.kind === "policy") stored.push(policy);
+      yield 4;
+    }
+    const owners = [token, ...linkedRoles(linked)];
+    if (identityCount(owners) <= FEW_IDENTITIES) return { policies: all };
+    return { policies: all, parts: [yield* ManyIdentities.of(owners, datacenter), stored] };
   }
 
   manages(policies: Policies): boolean {
-    const aclRules = (policies ?? []).map((policy) => this.#aclRules.get(policy)!);
+    const aclRules = (policies?.policies ?? []).map((policy) => this.#aclRules.get(policy)!);
     return aclRules.some(({ length }) => length > 0) && new RuleSet(aclRules, this.#place).allows("acl", "", "write");
   }
 
   /** A token that does not exist is refused everything, even if the default policy allows. */
   changes(before: Policies, after: Policies): Work<PermissionChange[]> {
     const side = (policies: Policies): Side => ({
-      policies: policies ?? [],
+      ...(policies ?? { policies: [] }),
       settings: policies === null ? { ...this.#place, defaultPolicy: "deny" } : this.#place,
     });
     return permissionChanges(side(before), side(after));
