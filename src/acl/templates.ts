@@ -1,12 +1,8 @@
 // The built-in policy templates: https://developer.hashicorp.com/consul/api-docs/acl/templated-policies
 // Service and node identities use `builtin/service` and `builtin/node`.
-import { sha256 } from "@noble/hashes/sha2.js";
-import type { AclPolicy, AclTemplateVariables } from "../types/acl.ts";
-import { OperationalError } from "../types/error.ts";
-import { hex, utf8 } from "../util/bytes.ts";
+import type { AclTemplateVariables } from "../types/acl.ts";
 import { quote } from "../util/quote.ts";
 import { RESERVED_ID_PREFIX } from "./builtin.ts";
-import { policyHash } from "./hash.ts";
 import { IDENTITY_NAME_HINT, isIdentityName } from "./name-rules.ts";
 
 /** A template. The API shows every field except `TemplateID`. */
@@ -95,18 +91,4 @@ export function hasRules(templateName: string, name: string): boolean {
   // auto_config gives identities to nodes whose names the API would refuse, such as `DB.example.com`.
   const isNodeName = templateName === "builtin/node" && /^[\w.-]+$/.test(name);
   return template !== undefined && (isNodeName || templateProblem(template, { name }) === null);
-}
-
-/** The policy that a templated policy stands for. @throws OperationalError `invalid-request` */
-export function previewTemplate(templateName: string, variables: AclTemplateVariables | undefined): AclPolicy {
-  const subject = `templated policy ${quote(templateName)}`;
-  const template = POLICY_TEMPLATES.get(templateName);
-  if (template === undefined) throw new OperationalError("invalid-request", `${subject} does not exist`);
-  const problem = templateProblem(template, variables);
-  if (problem !== null) throw new OperationalError("invalid-request", `validation error for ${subject}: ${problem}`);
-  const Rules = renderTemplate(templateName, variables?.name ?? "");
-  const ID = hex(sha256(utf8(Rules)).subarray(0, 16));
-  const Description = `synthetic policy generated from templated policy: ${templateName}`;
-  const fields = { ID, Name: `synthetic-policy-${ID}`, Description, Rules };
-  return { ...fields, Hash: policyHash(fields), CreateIndex: 0, ModifyIndex: 0 };
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { anonymousToken, builtinPolicies } from "../../src/acl/builtin.ts";
+import { anonymousToken, builtinPolicies } from "../../src/acl/builtin-records.ts";
 import { type Identities, normalizeIdentities } from "../../src/acl/identities.ts";
 import {
   isIdentityName,
@@ -9,7 +9,8 @@ import {
   validateRoleName,
 } from "../../src/acl/name-rules.ts";
 import { mergePolicies, parsePolicy, targetOf } from "../../src/acl/policy.ts";
-import { POLICY_TEMPLATES, previewTemplate, renderTemplate } from "../../src/acl/templates.ts";
+import { previewTemplate } from "../../src/acl/template-preview.ts";
+import { POLICY_TEMPLATES, renderTemplate } from "../../src/acl/templates.ts";
 
 test("the built-in ACL records have the same hashes as in Consul", () => {
   assert.deepEqual(

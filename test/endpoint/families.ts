@@ -1,5 +1,5 @@
 // Families of records that have nothing to do with each other: one row of every kind, all named after a number.
-import { anonymousToken } from "../../src/acl/builtin.ts";
+import { anonymousToken } from "../../src/acl/builtin-records.ts";
 import type { Command } from "../../src/state/command.ts";
 import type { StateStore } from "../../src/state/store.ts";
 import { check, deregister, kv, node, query, register, service, session } from "../state/fixtures.ts";

@@ -1,7 +1,7 @@
 // The rules of a merge that need a secondary datacenter or an auth method. test/features/setup has the others.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { anonymousToken, builtinPolicies } from "../../src/acl/builtin.ts";
+import { anonymousToken, builtinPolicies } from "../../src/acl/builtin-records.ts";
 import { accessAfterRestore, accessRows } from "../../src/state/acl/access-after-restore.ts";
 import { Log } from "./fixtures.ts";
 import { tokenNumbered } from "./invitation-fixtures.ts";

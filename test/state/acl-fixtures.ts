@@ -1,5 +1,5 @@
 // One example of each ACL command, in an order in which a new store can apply them after `level.set`.
-import { anonymousToken, builtinPolicies } from "../../src/acl/builtin.ts";
+import { anonymousToken, builtinPolicies } from "../../src/acl/builtin-records.ts";
 import type { AclAction } from "../../src/state/command.ts";
 
 const token = (id: string) => ({ ...anonymousToken(1), AccessorID: id, SecretID: `secret-${id}` });

@@ -1,7 +1,7 @@
 // Keeps the Worker's secret in the store as a management token. Its accessor is fixed instead of random, so the token
 // with the previous secret can be found after a rotation, or after a restore has brought that token back.
 // The services and checks that were registered with the secret follow it to the next one.
-import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
+import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
 import { ACL_LEVEL } from "../../../src/acl/rights.ts";
 import type { Agent } from "../../../src/agent/agent.ts";
 import { managementToken } from "../../../src/acl/new-token.ts";

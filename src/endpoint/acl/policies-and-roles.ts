@@ -1,6 +1,6 @@
 // Policies and roles, which only the primary writes: https://developer.hashicorp.com/consul/api-docs/acl/policies and
 // https://developer.hashicorp.com/consul/api-docs/acl/roles
-import { builtinPolicies } from "../../acl/builtin.ts";
+import { builtinPolicies } from "../../acl/builtin-records.ts";
 import { policyHash, roleHash } from "../../acl/hash.ts";
 import { validatePolicyName, validateRoleName } from "../../acl/name-rules.ts";
 import { parsePolicy } from "../../acl/policy.ts";

@@ -3,7 +3,7 @@
 import { policyHash } from "../../acl/hash.ts";
 import { identityCount } from "../../acl/many-identities.ts";
 import type { Rights } from "../../acl/rights.ts";
-import { previewTemplate } from "../../acl/templates.ts";
+import { previewTemplate } from "../../acl/template-preview.ts";
 import { aclPartTopic } from "../../state/acl/grant-form.ts";
 import { HIDDEN_SECRET } from "../../state/acl/tokens.ts";
 import type { Read } from "../../state/read-results.ts";

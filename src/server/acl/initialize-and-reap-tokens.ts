@@ -1,7 +1,8 @@
 // The leader's ACL work: it creates the built-in records and the initial management token, and deletes expired tokens.
 import type { AclToken } from "../../types/acl.ts";
 import type { Unindexed } from "../../types/records.ts";
-import { ANONYMOUS_SECRET_ID, anonymousToken, builtinPolicies } from "../../acl/builtin.ts";
+import { anonymousToken, builtinPolicies } from "../../acl/builtin-records.ts";
+import { ANONYMOUS_SECRET_ID } from "../../acl/builtin.ts";
 import { ACL_LEVEL } from "../../acl/rights.ts";
 import { managementToken } from "../../acl/new-token.ts";
 import type { Timer } from "../../host/timers.ts";

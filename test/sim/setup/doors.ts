@@ -1,5 +1,6 @@
 // An owner creates and deletes tokens and restores snapshots, while a stranger and the deleted tokens keep knocking.
-import { ANONYMOUS_SECRET_ID, anonymousToken, builtinPolicies } from "../../../src/acl/builtin.ts";
+import { anonymousToken, builtinPolicies } from "../../../src/acl/builtin-records.ts";
+import { ANONYMOUS_SECRET_ID } from "../../../src/acl/builtin.ts";
 import { managementToken } from "../../../src/acl/new-token.ts";
 import { stateToRestore } from "../../../src/features/backup/archive/state-for-restore.ts";
 import { isFromInit } from "../../../src/features/setup/machine-tokens.ts";
