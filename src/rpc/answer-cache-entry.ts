@@ -32,6 +32,8 @@ export interface KeptAnswerHost {
   fetchLimit(): FetchLimit | null;
   /** Called when the entry's size may have changed. */
   weighed(): void;
+  /** Called when the first request starts to wait for a change, and when the last one stops. */
+  watched(): void;
   /** Called when the servers refuse the question, which invalidates the entry. */
   refused(): void;
 }
@@ -72,7 +74,8 @@ export const isSilence = (error: unknown): boolean => error instanceof Operation
 
 interface Waiting {
   readonly index: number;
-  end(): void;
+  /** With `isEvicted`, the request goes on waiting at a server. */
+  end(isEvicted?: boolean): void;
 }
 
 /** The cache entry for one question. */
@@ -114,6 +117,11 @@ export class KeptAnswer<R> {
     return this.#bytes;
   }
 
+  /** True while a request waits for a change. */
+  get isWatched(): boolean {
+    return this.#waiting.size > 0;
+  }
+
   /**
    * Returns the cached answer if it is fresh enough, or asks the servers.
    * @throws OperationalError from the servers.
@@ -133,11 +141,15 @@ export class KeptAnswer<R> {
     return this.#isSimple ? now : now.then((answer) => (answer.index > index ? answer : this.#newer(options)));
   }
 
-  /** Retires the entry, ends its blocking query and releases its waiters. */
-  drop(): void {
+  /**
+   * Retires the entry and ends its blocking query.
+   * @param isEvicted its waiters become plain blocking queries. If they were answered, they would ask again at once and
+   * evict others, for ever.
+   */
+  drop(isEvicted: boolean): void {
     this.#isDropped = true;
     for (const gone of this.#gone) gone();
-    for (const waiting of this.#waiting) waiting.end();
+    for (const waiting of this.#waiting) waiting.end(isEvicted);
   }
 
   get #isSimple(): boolean {
@@ -197,7 +209,7 @@ export class KeptAnswer<R> {
     };
     return follow({
       index: this.#hasFailed ? 0 : (this.#answer?.index ?? 0),
-      isOver: () => this.#isDropped || now() - this.#usedMs >= FOLLOWED_MS,
+      isOver: () => this.#isDropped || (!this.isWatched && now() - this.#usedMs >= FOLLOWED_MS),
       read: async (index) => {
         const fingerprint = this.#answer?.shared.fingerprint;
         const options = { consistency: "default", index, fingerprint, waitMs: WAIT_MS, holdMs: 0, onGone } as const;
@@ -239,9 +251,9 @@ export class KeptAnswer<R> {
       this.#bytes += bytes;
       this.#host.weighed();
     };
-    this.#host.weighed();
     for (const waiting of this.#waiting)
       if (answer.index > waiting.index || answer.shared.replaced === true) waiting.end();
+    if (!this.#isDropped) this.#host.weighed();
   }
 
   #failed(error: unknown): void {
@@ -260,23 +272,32 @@ export class KeptAnswer<R> {
     const { index, waitMs, onGone } = options;
     const seen = (this.#answer as Answer<R>).index;
     if (seen > index) return this.#shown;
-    const { timers } = this.#host;
+    const { timers, now } = this.#host;
+    const untilMs = now() + (seen < index ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs);
+    const atServer = async (): Promise<Answer<R>> => {
+      const fingerprint = this.#answer?.shared.fingerprint;
+      return await this.#question.ask({ ...options, fingerprint, waitMs: Math.max(0, untilMs - now()) });
+    };
     return new Promise((resolve, reject) => {
       let timer: Timer | null = null;
       let forget: (() => void) | undefined;
       const waiting: Waiting = {
         index,
-        end: () => {
+        end: (isEvicted) => {
           timers.cancel(timer);
           forget?.();
           this.#waiting.delete(waiting);
-          if (this.#refusal === null) resolve(this.#shown);
-          else reject(this.#refusal as Error);
+          if (this.#refusal !== null) reject(this.#refusal as Error);
+          else resolve(isEvicted === true ? atServer() : this.#shown);
+          if (this.isWatched || this.#isDropped) return;
+          this.#usedMs = now();
+          this.#host.watched();
         },
       };
-      timer = timers.after(seen < index ? Math.min(waitMs, FOREIGN_INDEX_WAIT_MS) : waitMs, waiting.end);
-      forget = onGone?.(waiting.end);
-      this.#waiting.add(waiting);
+      const end = (): void => waiting.end();
+      timer = timers.after(untilMs - now(), end);
+      forget = onGone?.(end);
+      if (this.#waiting.add(waiting).size === 1) this.#host.watched();
     });
   }
 }

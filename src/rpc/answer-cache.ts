@@ -7,8 +7,10 @@ import { KeptAnswer, type Question } from "./answer-cache-entry.ts";
 
 /** Entries unused for this long are evicted. It outlasts a weekend outage (Consul: 72 h). */
 const UNUSED_MS = 72 * 3_600_000;
-/** Each entry may cost a blocking query. */
+/** Each entry may cost a blocking query. Watched entries do not count, because their readers need one anyway. */
 const ENTRIES_MAX = 2048;
+/** Watched entries are evicted last while they take at most this share of the memory. DNS and others need the rest. */
+const WATCHED_SHARE = 3 / 4;
 /** The memory of an entry and its blocking query, without its key and answer. */
 const ENTRY_BYTES = 16 * 1024;
 /** Longer questions are not cached, because an asker without rights could fill the memory with them. */
@@ -28,6 +30,7 @@ export interface AnswerCacheOptions {
 interface Place {
   readonly kept: KeptAnswer<unknown>;
   bytes: number;
+  isWatched: boolean;
 }
 
 /** One agent's cached answers. */
@@ -36,6 +39,8 @@ export class AnswerCache {
   /** Least recently used first. */
   readonly #places = new Map<string, Place>();
   #bytes = 0;
+  #watchedBytes = 0;
+  #unwatched = 0;
   #timer: Timer | null = null;
   #isStopped = false;
 
@@ -60,8 +65,7 @@ export class AnswerCache {
     const key = `${question.datacenter}\n${question.key}`;
     if (key.length > KEY_CHARS_MAX) return question.ask(plain);
     const place = this.#places.get(key) ?? this.#placeFor(key, question, canFollow);
-    this.#places.delete(key);
-    this.#places.set(key, place);
+    this.#use(key, place);
     return (place.kept as KeptAnswer<R>).ask(plain, cache);
   }
 
@@ -72,6 +76,10 @@ export class AnswerCache {
     for (const key of this.#places.keys()) this.#drop(key);
   }
 
+  #use(key: string, place: Place): void {
+    if (this.#places.delete(key)) this.#places.set(key, place);
+  }
+
   #placeFor<R>(key: string, question: Question<R>, canFollow: boolean): Place {
     const { timers, now, fetchLimit } = this.#options;
     const kept = new KeptAnswer(question, canFollow, {
@@ -79,12 +87,17 @@ export class AnswerCache {
       now,
       fetchLimit,
       weighed: () => this.#weigh(key, place),
+      watched: () => {
+        this.#use(key, place);
+        this.#weigh(key, place);
+      },
       refused: () => {
         if (this.#places.get(key) === place) this.#drop(key);
       },
     });
-    const place: Place = { kept: kept as KeptAnswer<unknown>, bytes: 0 };
+    const place: Place = { kept: kept as KeptAnswer<unknown>, bytes: 0, isWatched: false };
     this.#places.set(key, place);
+    this.#count(place, 1);
     this.#weigh(key, place);
     if (this.#timer?.pending !== true) this.#timer = timers.after(UNUSED_MS, () => this.#forgetUnused());
     return place;
@@ -92,23 +105,32 @@ export class AnswerCache {
 
   #weigh(key: string, place: Place): void {
     const { bytesMax } = this.#options;
-    const bytes = ENTRY_BYTES + 2 * key.length + place.kept.bytes;
-    this.#bytes += bytes - place.bytes;
-    place.bytes = bytes;
+    this.#count(place, -1);
+    place.bytes = ENTRY_BYTES + 2 * key.length + Math.ceil(place.kept.bytes);
+    place.isWatched = place.kept.isWatched;
+    this.#count(place, 1);
     // An answer that can never fit must not evict the others first.
-    if (place.kept.bytes > bytesMax) this.#drop(key);
-    for (const oldest of this.#places.keys()) {
-      if (oldest === key && this.#places.size === 1) return;
-      if (this.#bytes <= bytesMax && this.#places.size <= ENTRIES_MAX) return;
-      this.#drop(oldest);
-    }
+    if (place.kept.bytes > bytesMax) this.#drop(key, true);
+    while (this.#unwatched > ENTRIES_MAX) this.#evictOldest(false);
+    while (this.#bytes > bytesMax && this.#places.size > 1)
+      this.#evictOldest(this.#watchedBytes > bytesMax * WATCHED_SHARE);
   }
 
-  #drop(key: string): void {
+  #count({ bytes, isWatched }: Place, sign: 1 | -1): void {
+    this.#bytes += sign * bytes;
+    if (isWatched) this.#watchedBytes += sign * bytes;
+    else this.#unwatched += sign;
+  }
+
+  #evictOldest(isWatched: boolean): void {
+    for (const [key, place] of this.#places) if (place.isWatched === isWatched) return this.#drop(key, true);
+  }
+
+  #drop(key: string, isEvicted = false): void {
     const place = this.#places.get(key) as Place;
     this.#places.delete(key);
-    this.#bytes -= place.bytes;
-    place.kept.drop();
+    this.#count(place, -1);
+    place.kept.drop(isEvicted);
   }
 
   #forgetUnused(): void {

@@ -23,14 +23,14 @@ class Setting {
   /** Callbacks that fail the blocked queries. */
   readonly #waiting = new Set<(error: OperationalError) => void>();
 
-  constructor(canFollow = true) {
+  constructor(canFollow = true, mibMax = 34) {
     const { time } = this;
     this.cache = new AnswerCache({
       timers: time.timers,
       now: () => time.now(),
       canFollow: () => canFollow,
       fetchLimit: () => null,
-      bytesMax: 34 * 1024 * 1024,
+      bytesMax: mibMax * 1024 * 1024,
     });
   }
 
@@ -223,4 +223,56 @@ test("an answer that is too large for the cache evicts nothing, and its blocking
   void setting.ask("large", { index: 7, waitMs: 1000 });
   await setting.time.advance(0);
   assert.deepEqual([setting.cache.size, setting.asked.slice(2)], [1, ["large 0", "large 7"]]);
+});
+
+/** Starts a blocking reader for each name, and returns the times at which they were answered. */
+async function readers(setting: Setting, count: number): Promise<number[]> {
+  const [answered, startedMs] = [[] as number[], setting.time.now()];
+  for (let at = 0; at < count; at += 1)
+    void Promise.resolve(setting.ask(`w${at}`, { index: 7, waitMs: 60_000 })).then(() =>
+      answered.push(setting.time.now() - startedMs),
+    );
+  await setting.time.advance(0);
+  return answered;
+}
+
+test("blocking readers are answered when their wait ends, however many the cache has room for", async () => {
+  const setting = new Setting();
+  setting.records = 1600;
+  const first = await readers(setting, 10);
+  await setting.time.advance(20_000);
+  // These evict the first entries in the middle of their wait.
+  for (let at = 0; at < 100; at += 1) {
+    void setting.ask(`more${at}`, { index: 7, waitMs: HOUR_MS });
+    await setting.time.advance(0);
+  }
+  await setting.time.advance(HOUR_MS / 30);
+  assert.ok(setting.cache.size <= 21, `${setting.cache.size}`);
+  assert.deepEqual(first, Array(10).fill(60_000));
+  assert.equal(setting.asked.filter((question) => question === "w0 7").length, 2);
+});
+
+test("new names do not evict an answer that a reader waits on, until that reader has its reply", async () => {
+  const setting = new Setting(true, 256);
+  await Promise.all(Array.from({ length: 2000 }, (_, at) => setting.ask(`w${at}`)));
+  const answered = await readers(setting, 3000);
+  for (let at = 0; at < 3000; at += 1) await setting.ask(`q${at}`);
+  assert.deepEqual([answered.length, setting.cache.size, await setting.told("w0")], [0, 3000 + 2048, 0]);
+  await setting.time.advance(60_000);
+  assert.deepEqual([answered.length, setting.cache.size, await setting.told("w2999")], [3000, 2048, 0]);
+});
+
+test("blocking readers leave room in the cache for other answers", async () => {
+  const setting = new Setting();
+  setting.records = 1600;
+  await readers(setting, 100);
+  for (const key of ["a", "b", "c"]) await setting.ask(key);
+  assert.deepEqual([await setting.told("a"), await setting.told("b"), await setting.told("c")], [0, 0, 0]);
+});
+
+test("an answer is kept up to date for as long as a reader waits on it", async () => {
+  const setting = new Setting();
+  void setting.ask("a", { index: 7, waitMs: 2 * HOUR_MS });
+  await setting.time.advance(HOUR_MS);
+  assert.equal(await setting.told("a"), 0);
 });
