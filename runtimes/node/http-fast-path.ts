@@ -109,8 +109,8 @@ class PlainRequest implements HttpRequest {
     return body.length > limitBytes ? Promise.reject(tooLarge(body.length, limitBytes)) : Promise.resolve(body);
   }
 
-  onGone(gone: () => void): () => void {
-    return this.#connection.onGone(gone);
+  onGone(gone: () => void, isHint = false): () => void {
+    return this.#connection.onGone(gone, isHint);
   }
 }
 
@@ -129,7 +129,8 @@ export class PlainConnection {
   #isHalf = false;
   /** The reply is a stream that ends only when the client leaves. */
   #isEndless = false;
-  #gone: Set<() => void> | null = null;
+  /** The listeners of `onGone`, and whether each takes a hint. */
+  #gone: Map<() => void, boolean> | null = null;
   /** A request whose body is awaited. */
   #begun: { readonly bytes: Buffer; readonly timer: NodeJS.Timeout } | null = null;
 
@@ -149,10 +150,10 @@ export class PlainConnection {
   }
 
   /** Calls `gone` if the client goes away before it has its answer. */
-  onGone(gone: () => void): () => void {
-    if (this.#socket.destroyed) return alreadyGone(gone);
-    const listeners = (this.#gone ??= new Set());
-    listeners.add(gone);
+  onGone(gone: () => void, isHint: boolean): () => void {
+    if (this.#socket.destroyed || (isHint && this.#isHalf)) return alreadyGone(gone);
+    const listeners = (this.#gone ??= new Map());
+    listeners.set(gone, isHint);
     return () => listeners.delete(gone);
   }
 
@@ -173,8 +174,10 @@ export class PlainConnection {
   readonly #ended = (): void => {
     this.#takeBegun();
     if (this.#isEndless) this.#socket.destroy();
-    else if (this.#isBusy && (this.#gone === null || this.#gone.size === 0)) this.#isHalf = true;
-    else this.#socket.end();
+    else if (this.#isBusy && [...(this.#gone?.values() ?? [])].every(Boolean)) {
+      this.#isHalf = true;
+      this.#tellGone();
+    } else this.#socket.end();
   };
 
   /** After a process stall, the timer may fire before pending data is read. Read first, then decide. */
@@ -193,10 +196,14 @@ export class PlainConnection {
     this.#takeBegun();
     this.#isBusy = true;
     this.#waiting = null;
+    this.#tellGone();
+  };
+
+  #tellGone(): void {
     const gone = this.#gone;
     this.#gone = null;
-    for (const tell of gone ?? []) tell();
-  };
+    for (const tell of gone?.keys() ?? []) tell();
+  }
 
   /** Answers the requests in `bytes`, in order. */
   #serve(bytes: Buffer): void {

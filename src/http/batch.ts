@@ -33,6 +33,6 @@ function readOf({ request, query }: Context, target: string): HttpRequest {
     },
     header: (name) => (name === "x-consul-token" ? token : name === "accept-encoding" ? null : request.header(name)),
     body: async () => new Uint8Array(0),
-    onGone: (gone) => request.onGone(gone),
+    onGone: (gone, isHint) => request.onGone(gone, isHint),
   };
 }

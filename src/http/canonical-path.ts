@@ -115,8 +115,8 @@ export class Retargeted implements HttpRequest {
     return this.#request.chunks?.(limitBytes);
   }
 
-  onGone(gone: () => void): () => void {
-    return this.#request.onGone(gone);
+  onGone(gone: () => void, isHint?: boolean): () => void {
+    return this.#request.onGone(gone, isHint);
   }
 }
 

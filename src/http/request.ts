@@ -19,6 +19,9 @@ export interface HttpRequest {
   body(limitBytes: number): Promise<Uint8Array>;
   /** Streams the body instead, with the same errors. Absent or undefined if the runtime cannot do that. */
   chunks?(limitBytes: number): AsyncIterator<Uint8Array> | undefined;
-  /** Calls `gone` once if the client leaves before the reply, or has left. Returns a function that unsubscribes. */
-  onGone(gone: () => void): () => void;
+  /**
+   * Calls `gone` once if the client leaves before the reply, or has left. Returns a function that unsubscribes.
+   * @param isHint also report a client that has closed its sending side. It may still read, so it gets its reply.
+   */
+  onGone(gone: () => void, isHint?: boolean): () => void;
 }

@@ -186,7 +186,8 @@ export class KeptAnswer<R> {
 
   async #fetch(options: QueryOptions): Promise<Answer<R>> {
     try {
-      const answer = await this.#askServers(options);
+      // Others share this fetch, so it goes on when its first caller leaves.
+      const answer = await this.#askServers({ ...options, onGone: () => () => {} });
       this.#take(answer);
       return answer;
     } catch (error) {

@@ -18,8 +18,11 @@ export interface QueryOptions {
   readonly waitMs: number;
   /** A stale read is repeated as a default read if its server has not heard from the leader for longer than this. */
   readonly maxStaleMs?: number;
-  /** Registers a function that ends the wait when the client disconnects. Returns a function that removes it. */
-  readonly onGone?: (gone: () => void) => () => void;
+  /**
+   * Registers a function that ends the wait when the client disconnects. Returns a function that removes it.
+   * With `isHint`, the function only passes the news on, and the request still ends by itself.
+   */
+  readonly onGone?: (gone: () => void, isHint?: boolean) => () => void;
   /** Set if a cached answer, which may be out of date, is acceptable. */
   readonly cache?: CacheUse;
   /** Answer for this earlier moment (util/moment.ts). The answer's index is then that of the moment. */

@@ -71,6 +71,8 @@ export interface WireRequest {
   local?: boolean;
   /** Identifies this call, so that a duplicate gets the same reply, or so that its caller can hang up. */
   id?: RequestId;
+  /** Lets the caller of an action that only reads hang up. With `id`, a server would keep the result. */
+  readId?: RequestId;
   write?: WriteName;
   /** The source of a write. `agent` also names the reader of a page that one server gets from another. */
   address?: unknown;
@@ -110,7 +112,8 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   const timeoutMs = timeoutOf(target, isSearch ? SEARCH_TIMEOUT_MS : QUERY_TIMEOUT_MS);
   call.pages = request.read.takesRest && travelsAsIs(name) ? "paced" : true;
   const ask = (args: unknown): Promise<Uint8Array> => send(target, { name: PAGE, args, token: call.token }, timeoutMs);
-  let reply = replyOf(await sendQuery(target, call, timeoutMs + blockedMs, onGoneIfLong(request, target.timers)));
+  const onGone = onGoneIfLong(request as AnyRequest, target.timers);
+  let reply = replyOf(await sendRead(target, call, timeoutMs + blockedMs, onGone));
   let rest: PageReader | undefined;
   const { value, more } = reply;
   if (more !== undefined) {
@@ -143,8 +146,8 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
   });
 }
 
-/** Sends a query, and hangs up if its caller leaves. */
-function sendQuery(
+/** Sends a request, and hangs up if its caller leaves. */
+function sendRead(
   target: CallTarget,
   call: WireRequest,
   timeoutMs: number,
@@ -154,7 +157,7 @@ function sendQuery(
   // A gateway's address may lead to another server the next time, or to a Worker that pays for each call.
   if (onGone === undefined || peer.address.includes("://")) return send(target, call, timeoutMs);
   const id = client.requestIds.next();
-  const reply = send(target, { ...call, id }, timeoutMs);
+  const reply = send(target, call.options === undefined ? { ...call, readId: id } : { ...call, id }, timeoutMs);
   const forget = onGone(() =>
     hangUp(client, peer, id, (args) => send(target, { name: HANG_UP, args }, QUERY_TIMEOUT_MS)),
   );
@@ -242,7 +245,8 @@ export async function callAction<A, R>(target: CallTarget, request: ActionReques
   else call.local = true;
   let value: unknown;
   try {
-    const bytes = await send(target, call, timeoutMs + target.holdMs);
+    const onGone = onGoneIfLong(request as AnyRequest, target.timers);
+    const bytes = await sendRead(target, call, timeoutMs + target.holdMs, onGone);
     value = readable(() => (decode(bytes) as WireReply).value);
   } catch (error) {
     const legacy = isUnknownEndpoint(error, name) ? legacyCallOf(name, target.leaderOnly) : undefined;

@@ -1,4 +1,4 @@
-// Ends a forwarded query whose caller has left. Calls share a connection, so the server cannot notice that by
+// Ends a forwarded read whose caller has left. Calls share a connection, so the server cannot notice that by
 // itself. The query carries an id, and a second call names the ids that are no longer wanted. That call is only a hint:
 // if it is lost, or the server is too old for it, the query runs to its end, or to that of its slice (`route.ts`).
 import type { Timers } from "../host/timers.ts";
@@ -6,7 +6,7 @@ import { OperationalError } from "../types/error.ts";
 import type { QueryOptions } from "./answer.ts";
 import { isRequestId, type RequestId } from "./deduplicate-commands.ts";
 import type { Peer, PeerClient } from "./peer-door.ts";
-import { onGoneOf, type QueryRequest } from "./request.ts";
+import { type AnyRequest, onGoneOf } from "./request.ts";
 
 /** The name of the call whose arguments are the ids of abandoned queries. */
 export const HANG_UP = "hang-up";
@@ -40,20 +40,22 @@ export function hangUp(
 /** Tells a query that its caller has left. */
 export type OnGone = NonNullable<QueryOptions["onGone"]>;
 
-/** A client that has closed only its sending side looks gone, but gets the answer to a read this short. */
-const SHORT_READ_MS = 1000;
+/** A client that has closed only its sending side looks gone, but gets the answer to long work that is this short. */
+const SHORT_READ_MS = 250;
 
-/** How a query that may take long learns that its caller has left. Undefined for the other queries. */
-export function onGoneIfLong<A, R>(request: QueryRequest<A, R>, timers: Timers | undefined): OnGone | undefined {
+/** How a read that may take long learns that its caller has left. Undefined for the other requests. */
+export function onGoneIfLong(request: AnyRequest, timers: Timers | undefined): OnGone | undefined {
   const { endpoint, read, isReceived } = request;
-  if (read.index > 0 || isReceived === true) return read.onGone;
-  if (endpoint.search !== undefined || read.at !== undefined) return onGoneOf(request);
-  // Without `takesRest` the answer may be for a cache, and so for other callers too.
-  const onGone = endpoint.wide !== undefined && read.takesRest ? onGoneOf(request) : undefined;
-  if (onGone === undefined || timers === undefined) return undefined;
+  if (endpoint.kind === "query" && read.index > 0) return read.onGone;
+  const isSearch = endpoint.kind === "query" && (endpoint.search !== undefined || read.at !== undefined);
+  const mayBeLong = isSearch || (endpoint.kind === "action" ? !endpoint.isWrite : endpoint.wide !== undefined);
+  const onGone = mayBeLong ? onGoneOf(request) : undefined;
+  if (onGone === undefined) return undefined;
+  if (isSearch || isReceived === true) return (gone) => onGone(gone, true);
+  if (timers === undefined) return undefined;
   return (gone) => {
     let forget: (() => void) | undefined;
-    const timer = timers.after(SHORT_READ_MS, () => void (forget = onGone(gone)));
+    const timer = timers.after(SHORT_READ_MS, () => void (forget = onGone(gone, true)));
     return () => {
       timers.cancel(timer);
       forget?.();
@@ -66,26 +68,29 @@ export class OpenQueries {
   readonly #open = new Map<string, () => void>();
 
   /**
-   * Runs a query until it ends or its caller hangs up.
+   * Runs a read. A hang-up ends it only while it waits or does long work, because the client may still want a short one.
    * @throws OperationalError as `query`, or one for which `isHungUp` is true.
    */
   run<T>(from: string, id: RequestId, query: (onGone: OnGone) => Promise<T>): Promise<T> {
     const key = keyOf(from, id);
     return new Promise((resolve, reject) => {
-      const listeners = new Set<() => void>();
+      const listeners = new Map<() => void, boolean>();
       let isGone = false;
       const forget = (): void => void (this.#open.get(key) === end && this.#open.delete(key));
       const end = (): void => {
         isGone = true;
         forget();
-        for (const gone of listeners) gone();
-        reject(new OperationalError("refused", "the caller has left", { subcode: "hung-up" }));
+        for (const [gone, isHint] of listeners) {
+          listeners.delete(gone);
+          if (!isHint) reject(new OperationalError("refused", "the caller has left", { subcode: "hung-up" }));
+          gone();
+        }
       };
       this.#open.set(key, end);
-      const answer = query((gone) => {
-        listeners.add(gone);
+      const answer = query((gone, isHint = false) => {
+        listeners.set(gone, isHint);
         // The query was held, for example for its token, and starts to wait only now.
-        if (isGone) void Promise.resolve().then(() => listeners.has(gone) && gone());
+        if (isGone) void Promise.resolve().then(end);
         return () => void listeners.delete(gone);
       });
       answer.then(resolve, reject);

@@ -23,7 +23,7 @@ export interface Source {
   /** Absent if the request started at this agent. */
   readonly agentName?: string;
   /** Calls `gone` if the client goes away. Returns a function that cancels this. */
-  onGone?(gone: () => void): () => void;
+  onGone?(gone: () => void, isHint?: boolean): () => void;
 }
 
 /** A request for an endpoint of type `E`. */

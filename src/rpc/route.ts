@@ -304,7 +304,8 @@ export class Route {
     const canRun = at === "datacenter" || (at === "server" && server !== null);
     if (at === "agent" || (canRun && !this.#isRemote(request))) return here();
     this.#count(request);
-    return this.#deliver(request, { isWrite, here, call: callAction<A, R> });
+    const { timers } = this.#options;
+    return this.#deliver(request, { isWrite, here, call: (target, sent) => callAction({ ...target, timers }, sent) });
   }
 
   /** Calls `refused` once the asker may no longer run a local action. Returns a function that cancels this. */

@@ -38,6 +38,7 @@ import {
   type QueryRequest,
   READ_NOW,
   READ_STALE,
+  type Source,
 } from "./request.ts";
 import type { Route } from "./route.ts";
 
@@ -85,7 +86,8 @@ export function serveCalls(door: PeerDoor, host: CallServer): void {
       return encode({ value: null });
     }
     const answer = (onGone?: OnGone): Promise<Uint8Array> => answerCall(host, call, encode, from.id, onGone);
-    return call.options !== undefined && isRequestId(call.id) ? open.run(from.id, call.id, answer) : answer();
+    const id = call.options === undefined ? call.readId : call.id;
+    return isRequestId(id) ? open.run(from.id, id, answer) : answer();
   });
   door.serve(LEGACY_LEADER_PATH, (_from, body) => answerCall(host, { ...readCall(body), leaderOnly: true }, encode));
   for (const { path, name, leaderOnly, read } of LEGACY_CALLS)
@@ -252,7 +254,8 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest, onGone?
     if (call.pages === "paced") read = { ...read, takesRest: "relayed" };
     if (call.onlyIf !== undefined) read = { ...read, holdMs: 0, needsLeader: true };
   }
-  const source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
+  const source: Source = { remoteAddress: shortText(call.address), agentName: shortText(call.agent) };
+  if (onGone !== undefined && endpoint.kind === "action" && !endpoint.isWrite) source.onGone = onGone;
   const request = { endpoint, args, isReceived: true, asker: token, datacenter, source, hops, read, write };
   if (admits?.(request) === false) throw new OperationalError("refused", `${name} cannot be called through a gateway`);
   return request;

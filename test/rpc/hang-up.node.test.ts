@@ -1,12 +1,14 @@
-// A blocking query ends at every server on its way when its caller leaves, or when its cached answer is evicted.
+// A long read ends at every server on its way when its caller leaves, or when its cached answer is evicted.
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { test, type TestContext } from "node:test";
 import { decode } from "../../src/codec/value.ts";
 import { decodeRequest, encodeError } from "../../src/rpc/envelope.ts";
 import { FORWARD_PATH, unknownEndpoint, type WireRequest } from "../../src/rpc/forward-request.ts";
 import { HANG_UP, isHungUp, OpenQueries } from "../../src/rpc/hang-up.ts";
+import { alreadyGone } from "../../src/rpc/request.ts";
+import { ROOT, withAcls } from "../server/acl/acl-cluster.ts";
 import { Cluster, type Node } from "../server/cluster.ts";
-import { TestRequest } from "../support/agent.ts";
+import { readReply, TestRequest } from "../support/agent.ts";
 
 const openAt = (server: Node): number => server.running!.agent.role.server!.blocked;
 
@@ -86,4 +88,66 @@ test("only its caller can hang up on a query, and may do so before the query wai
   open.hangUp("a", [id]);
   await new Promise<void>((gone) => listen(gone));
   assert.ok(isHungUp(error));
+});
+
+test("a hang-up does not end a read that is short, or that only passes the hang-up on", async () => {
+  const open = new OpenQueries();
+  const id = ["0".repeat(24), 1] as const;
+  const short = open.run("a", id, async () => "short");
+  const relayed = open.run("b", id, (onGone) => new Promise((resolve) => onGone(() => resolve("relayed"), true)));
+  for (const from of ["a", "b"]) open.hangUp(from, [id]);
+  assert.deepEqual(await Promise.all([short, relayed]), ["short", "relayed"]);
+});
+
+/** As on Node, where a client that closes its connection at once cannot be told from one that still reads. */
+class HalfClosed extends TestRequest {
+  override onGone(gone: () => void, isHint = false): () => void {
+    return isHint ? alreadyGone(gone) : () => {};
+  }
+}
+
+/** A client agent, and a server at which little work is long and each turn takes a quarter of a second. */
+async function slowServer(t: TestContext) {
+  const config = withAcls({ default: ROOT });
+  const cluster = await Cluster.start(1, { config, platformOf: () => ({ turnRows: 16 }) });
+  t.after(() => cluster.stop());
+  const [server, client] = [await cluster.untilLeader(), await withClient(cluster)];
+  const put = async (path: string, body: object) => {
+    const reply = await cluster.run(server.fetch("PUT", `/v1/${path}`, body));
+    assert.equal(reply.status, 200, reply.text);
+    return reply.json();
+  };
+  const names = Array.from({ length: 300 }, (_, at) => `n${at}`);
+  const Targets = names.map((Service) => ({ Service }));
+  await put("config", { Kind: "service-resolver", Name: "large", Failover: { "*": { Targets } } });
+  const Rules = names.map((name) => `key "${name}" { policy = "read" }`).join("\n");
+  await put("acl/policy", { Name: "large", Rules });
+  const { AccessorID } = await put("acl/token", { Policies: [{ Name: "large" }] });
+  for (const Node of names) await put("catalog/register", { Node, Address: "10.0.0.1" });
+  await cluster.run(client.fetch("GET", "/v1/discovery-chain/small"));
+  const { timers } = server.running!.agent;
+  const after = timers.after.bind(timers);
+  timers.after = (ms, run) => after(ms || 250, run);
+  return { cluster, client, accessor: AccessorID as string };
+}
+
+test("a server gives up a long query or action for a client that has closed its connection at once", async (t) => {
+  const { cluster, client, accessor } = await slowServer(t);
+  const needs = Array.from({ length: 64 }, (_, at) => ({ Resource: "key", Segment: `n${at}`, Access: "read" }));
+  for (const [method, path, body] of [
+    ["GET", "discovery-chain/large", undefined],
+    ["GET", "internal/ui/nodes", undefined],
+    ["POST", `acl/explain?accessor=${accessor}`, needs],
+  ] as const) {
+    const left = await cluster.run(readReply(client.running!, new HalfClosed(method, `/v1/${path}`, body, {})));
+    assert.equal(left.text, "the caller has left", path);
+    assert.equal((await cluster.run(client.fetch(method, `/v1/${path}`, body))).status, 200, path);
+  }
+});
+
+test("a long read for the cache goes on when the first of its clients has left", async (t) => {
+  const { cluster, client } = await slowServer(t);
+  const path = `/v1/catalog/nodes?cached&filter=${encodeURIComponent('Node != "x"')}`;
+  void client.running!.handle(new HalfClosed("GET", path, undefined, {}));
+  assert.equal((await cluster.run(client.fetch("GET", path))).status, 200);
 });

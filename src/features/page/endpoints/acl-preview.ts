@@ -26,12 +26,12 @@ export const aclPreview: AgentAction<PreviewArgs, AclPreview> = {
   name: "ui.acl-preview",
   needs: () => [toRead("acl")],
   async run({ config: { acl }, datacenter, server, route, platform, timers }, { draft, secondary }, request) {
-    const { asker } = request;
+    const { asker, source } = request;
     if (!acl.enabled) throw aclsDisabled();
     const place = { datacenter, defaultPolicy: acl.defaultPolicy, enableKeyListPolicy: acl.enableKeyListPolicy };
     const primary = server.federation.elsewhere?.datacenter;
     if (primary !== undefined && !acl.enableTokenReplication && secondary === undefined)
-      return route.act(newRequest(aclPreview, { draft, secondary: place }, { asker, datacenter: primary }));
+      return route.act(newRequest(aclPreview, { draft, secondary: place }, { asker, datacenter: primary, source }));
     if (!(await server.reads.isCurrent("default"))) throw noLeader();
     const nowMs = platform.wall();
     const isValid = ({ Local, ExpirationTime = Infinity }: AclToken): boolean =>
