@@ -39,7 +39,7 @@ export interface Platform {
   readonly inheritedAlarm?: number | null;
   /** Absent if the agent has a machine's memory. */
   readonly memory?: MemoryBudget | undefined;
-  /** On a machine, the memory for all caches and the log (`util/memory-budget.ts`). The default is 1 GiB. */
+  /** On a machine, the memory for all caches and the log (`util/memory-budget.ts`). The default is 512 MiB. */
   readonly cacheBytes?: number | undefined;
   /** How many rows one turn of the event loop handles for long requests. The default is 8,192. */
   readonly turnRows?: number;

@@ -33,11 +33,14 @@ const MACHINE_SHARES: Readonly<Record<CacheName, number>> = {
   dns: 1 / 16,
 };
 
-/** The most that a machine's caches get, and what they get if its memory is not known. */
-const CACHE_BYTES_MAX = 1024 * 1024 * 1024;
+/**
+ * The most that a machine's caches get, and what they get if its memory is not known. It holds the health of 50,000
+ * instances, as answers and as replies.
+ */
+const CACHE_BYTES_MAX = 512 * 1024 * 1024;
 const LOG_BYTES_MAX = 64 * 1024 * 1024;
 
-/** What the caches may take of a machine or container, and of a heap. Garbage takes about as much again. */
+/** What the caches may take of a machine or container, and of a heap. Garbage comes on top. */
 export const cacheBytesFor = (memoryBytes: number, heapLimitBytes: number): number =>
   Math.min(CACHE_BYTES_MAX, memoryBytes / 8, heapLimitBytes / 4);
 

@@ -4,13 +4,13 @@ import { cacheBytesFor, cacheShare, logBytesMax } from "../../src/util/memory-bu
 
 const MIB = 1024 * 1024;
 
-test("caches get an eighth of the memory, a quarter of the heap at most, and never more than 1 GiB", () => {
+test("caches get an eighth of the memory, a quarter of the heap at most, and never more than 512 MiB", () => {
   const sizes = [
     cacheBytesFor(512 * MIB, Infinity),
     cacheBytesFor(Infinity, 128 * MIB),
     cacheBytesFor(2 ** 40, 2 ** 40),
   ];
-  assert.deepEqual(sizes, [64 * MIB, 32 * MIB, 1024 * MIB]);
+  assert.deepEqual(sizes, [64 * MIB, 32 * MIB, 512 * MIB]);
 });
 
 test("a machine's caches and its log together take exactly its bytes for caches", () => {
