@@ -68,7 +68,7 @@ export class OpenQueries {
   readonly #open = new Map<string, () => void>();
 
   /**
-   * Runs a read. A hang-up ends it only while it waits or does long work, because the client may still want a short one.
+   * Runs a read. A hang-up ends it only while it waits or does long work: a client may still want a short one.
    * @throws OperationalError as `query`, or one for which `isHungUp` is true.
    */
   run<T>(from: string, id: RequestId, query: (onGone: OnGone) => Promise<T>): Promise<T> {
