@@ -4,9 +4,9 @@ import { getHeapStatistics } from "node:v8";
 import type { HeapUse } from "../../src/platform.ts";
 import { cacheBytesFor } from "../../src/util/memory-budget.ts";
 
-/** The heap usage that triggers the warning, and the usage below which it is re-armed. */
-const FULL = 0.8;
-const ROOM_AGAIN = 0.7;
+/** The heap usage that triggers the warning, and the usage below which it is re-armed. From 80%, V8 may give up. */
+const FULL = 0.7;
+const ROOM_AGAIN = 0.6;
 const MIB = 1024 * 1024;
 /** Deno ignores this flag in NODE_OPTIONS. */
 const FLAGS_VARIABLE = "Deno" in globalThis ? "DENO_V8_FLAGS" : "NODE_OPTIONS";

@@ -10,7 +10,8 @@ const MANAGED_DAYS = 10;
 const CRITICAL_DAYS = 7;
 const OPEN_FILES_MIN = 4096;
 const DISK_FULL = 0.9;
-const HEAP_FULL = 0.8;
+/** From 80%, V8 ends a process that spends most of its time collecting garbage. */
+const HEAP_FULL = 0.7;
 const CRITICALLY_FULL = 0.95;
 const MIB = 1024 * 1024;
 

@@ -151,9 +151,9 @@ test("`doctor` suggests working fixes for the open-file limit, the heap and expi
     await listens(machine);
   };
 
-  await start("ulimit -n 1024", "export NODE_OPTIONS=--max-old-space-size=320");
+  await start("ulimit -n 1024", "export NODE_OPTIONS=--max-old-space-size=360");
   const [raiseFiles] = (await doctor.finds(/open-files: The agent may open only 1024 files/)).commands;
-  const [raiseHeap] = (await doctor.finds(/heap: The heap has used \d+% of its 320 MiB/)).commands;
+  const [raiseHeap] = (await doctor.finds(/heap: The heap has used \d+% of its 360 MiB/)).commands;
   // The remedy is for root. A test cannot go past its own hard limit.
   const hardLimit = Number(execFileSync("sh", ["-c", "ulimit -Hn"], { encoding: "utf8" })) || Infinity;
   await start(

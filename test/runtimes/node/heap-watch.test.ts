@@ -10,7 +10,7 @@ test("the agent warns once, with advice, when its heap is nearly full", () => {
     (message) => told.push(message),
     () => ({ used_heap_size: part * size, heap_size_limit: size + 192 * 1024 * 1024 }),
   );
-  for (part of [0.5, 0.9, 0.95, 0.75, 0.9, 0.5, 0.9]) look();
+  for (part of [0.5, 0.9, 0.95, 0.65, 0.9, 0.5, 0.7]) look();
   assert.equal(told.length, 2);
   assert.match(told[0] as string, /^The heap is nearly full: 230 of 256 MiB.*--max-old-space-size/);
 });
