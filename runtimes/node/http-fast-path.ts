@@ -151,7 +151,7 @@ export class PlainConnection {
 
   /** Calls `gone` if the client goes away before it has its answer. */
   onGone(gone: () => void, isHint: boolean): () => void {
-    if (this.#socket.destroyed || (isHint && this.#isHalf)) return alreadyGone(gone);
+    if (this.#socket.destroyed || (isHint && this.#seemsGone)) return alreadyGone(gone);
     const listeners = (this.#gone ??= new Map());
     listeners.set(gone, isHint);
     return () => listeners.delete(gone);
@@ -176,9 +176,14 @@ export class PlainConnection {
     if (this.#isEndless) this.#socket.destroy();
     else if (this.#isBusy && [...(this.#gone?.values() ?? [])].every(Boolean)) {
       this.#isHalf = true;
-      this.#tellGone();
+      if (this.#seemsGone) this.#tellGone();
     } else this.#socket.end();
   };
+
+  /** A client that said `Connection: close` has a reason to half-close, and still reads. */
+  get #seemsGone(): boolean {
+    return this.#isHalf && !this.#isLast;
+  }
 
   /** After a process stall, the timer may fire before pending data is read. Read first, then decide. */
   readonly #silent = (): void => {

@@ -38,6 +38,14 @@ async function answer(request: HttpRequest): Promise<Reply> {
   }
   if (request.target === "/hinted")
     for (let times = 0; times < 2; times++) await new Promise<void>((resolve) => void request.onGone(resolve, true));
+  if (request.target === "/unless-hinted") {
+    let status = 200;
+    for (let times = 0; times < 2; times++) {
+      request.onGone(() => (status = 400), true);
+      await new Promise((resolve) => setTimeout(resolve, 20));
+    }
+    return reply(status, [], "");
+  }
   if (request.target === "/held") return new Promise(() => void request.onGone(leave));
   if (request.target === "/streamed")
     return reply(
@@ -251,6 +259,12 @@ test("HTTP fast path: a half-close is a hint, also to a later listener, and the 
   client.write(requestBytes("GET", "/hinted"));
   assert.equal(await client.next(50), null);
   client.socket.end();
+  assert.equal((await client.next())?.status, 200);
+});
+
+test("HTTP fast path: a half-close after `Connection: close` is no hint", async () => {
+  const client = await connected(listenHttp);
+  client.socket.end("GET /unless-hinted HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
   assert.equal((await client.next())?.status, 200);
 });
 
