@@ -18,7 +18,7 @@ const KIB_MAX = {
   // Every cold start compiles this before it answers, at each of Cloudflare's locations.
   index: 10,
   // The first request to a sleeping datacenter waits for this.
-  "datacenter-object": 403,
+  "datacenter-object": 397,
   // A checker may start cold for each round of checks, and its start delays them.
   "checker-object": 16,
   // A stale read waits for this when its replica starts cold.
