@@ -133,6 +133,7 @@ export class AppliedStore {
   /** Replaces the store with a snapshot from the leader. */
   install(store: StateStore, point: SnapshotPoint): void {
     this.#atomically(() => {
+      this.recorder?.cut();
       this.#replace(this.#stored?.fill(store) ?? store, point.index);
       this.recorder?.restart();
     }, point);

@@ -20,7 +20,7 @@ export interface Recorder {
   record(index: number, atMs: number, command: Command, changes: readonly Change[], previousIndex: number): void;
   /** Continues at the store's present state, without the writes that led up to it. */
   restart(): void;
-  /** A restore is about to replace the store. */
+  /** A restore or a snapshot is about to replace the store. */
   cut(): void;
   /** Records a restore as one write. */
   restored(replaced: StateStore, point: SnapshotPoint, atMs: number, by: Author | undefined): void;

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Client, createClient, type JournalRow } from "../../../src/client/admin.ts";
+import type { Journal } from "../../../src/features/history/journal/journal.ts";
 import { aclOn, type Api, manage, newToken, ROOT } from "../../agent/acl/fixture.ts";
 import { Cluster, type Node } from "../../server/cluster.ts";
 
@@ -32,6 +33,38 @@ for (const enabled of [false, true])
     );
     await cluster.stop();
   });
+
+test("a server that gets a snapshot keeps the history that only it has, and passes it on", async () => {
+  const cluster = await Cluster.start(3, { raft: { snapshotThreshold: 8, snapshotIntervalMs: 500, trailingLogs: 2 } });
+  const leader = await cluster.untilLeader();
+  const [away, third] = cluster.nodes.filter((node) => node !== leader) as [Node, Node];
+  const journalOf = (node: Node): Journal => node.server.store.recorder as Journal;
+  const write = async (count: number): Promise<void> => {
+    for (let i = 0; i < count; i += 1) await manage(api(leader), "PUT", `kv/${leader.server.state.lastIndex}`, "1");
+  };
+  // The others' first files end within the rows that `away` has only in memory.
+  await write(2);
+  await cluster.untilEqual();
+  for (const node of [leader, third]) journalOf(node).cut();
+  await write(1);
+  await cluster.untilEqual();
+  const left = away.server.appliedIndex;
+  cluster.cut([away]);
+  await write(20);
+  await cluster.until(() => leader.server.raft.baseIndex > left, "the log is cut");
+  const rows = await rowsAt(leader);
+  for (const node of [leader, third]) {
+    const { files, mark } = journalOf(node);
+    const first = files.chain(mark.from).at(-1)!;
+    await cluster.run(node.blobs.delete(first.source as string));
+    await assert.rejects(cluster.run(files.read(first)));
+  }
+  cluster.heal();
+  await cluster.untilEqual();
+  await cluster.until(() => cluster.nodes.every((node) => !journalOf(node).isSearching), "all have searched", 120_000);
+  for (const node of cluster.nodes) assert.deepEqual(await rowsAt(node), rows, node.name);
+  await cluster.stop();
+});
 
 test("a client agent reads another datacenter's journal, and sets maintenance mode on an agent there", async () => {
   const cluster = await Cluster.federate(["dc1", "dc2"], 1, { config: { primaryDatacenter: "dc1", acl: aclOn() } });

@@ -9,7 +9,7 @@ import { backoffMs } from "../../../util/backoff.ts";
 import { concat } from "../../../util/bytes.ts";
 import type { JournalHost } from "./host.ts";
 import type { GapFiller, Journal } from "./journal.ts";
-import { type Boundary, decodeSegment, parseSegmentName } from "./segment.ts";
+import { type Boundary, decodeSegment, parseSegmentName, type Segment } from "./segment.ts";
 
 const PATH = "/raft/1/journal";
 const PART_BYTES = 4 * 1024 * 1024;
@@ -37,6 +37,8 @@ export class JournalTransfer implements GapFiller {
   #timer: Timer | null = null;
   #isRunning = false;
   #failures = 0;
+  /** Segments behind a gap that are known to be of this history. No other server may have their rows. */
+  #aside: readonly Segment[] = [];
 
   constructor(host: TransferHost, journal: Journal) {
     this.#host = host;
@@ -58,8 +60,10 @@ export class JournalTransfer implements GapFiller {
     if (index > this.#host.index()) throw notYet();
     if (index > journal.mark.from.index) journal.cut();
     await journal.files.save();
-    const segment = journal.files.chain(journal.mark.from, index - 1).at(-1);
-    if (segment === undefined || segment.from.index >= index) return null;
+    const segment = [...journal.files.chain(journal.mark.from, index - 1).slice(-1), ...this.#aside].find(
+      (each) => each.from.index < index && index <= each.to.index && journal.files.has(each),
+    );
+    if (segment === undefined) return null;
     const name = segment.source;
     if (typeof name !== "string") throw notYet();
     // Reading it finds damage here, so that the caller does not get the same bad file again and again.
@@ -68,6 +72,10 @@ export class JournalTransfer implements GapFiller {
     // Null would tell the caller that this server lacks those rows.
     if (segment.replacedBy !== undefined) throw notYet();
     return file && { name, size: file.length, bytes: file.subarray(offset, offset + PART_BYTES) };
+  }
+
+  setAside(chain: readonly Segment[]): void {
+    this.#aside = [...chain, ...this.#aside.filter((segment) => this.#journal.files.has(segment))];
   }
 
   search(): void {
@@ -115,7 +123,8 @@ export class JournalTransfer implements GapFiller {
   /** Fetches the segment before `start`, if there is one. @throws if a server that may have it did not answer. */
   async #extend(start: Boundary): Promise<void> {
     let failure: unknown = null;
-    for (const peer of this.#host.peers()) {
+    // Last comes this server, which may have those rows behind the gap.
+    for (const peer of [...this.#host.peers(), null]) {
       try {
         if (await this.#fetch(peer, start)) return;
       } catch (error) {
@@ -127,14 +136,17 @@ export class JournalTransfer implements GapFiller {
   }
 
   /** Returns false if the peer has no such segment. */
-  async #fetch(peer: Peer, start: Boundary): Promise<boolean> {
+  async #fetch(peer: Peer | null, start: Boundary): Promise<boolean> {
     const { client, platform } = this.#host;
     const { files, scrubber } = this.#journal;
     const parts: Uint8Array[] = [];
     let part: Part;
     let offset = 0;
     do {
-      part = decode(await client.call(peer, PATH, encode({ index: start.index, offset }), TIMEOUT_MS)) as Part;
+      part =
+        peer === null
+          ? await this.#part(start.index, offset)
+          : (decode(await client.call(peer, PATH, encode({ index: start.index, offset }), TIMEOUT_MS)) as Part);
       if (part === null) return false;
       parts.push(part.bytes);
       offset += part.bytes.length;

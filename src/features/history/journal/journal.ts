@@ -31,6 +31,8 @@ export interface GapFiller {
   /** True while another server may still have what is missing. */
   readonly isSearching: boolean;
   search(): void;
+  /** A gap is about to cut these segments off. */
+  setAside(chain: readonly Segment[]): void;
 }
 
 /** The journal of one server. */
@@ -92,6 +94,7 @@ export class Journal {
 
   /** Continues at the store's present state, without the rows that lead up to it. */
   restart(): void {
+    this.#filler()?.setAside(this.files.chain(this.mark.from));
     this.#tail.restart(this.#boundary(this.#host.platform.wall()));
     this.#thinner.mayStartAt(this.mark.from.index);
     this.#filler()?.search();

@@ -198,7 +198,7 @@ export class JournalFiles {
       const chain = this.chain(end());
       const start = chain.at(-1)?.from ?? end();
       const all = [...this.#segments.values()].sort((a, b) => a.to.index - b.to.index);
-      const waiting = all.filter((segment) => segment.to.index < start.index && mayJoin()).reverse();
+      const waiting = all.filter((segment) => segment.from.index < start.index && mayJoin()).reverse();
       const kept = new Set(this.withinBounds([...chain, ...waiting]));
       const dropped = all.filter((segment) => !kept.has(segment));
       for (const { to } of dropped) this.#segments.delete(keyOf(to));
