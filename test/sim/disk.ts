@@ -106,6 +106,8 @@ export class SimDisk {
   isSuspect = false;
   /** Everything is gone, and the server does not know. */
   isWiped = false;
+  /** It has refused a write for lack of space. */
+  hasBeenFull = false;
   /** Called at the next write to the log. */
   onWrite: (() => void) | null = null;
   readonly #options: DiskOptions;
@@ -256,6 +258,7 @@ export class SimDisk {
     // Writes without entries use the reserved space.
     if (this.faults.full && flight.some(({ hasEntries }) => hasEntries)) {
       fired("disk-full");
+      this.hasBeenFull = true;
       const rejected = [...flight, ...this.#waiting];
       this.#rejectAll(rejected, new OperationalError("disk-full", "No space is left for the Raft log"));
       return;
@@ -277,6 +280,7 @@ export class SimDisk {
         run(() => {
           if (isWrite && this.faults.refusesBlobs) {
             this.#options.fired("disk-snapshot-refused");
+            this.hasBeenFull = true;
             reject(new OperationalError("disk-full", "No space is left for blobs"));
           } else use(this.#blobs).then(resolve, reject);
         }),

@@ -10,6 +10,7 @@ import type { Parties } from "./simulate.ts";
 import { createSuite } from "./suite.ts";
 import type { World } from "./world.ts";
 import { Access } from "./check/access.ts";
+import { Journals } from "./check/journals.ts";
 import { ReadReplicas } from "./check/read-replicas.ts";
 import { Past } from "./workload/past.ts";
 import { Tokens } from "./workload/tokens.ts";
@@ -23,7 +24,7 @@ export function parties(scenario: Scenario, worlds: readonly World[]): Parties {
 }
 
 function usualParties(
-  { opsPerSecond, workloads, faults, upgradeTo, acl, alerts, apps, backup, turnRows }: Scenario,
+  { opsPerSecond, workloads, upgradeTo, acl, alerts, apps, backup, turnRows }: Scenario,
   worlds: readonly World[],
 ): Parties {
   const options = { opsPerSecond, isMixed: upgradeTo !== undefined, ...(workloads === undefined ? {} : { workloads }) };
@@ -38,9 +39,9 @@ function usualParties(
     return { ...suite, difference, epilogue: rebuild };
   }
   if (workloads === undefined) {
-    const past = new Past(suite.reference, upgradeTo !== undefined || faults.some(({ kind }) => kind === "disk-full"));
-    suite.workloads.push(past);
-    suite.checkers.push(past);
+    suite.workloads.push(new Past(suite.reference));
+    // Version 0.1.0 has no journal.
+    if (upgradeTo === undefined) suite.checkers.push(new Journals(first, suite.reference));
   }
   if (turnRows !== undefined) suite.workloads.push(new WideReads(suite.reference));
   if (acl === undefined) return suite;

@@ -4,7 +4,7 @@ import type { KVEntry } from "../../../src/types/records.ts";
 import type { OrderedMapSnapshot } from "../../../src/state/ordered-map.ts";
 import { encodeBase64 } from "../../../src/util/base64.ts";
 import type { Committed, Reference } from "../check/reference.ts";
-import type { Checker, Sim, SimReply } from "../types.ts";
+import type { SimReply } from "../types.ts";
 import { Clients, rowsOf } from "./clients.ts";
 
 const FORGOTTEN = "past/forgotten";
@@ -25,18 +25,15 @@ const checksText = (checks: readonly { Node: string; CheckID: string; Status: st
   checks.map(({ Node, CheckID, Status }) => `${Node}/${CheckID}=${Status}`).join();
 const sessionsText = (sessions: readonly { ID: string }[]) => sessions.map(({ ID }) => ID).join();
 
-export class Past extends Clients implements Checker {
+export class Past extends Clients {
   readonly name = "past";
   readonly #reference: Reference;
-  readonly #mayHaveGaps: boolean;
   readonly #samples: Sample[] = [];
   #writes: string[] = [];
 
-  /** @param mayHaveGaps the run has faults that can cost all servers a part of their journals. */
-  constructor(reference: Reference, mayHaveGaps: boolean) {
+  constructor(reference: Reference) {
     super(1, PAUSE_MS);
     this.#reference = reference;
-    this.#mayHaveGaps = mayHaveGaps;
     reference.onCommitted((committed) => this.#note(committed));
   }
 
@@ -137,13 +134,4 @@ export class Past extends Clients implements Checker {
   }
 
   finish(): void {}
-
-  healed(sim: Sim): void {
-    if (this.#mayHaveGaps) return;
-    for (const { name, server } of sim.nodes) {
-      const start = server?.store.recorder.view(0).start.index ?? 0;
-      if (start > 0 && !server!.store.recorder.isSearching)
-        sim.fail("the journal has no gap", `${name}: it begins at ${start}`);
-    }
-  }
 }
