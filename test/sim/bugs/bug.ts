@@ -17,6 +17,8 @@ export interface Bug {
   readonly edits: readonly Edit[];
   /** The number of datacenters needed to trigger it. */
   readonly datacenters?: number;
+  /** A file in test/sim/scenarios that shows it, because random faults rarely do. */
+  readonly scenario?: string;
   /** It shows only when agents are upgraded. */
   readonly upgrade?: true;
   /** It shows only with ACLs on. */

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { stripTypeScriptTypes } from "node:module";
+import { cutAfterReply } from "./agent-scripts.ts";
 import { heartbeatRace, twoWriteVote } from "./directed.ts";
 import { callComesAgain, copyBegins, hearsay, replicatedRestore } from "./federation-scripts.ts";
 import type { Hunt } from "./hunt.ts";
@@ -63,6 +64,13 @@ for (const [name, seed, checker] of QUICK)
     assert.match(found.checker ?? "none", checker, found.message);
   });
 
+for (const { name, scenario } of BUGS.filter((bug) => bug.scenario !== undefined))
+  test(`the simulator scenario ${scenario} detects the planted bug ${name}`, async () => {
+    const hunt = fileURLToPath(new URL("hunt.ts", import.meta.url));
+    const { stdout } = await run(process.execPath, [hunt, name, "--hours", "0"]);
+    assert.equal((JSON.parse(stdout) as Hunt).script, scenario);
+  });
+
 /** Runs the script in a child process with the bug planted, and returns its finding. */
 async function planted(bug: string, fromSeed: number): Promise<string> {
   const child = fileURLToPath(new URL("directed-child.ts", import.meta.url));
@@ -107,6 +115,8 @@ for (const [script, bug, checker] of [
   [askedWhileStarting, "contact-taken-for-catch-up", "no read shows less"],
   [heldQuery, "hold-adds-to-wait", "wait"],
   [tokenInSnapshot, "deleted-token-returns", "revoked rights end"],
+  [cutAfterReply, "registration-not-durable", "an agent knows its services"],
+  [cutAfterReply, "deregistration-not-durable", "an agent knows its services"],
 ] as const)
   test(`the simulator script "${script.name}" passes on correct code, and detects the planted bug ${bug}`, async () => {
     const { isComplete, violation } = await runScript(script, 1);

@@ -10,6 +10,7 @@ const { heartbeatRace, twoWriteVote } = await import("./directed.ts");
 const { callComesAgain, copyBegins, hearsay, replicatedRestore } = await import("./federation-scripts.ts");
 const { clockAhead, historyFillsDisk, hotKey } = await import("./journal-scripts.ts");
 const { askedWhileStarting, heldQuery, tokenInSnapshot } = await import("./start-scripts.ts");
+const { cutAfterReply } = await import("./agent-scripts.ts");
 const { leaderThaws } = await import("./read-scripts.ts");
 const { runScript } = await import("./script.ts");
 const scripts: Record<string, Directed> = {
@@ -27,6 +28,8 @@ const scripts: Record<string, Directed> = {
   "contact-taken-for-catch-up": askedWhileStarting,
   "hold-adds-to-wait": heldQuery,
   "deleted-token-returns": tokenInSnapshot,
+  "registration-not-durable": cutAfterReply,
+  "deregistration-not-durable": cutAfterReply,
 };
 const script = scripts[bugName];
 if (script === undefined) throw new Error(`no script is for ${bugName}`);

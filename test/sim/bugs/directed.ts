@@ -2,6 +2,7 @@
 // With the bug planted, a checker or the script must catch it. `heartbeatRace` and `twoWriteVote` cover the two open
 // bugs in Consul's own Raft.
 import type { SimAgent } from "../sim-agent.ts";
+import { scripts as agentScripts } from "./agent-scripts.ts";
 import { scripts as federationScripts } from "./federation-scripts.ts";
 import { scripts as groupScripts } from "./group-scripts.ts";
 import { scripts as journalScripts } from "./journal-scripts.ts";
@@ -99,6 +100,7 @@ const SCRIPTS: readonly Directed[] = [
   twoWriteVote,
   ...readScripts,
   ...startScripts,
+  ...agentScripts,
   ...logScripts,
   ...groupScripts,
   ...federationScripts,

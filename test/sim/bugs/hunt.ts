@@ -1,10 +1,12 @@
-// Plants one bug in this process, then runs the scripts and random seeds until a checker finds it or time runs out.
-// Prints the result as one line of JSON.
+// Plants one bug in this process, then runs its scenario, the scripts and random seeds until a checker finds it or time
+// runs out. Prints the result as one line of JSON.
 //
 //   node test/sim/bugs/hunt.ts NAME [--hours H] [--seconds S] [--from SEED] [--kinds a,b] [--scripts none|told]
 //
 // Each run's faults are squeezed into half the time, because most bugs need faults. The NAME "none" plants nothing.
+import { readFileSync } from "node:fs";
 import { parseArgs } from "node:util";
+import type { Scenario } from "../scenario.ts";
 import type { Violation } from "../world.ts";
 import { plant } from "./plant.ts";
 import { bugNamed } from "./table.ts";
@@ -15,7 +17,7 @@ export interface Hunt {
   /** The checker that found the bug, or null, and its message. */
   readonly checker: string | null;
   readonly message: string;
-  /** The script that triggered the bug, or null if random faults did. */
+  /** The script or scenario that triggered the bug, or null if random faults did. */
   readonly script: string | null;
   readonly seed: number;
   readonly simulatedMs: number;
@@ -63,6 +65,7 @@ const startedMs = performance.now();
 let simulatedMs = 0;
 let found: Hunt | null = null;
 let seed = Number(flags.from);
+if (bug?.scenario !== undefined && flags.scripts !== "none") await replay(bug.scenario);
 for (let round = 1; found === null && hasTime(); round += 1) {
   if (
     round <= SCRIPT_SEEDS &&
@@ -108,6 +111,13 @@ console.log(
 
 function hasTime(): boolean {
   return simulatedMs < Number(flags.hours) * HOUR_MS && performance.now() - startedMs < Number(flags.seconds) * 1000;
+}
+
+async function replay(file: string): Promise<void> {
+  const scenario = JSON.parse(readFileSync(new URL(`../scenarios/${file}`, import.meta.url), "utf8")) as Scenario;
+  const { violation, ...outcome } = await simulate(scenario, { parties });
+  simulatedMs += outcome.simulatedMs;
+  if (violation !== null) found = foundBy(violation, scenario.seed, file);
 }
 
 /** All scripts with one seed. */

@@ -11,6 +11,8 @@ const bug = (name: string, what: string, file: string, find: string, replace: st
   edits: [{ file, find, replace }],
 });
 
+const rare = (scenario: string, ...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), scenario });
+
 const door = (...described: Parameters<typeof bug>): Bug => ({ ...bug(...described), restores: true });
 
 /** Bugs of src/features/setup and of its commands in the store. */
@@ -58,23 +60,24 @@ export const SETUP_BUGS: readonly Bug[] = [
     "      const [before, renewed] =",
     "      if (!agent.config.server && !isValid(held, platform.wall())) return;\n      const [before, renewed] =",
   ),
-  bug(
+  rare(
+    "started-with-a-wrong-clock.json",
     "certificate-never-presented",
     "a client agent that started with a wrong clock does not use its certificate once the clock is set",
     `${FEATURE}/certificate-renewal.ts`,
     "if (!isPresented && isValid(held, platform.wall())) use(held);",
     "",
   ),
-  // Random faults rarely show it. scenarios/renewal-with-a-clock-behind.json does at once.
-  bug(
+  rare(
+    "renewal-with-a-clock-behind.json",
     "future-certificate-taken",
     "a client agent gives up a valid certificate for one that is not valid by its own clock",
     `${FEATURE}/client-certificate.ts`,
     "if (!isValid(signed, platform.wall()))",
     "if (false)",
   ),
-  // It needs an expiry after the servers were replaced, as in scenarios/restarted-expired-after-servers-changed.json.
-  bug(
+  rare(
+    "restarted-expired-after-servers-changed.json",
     "new-servers-not-saved",
     "a client agent that starts with an expired certificate knows only the servers of its last renewal",
     `${FEATURE}/client-certificate.ts`,
