@@ -28,7 +28,7 @@ const HOUR_MS = 3_600_000;
 const CHAOS_MS = 120_000;
 const PRESSED = 2;
 /** Seeds per script. In some scripts, what survives a crash is random. */
-const SCRIPT_SEEDS = 3;
+const SCRIPT_SEEDS = 5;
 /** Runs with random faults between rounds of scripts. */
 const RUNS_A_ROUND = 8;
 /** Low request rates simulate faster, but some bugs need high ones. */
