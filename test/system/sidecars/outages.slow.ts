@@ -40,7 +40,7 @@ test("an Envoy that restarts while the servers are away gets its last configurat
   assert.deepEqual([(await call(toApi, "/new")).status, (await call(toApi, "/old")).status], [200, 403]);
 });
 
-test("a split waits for its endpoints while reads fail and lag, and no request fails", { skip }, (t) =>
+test("a split waits for its endpoints while reads fail and lag, also for an Envoy that restarts", { skip }, (t) =>
   withServer(
     async (server) => {
       const calls = new GrpcCalls({
@@ -56,7 +56,7 @@ test("a split waits for its endpoints while reads fail and lag, and no request f
       const portOf = (each: typeof grpc): number => (each.address() as AddressInfo).port;
       const [toApi, Port] = (await freePorts(2)) as [number, number];
       const write = (entry: object) => manage(server, "PUT", "config", entry);
-      // Envoy soon gives up waiting for endpoints, and then accepts the cluster without any.
+      // Envoy would soon give up waiting for endpoints, and then accept the cluster without any.
       await write({ Kind: "proxy-defaults", Name: "global", Config: { protocol: "http", xds_fetch_timeout_ms: 1000 } });
       await write(intentions("api", { api: "allow" }));
       await write({ Kind: "service-resolver", Name: "api", Subsets: { new: { Filter: "Service.Port != 1" } } });
@@ -78,7 +78,7 @@ test("a split waits for its endpoints while reads fail and lag, and no request f
         env: {},
         prometheus: { path: "/metrics", backendPort: 0, tls: null },
       });
-      const envoy = await startEnvoy(bootstrap);
+      let envoy = await startEnvoy(bootstrap);
       t.after(() => envoy.stop());
       await eventually("traffic passes", async () => (await call(toApi)).status === 200);
       const assertAllPass = async (): Promise<void> => {
@@ -96,8 +96,12 @@ test("a split waits for its endpoints while reads fail and lag, and no request f
       const Splits = [{ Weight: 50 }, { Weight: 50, ServiceSubset: "new" }];
       await write({ Kind: "service-splitter", Name: "api", Splits });
       const ofSubset = async (name: string) => [...(await envoy.stats(`^cluster\\.new\\..*\\.${name}$`)).values()][0];
-      await eventually("Envoy has given up", async () => (await ofSubset("init_fetch_timeout")) === 1);
       await server.advance(60_000);
+      assert.equal((await manage(server, "GET", "agent/xds/clients")).json()[0].State, "pending");
+      await assertAllPass();
+      await envoy.stop();
+      envoy = await startEnvoy(bootstrap);
+      await eventually("traffic passes again", async () => (await call(toApi)).status === 200);
       await assertAllPass();
       const lag = Promise.withResolvers<void>();
       fault = lag.promise;

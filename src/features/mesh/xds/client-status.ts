@@ -95,6 +95,7 @@ function statusOf(agent: Agent, session: Session): XdsClient {
       : [...own.names].map((name) => offered.get(name) ?? own.sent.get(name));
     const isAccepted =
       own.unanswered === null &&
+      session.offer?.withheld?.has(kind) !== true &&
       (own.nonce !== "" || !own.isWildcard) &&
       wanted.every((item) => item !== undefined && own.has(item));
     const State: XdsState = own.rejection !== null ? "rejected" : isAccepted ? "accepted" : "pending";

@@ -38,6 +38,10 @@ export interface Item extends Reference {
   readonly uses: readonly Reference[];
 }
 
+/** False if it is missing, or if a failed read has shaped it. */
+export const isReal = (item: Item | undefined): item is Item =>
+  item !== undefined && !item.isStandIn && !item.isIncomplete;
+
 /** Everything that is built for one stream. A name that it does not mention is still loading. */
 export interface Offer {
   readonly items: ByKind<ReadonlyMap<string, Item>>;
@@ -47,6 +51,8 @@ export interface Offer {
   readonly whole: "loading" | "known" | "missing";
   /** Endpoints whose reads fail, so that they may be out of date. */
   readonly behind?: ReadonlySet<string>;
+  /** The kinds of which it has an earlier version, because the newest leads to a cluster that cannot be read yet. */
+  readonly withheld?: ReadonlySet<ResourceKind>;
   /** Ends the version of the listeners, which the client hands to its next stream. See drain.ts. */
   readonly listenerNote?: string;
 }

@@ -13,7 +13,7 @@ import { SlicedJob } from "./feed/sliced-job.ts";
 import { ANY_SERVICE, type TokenFeed } from "./feed/token-feed.ts";
 import type { GRPC_STATUS, GrpcCall, GrpcHandler } from "./grpc-call.ts";
 import { type KeptNames, keptNames } from "./name-filter.ts";
-import { byKind, KINDS, type Offer } from "./offer.ts";
+import { byKind, type Item, KINDS, type Offer } from "./offer.ts";
 import type { ResourceKind } from "./resources/source.ts";
 import {
   namesFault,
@@ -310,6 +310,11 @@ export class Session implements GrpcHandler {
     this.#timer = deadline === null ? null : timers.at(deadline, () => this.#guarded(() => this.#step(null)));
   }
 
+  #hasOldClusters(sent: readonly Item[]): boolean {
+    const { Kind, feed } = this.client!;
+    return Kind === "sidecar" && (feed.followsOldClusters || sent.length > (this.offer?.items.cluster.size ?? 0));
+  }
+
   /** Returns false if the connection is full. */
   #apply(effect: StreamEffect): boolean {
     const { feed, wire, pushes, rejections, sessions } = this.#host;
@@ -317,6 +322,8 @@ export class Session implements GrpcHandler {
     if (effect.type === "send") {
       const { kind, version, nonce, items } = effect;
       pushes.add(1);
+      // The next offer follows exactly the old clusters that are left.
+      if (kind === "cluster" && this.#hasOldClusters(items)) this.changed();
       const response = wire.encodeResponse({ kind, version, nonce, resources: items.map(({ bytes }) => bytes) });
       if (this.call.send(response)) return true;
       feed.budget.add(this.client!.token, response.length);

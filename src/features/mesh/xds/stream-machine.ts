@@ -1,6 +1,6 @@
 // One aggregated xDS stream in its state-of-the-world form. It decides what to send, and when:
 // https://www.envoyproxy.io/docs/envoy/latest/api-docs/xds_protocol
-import { type ByKind, byKind, type Item, KINDS, type Offer, type Reference } from "./offer.ts";
+import { type ByKind, byKind, isReal, type Item, KINDS, type Offer, type Reference } from "./offer.ts";
 import type { ResourceKind } from "./resources/source.ts";
 import { Subscription } from "./subscription.ts";
 
@@ -44,8 +44,6 @@ export const namesFault = (names: readonly string[]): string | null =>
   names.length > NAMES_MAX || names.some((name) => name.length > NAME_CHARS_MAX)
     ? `A stream may ask for at most ${NAMES_MAX} names of each kind, with ${NAME_CHARS_MAX} characters each`
     : null;
-
-const isReal = (item: Item | undefined): item is Item => item !== undefined && !item.isStandIn && !item.isIncomplete;
 
 /** The machine. See ARCHITECTURE.md. */
 export class StreamMachine {

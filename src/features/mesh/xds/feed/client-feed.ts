@@ -1,6 +1,6 @@
 // Finds the sources that one client needs, and joins their results into an offer.
 import type { Work } from "../../../../util/interruptible-work.ts";
-import { type ByKind, byKind, type Item, type Offer } from "../offer.ts";
+import { type ByKind, byKind, isReal, type Item, type Offer } from "../offer.ts";
 import { sourceOfName } from "../resources/proxyless.ts";
 import type { Admitted, ResourceKind, Source } from "../resources/source.ts";
 import { NOT_REGISTERED, proxySource } from "../resources/sources.ts";
@@ -9,6 +9,7 @@ import type { Feed } from "./feed.ts";
 import { LiveSource, type Watcher } from "./live-source.ts";
 import { startNow } from "./sliced-job.ts";
 import type { TokenFeed } from "./token-feed.ts";
+import { type Routing, workingRouting } from "./working-routes.ts";
 
 /** What a client other than a sidecar may ask for. */
 const BY_NAME: readonly ResourceKind[] = ["listener", "route", "cluster", "endpoints"];
@@ -22,14 +23,16 @@ function dropInbound(listeners: Map<string, Item>): void {
   for (const item of listeners.values()) if (!isOutbound(item)) listeners.delete(item.name);
 }
 
-/** The names that a client asks for. */
-export type Asked = ByKind<{ readonly names: ReadonlySet<string> }>;
+/** The names that a client asks for, and what it was sent. */
+export type Asked = ByKind<{ readonly names: ReadonlySet<string>; readonly sent?: ReadonlyMap<string, Item> }>;
 
 /** What an offer consists of so far. */
 interface Found {
   readonly sources: Set<LiveSource>;
   readonly items: ByKind<Map<string, Item>>;
   readonly behind: Set<string>;
+  readonly unread: Map<string, "loading" | "failing">;
+  readonly withheld: Set<ResourceKind>;
   admitted: Admitted | null;
   isClosed: boolean;
   /** The number of sources and items, and what the sources take. */
@@ -50,11 +53,15 @@ export class ClientFeed implements Watcher {
   isServed = false;
   /** About what the sources of the last offer take. */
   bytes = 0;
+  /** True if the last offer followed clusters only because the client still has them. */
+  followsOldClusters = false;
   /** The stream, or what is kept of it. */
   owner: Watcher;
   readonly #feed: Feed;
   readonly #token: TokenFeed;
   readonly #proxySource: Source | null;
+  /** The parts of each cluster that a sidecar was offered. */
+  readonly #partsOf: WeakMap<Item, readonly Source[]> | null;
   /** The offer's own part of the budget. */
   #heldBytes = 0;
 
@@ -64,6 +71,7 @@ export class ClientFeed implements Watcher {
     this.#token = token;
     this.owner = owner;
     this.#proxySource = proxyId === null ? null : proxySource(proxyId);
+    this.#partsOf = proxyId === null ? null : new WeakMap();
   }
 
   changed(): void {
@@ -81,14 +89,25 @@ export class ClientFeed implements Watcher {
 
   /** Starts the sources that are needed now, and leaves the others. @throws LimitReached */
   *offer(asked: Asked): Work<Offer> {
-    const [items, behind] = [byKind(() => new Map<string, Item>()), new Set<string>()];
-    const found: Found = { sources: new Set(), items, behind, admitted: null, isClosed: false, count: 0, bytes: 0 };
+    const found: Found = {
+      sources: new Set(),
+      items: byKind(() => new Map()),
+      behind: new Set(),
+      unread: new Map(),
+      withheld: new Set(),
+      admitted: null,
+      isClosed: false,
+      count: 0,
+      bytes: 0,
+    };
+    const { items, behind, withheld } = found;
     let [whole, lacking]: [Offer["whole"], Offer["lacking"]] = ["known", []];
     if (this.#proxySource === null) lacking = yield* this.#useNames(asked, found);
     else {
       this.proxy = this.#watch(this.#proxySource);
       whole = wholeOf(this.proxy);
       yield* this.#add(this.proxy, found);
+      yield* this.#addOldClusters(asked, found);
     }
     if (found.isClosed) dropInbound(items.listener);
     this.#hold(found.count * BYTES.offered);
@@ -100,7 +119,7 @@ export class ClientFeed implements Watcher {
     }
     ({ isClosed: this.isClosed, admitted: this.admitted, bytes: this.bytes } = found);
     this.isServed = this.proxy === null ? items.endpoints.size > 0 : items.listener.size > 0;
-    return { items, lacking, whole, ...(behind.size > 0 && { behind }) };
+    return { items, lacking, whole, ...(behind.size > 0 && { behind }), ...(withheld.size > 0 && { withheld }) };
   }
 
   /** It makes no more offers. */
@@ -133,19 +152,48 @@ export class ClientFeed implements Watcher {
   /** Adds a source and its parts to `found`. All of one source is taken before it can change. */
   *#add(live: LiveSource, found: Found): Work<void> {
     if (found.sources.has(live)) return;
-    const { items, result } = live;
+    const { items, result, builds: build, isBehind } = live;
     found.sources.add(live);
     found.count += 1 + items.length;
     found.bytes += live.bytes;
     found.isClosed ||= live.isFailedGuard;
     found.admitted ??= result?.admitted ?? null;
-    for (const item of items) {
-      found.items[item.kind].set(item.name, item);
-      if (live.isBehind && item.kind === "endpoints") found.behind.add(item.name);
-    }
+    if (result === null && live.state === "loading") found.unread.set(live.key, "loading");
+    else if (isBehind || items.length === 0 || !items.every(isReal)) found.unread.set(live.key, "failing");
     if (found.count * BYTES.offered > this.#heldBytes) this.#hold(found.count * BYTES.offered);
     yield 1 + Math.floor(items.length / ITEMS_A_ROW);
     for (const part of result?.parts ?? []) yield* this.#add(this.#watch(part), found);
+    const partsOf = result?.partsOf;
+    for (const item of partsOf === undefined ? items : yield* this.#working(live, { build, items, partsOf }, found)) {
+      found.items[item.kind].set(item.name, item);
+      if (isBehind && item.kind === "endpoints") found.behind.add(item.name);
+    }
+  }
+
+  /** The items to offer of a source with listeners or routes. Adds the parts that their earlier versions need. */
+  *#working(live: LiveSource, next: Routing, found: Found): Work<readonly Item[]> {
+    const last = live.routing;
+    const routing = last === null ? next : yield* workingRouting(last, next, found.unread);
+    // Other streams take their turns in between, and may have seen a later build.
+    if (live.routing === last && next.build >= (last?.build ?? 0)) live.routing = routing;
+    for (const kind of routing.withheld ?? []) found.withheld.add(kind);
+    if (routing !== next)
+      for (const [name, parts] of routing.partsOf)
+        if (!next.partsOf.has(name)) for (const part of parts) yield* this.#add(this.#watch(part), found);
+    if (this.#partsOf !== null)
+      for (const item of routing.items)
+        if (item.kind === "cluster") this.#partsOf.set(item, routing.partsOf.get(item.name) ?? []);
+    return routing.items;
+  }
+
+  /** A sidecar keeps a cluster while a route may name it, for example after it has rejected the next one. */
+  *#addOldClusters({ cluster }: Asked, found: Found): Work<void> {
+    const offered = found.items.cluster;
+    const old = [...(cluster.sent?.values() ?? [])].filter(({ name }) => !offered.has(name));
+    this.followsOldClusters = old.length > 0;
+    // Its newest endpoints are there already if the cluster has come back, and only waits for them.
+    for (const item of old.filter(({ name }) => !found.items.endpoints.has(name)))
+      for (const part of this.#partsOf!.get(item) ?? []) yield* this.#add(this.#watch(part), found);
   }
 
   /** Adds the sources of the names to `found`. Returns the listeners and clusters that they do not give. */

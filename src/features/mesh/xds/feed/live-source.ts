@@ -11,6 +11,7 @@ import type { LiveReading, Question, Reader } from "./live-reading.ts";
 import { meshFor, type ReadingUser } from "./mesh-reads.ts";
 import { SlicedJob, startNow } from "./sliced-job.ts";
 import type { TokenFeed } from "./token-feed.ts";
+import type { Routing } from "./working-routes.ts";
 
 /** How long a source may wait for readings that disagree, before they are read again from the start. */
 const STALL_MS = 5000;
@@ -47,6 +48,10 @@ export class LiveSource implements Reader, ReadingUser {
   /** The last result without its resources, or null. */
   result: Omit<Built, "resources"> | null = null;
   items: readonly Item[] = NONE;
+  /** How many results it has had. */
+  builds = 0;
+  /** What its streams were last offered, if it gives listeners or routes. A client that restarts finds it here. */
+  routing: Routing | null = null;
   /** The services whose chains it reads. */
   chains: readonly string[] = NONE;
   /** The services whose instances it reads. */
@@ -150,7 +155,8 @@ export class LiveSource implements Reader, ReadingUser {
     feed.agent.timers.cancel(this.#stall);
     let limit: LimitReached | null = null;
     try {
-      const built = yield* this.#source.build(meshFor(feed.agent, feed.recent, this.#token.asker, this));
+      const mesh = meshFor(feed.agent, feed.recent, this.#token.asker, this);
+      const built = yield* this.#source.build(mesh, result?.memory);
       if (built === null) this.#wait(using);
       else yield* this.#take(built, using);
     } catch (error) {
@@ -224,6 +230,8 @@ export class LiveSource implements Reader, ReadingUser {
     this.state = "built";
     this.fault = "";
     this.result = result;
+    this.builds++;
+    if (result.partsOf === undefined) this.routing = null;
   }
 
   #wait(using: Using): void {
@@ -241,7 +249,7 @@ export class LiveSource implements Reader, ReadingUser {
     }
     this.state = "denied";
     this.fault = refusal.message;
-    this.result = null;
+    this.result = this.routing = null;
     [this.items, using.items] = [NONE, [...this.items]];
   }
 

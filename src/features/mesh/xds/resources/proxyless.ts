@@ -6,7 +6,7 @@ import type { OperationalError } from "../../../../types/error.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { quote } from "../../../../util/quote.ts";
 import { clusterOf, edsCluster, isHashed, sizeWrittenOut, targetsOf, TOO_LARGE, WRITTEN_OUT_MAX } from "./clusters.ts";
-import { assignmentOf, endpointsOf, serviceSource } from "./endpoints.ts";
+import { assignmentOf, type EndpointOptions, endpointsOf, serviceSource, type Target } from "./endpoints.ts";
 import { SAME_STREAM } from "./envoy-values.ts";
 import { routesOf } from "./routes.ts";
 import type { Built, EnvoyJson, Mesh, Problem, ResourceKind, Source } from "./source.ts";
@@ -24,10 +24,10 @@ const listenerSource = (service: string): Source => ({
   *build(mesh) {
     const chain = mesh.chain(service);
     if (chain.state === "loading" || (chain.state === "failed" && !isFinal(chain.error))) return null;
-    if (chain.state === "failed") return withRoutes(service, noRoutes(service, chain.error.message));
+    if (chain.state === "failed") return yield* withRoutes(service, noRoutes(service, chain.error.message));
     return yield* shared(mesh, `grpc ${service}`, [chain.value], function* () {
       const isTooLarge = (yield* sizeWrittenOut(chain.value)) > WRITTEN_OUT_MAX;
-      return withRoutes(
+      return yield* withRoutes(
         service,
         isTooLarge ? noRoutes(service, `its chain ${TOO_LARGE}`) : yield* routesOfChain(chain.value),
       );
@@ -35,14 +35,15 @@ const listenerSource = (service: string): Source => ({
   },
 });
 
-/** Routes, and the endpoints of the clusters that they name. A new route waits until those are read. */
+/** Routes, and the clusters that they name. A new route waits until their endpoints are read. */
 interface Routes {
   readonly routes: EnvoyJson[];
   readonly problems: Problem[];
-  readonly parts: Source[];
+  readonly clusters: Iterable<string>;
 }
 
-function withRoutes(service: string, { routes, problems, parts }: Routes): Built {
+function* withRoutes(service: string, { routes, problems, clusters }: Routes): Work<Built> {
+  const partsOf = new Map(yield* mapped(clusters, (name) => [name, [sourceOfName("endpoints", name)!]] as const));
   const api_listener = {
     "@type": `${EXTENSIONS}.network.http_connection_manager.v3.HttpConnectionManager`,
     stat_prefix: "grpc",
@@ -56,7 +57,8 @@ function withRoutes(service: string, { routes, problems, parts }: Routes): Built
       { kind: "route", name: service, body: { name: service, virtual_hosts } },
     ],
     problems,
-    parts,
+    parts: [...partsOf.values()].flat(),
+    partsOf,
   };
 }
 
@@ -76,40 +78,39 @@ export function sourceOfName(kind: ResourceKind, name: string): Source | null {
   if (service === undefined || resolver === undefined) return kind === "endpoints" ? serviceSource(name) : null;
   return {
     key: JSON.stringify(["grpc", kind, name]),
-    *build(mesh) {
+    *build(mesh, memory) {
       const reading = mesh.chain(service);
       if (reading.state === "loading" || (reading.state === "failed" && !isFinal(reading.error))) return null;
       const chain = reading.state === "loaded" ? reading.value : null;
       const node = chain?.Nodes[`resolver:${resolver}`];
-      if (chain !== null && node?.Type === "resolver") return yield* ofResolver(mesh, kind, name, chain, node);
-      // The routes no longer name this cluster, but the client uses it until it has the new ones. So it must not be
-      // removed or emptied while the client asks for it.
-      if (kind === "cluster") return clusterAlone(name, edsCluster(name), []);
-      return resolver === "" ? yield* assignmentOf(name, []) : { resources: [], problems: [], parts: [] };
+      const isNamed = chain !== null && node?.Type === "resolver";
+      // If the chain no longer names this cluster, the client still uses it until it has the new routes. So it keeps its
+      // last settings and targets, and is never removed or emptied while the client asks for it.
+      if (kind === "cluster") {
+        const last = { cluster: (memory as EnvoyJson | undefined) ?? edsCluster(name), problems: [] };
+        const { cluster, problems } = isNamed ? clusterOf(name, chain, node, "grpc") : last;
+        const body = { ...cluster, ...NO_LIMIT };
+        return { resources: [{ kind, name, body }], problems, parts: [], memory: cluster };
+      }
+      const plan = isNamed ? planOf(chain, node) : (memory as Plan | undefined);
+      if (plan === undefined)
+        return resolver === "" ? yield* assignmentOf(name, []) : { resources: [], problems: [], parts: [] };
+      const built = yield* endpointsOf(mesh, name, plan.targets, plan.options);
+      return built && { ...built, memory: plan };
     },
   };
 }
 
-function* ofResolver(
-  mesh: Mesh,
-  kind: ResourceKind,
-  name: string,
-  chain: DiscoveryChain,
-  node: ResolverNode,
-): Work<Built | null> {
-  if (kind === "endpoints") {
-    // A ring multiplies the weights of a locality and of an instance.
-    const options = { connect: false, weighsLocalities: !isHashed(node.LoadBalancer) };
-    return yield* endpointsOf(mesh, name, targetsOf(chain, node), options);
-  }
-  const { cluster, problems } = clusterOf(name, chain, node, "grpc");
-  return clusterAlone(name, cluster, problems);
+/** How the endpoints of a resolver are found. */
+interface Plan {
+  readonly targets: readonly Target[];
+  readonly options: EndpointOptions;
 }
 
-const clusterAlone = (name: string, cluster: EnvoyJson, problems: Problem[]): Built => ({
-  resources: [{ kind: "cluster", name, body: { ...cluster, ...NO_LIMIT } }],
-  problems,
-  parts: [],
+const planOf = (chain: DiscoveryChain, node: ResolverNode): Plan => ({
+  targets: targetsOf(chain, node),
+  // A ring multiplies the weights of a locality and of an instance.
+  options: { connect: false, weighsLocalities: !isHashed(node.LoadBalancer) },
 });
 
 function* routesOfChain(chain: DiscoveryChain): Work<Routes> {
@@ -124,14 +125,14 @@ function* routesOfChain(chain: DiscoveryChain): Work<Routes> {
     const message = `service ${quote(chain.ServiceName)}: EnvoyExtensions is ignored, because there is no Envoy`;
     built.problems.push({ effect: "warning", message });
   }
-  return { ...built, parts: yield* mapped(clusters, (name) => sourceOfName("endpoints", name)!) };
+  return { ...built, clusters };
 }
 
 /** Makes calls fail at once. Without routes, they would wait for their deadlines. */
 const noRoutes = (service: string, why: string): Routes => ({
   routes: [{ match: { prefix: "/" }, route: { cluster: clusterName(service, "") } }],
   problems: [{ effect: "denied", message: `service ${quote(service)}: calls fail: ${why}` }],
-  parts: [sourceOfName("endpoints", clusterName(service, ""))!],
+  clusters: [clusterName(service, "")],
 });
 
 /** True if the servers answered, so that waiting would not help. */

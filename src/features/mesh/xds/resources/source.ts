@@ -106,6 +106,10 @@ export interface Built {
   readonly problems: readonly Problem[];
   /** Sources that change by themselves, such as a cluster's endpoints. They give no clusters and no listeners. */
   readonly parts: readonly Source[];
+  /** For listeners and routes: the parts that each of their clusters needs. They go on while an old route names it. */
+  readonly partsOf?: ReadonlyMap<string, readonly Source[]>;
+  /** It is handed to the source's next build. */
+  readonly memory?: unknown;
   /** Only for a sidecar's intentions. */
   readonly admitted?: Admitted;
 }
@@ -116,5 +120,5 @@ export interface Source {
   /** Intentions depend on it. If it throws, or is null after a failed read, the sidecar loses its inbound listeners. */
   readonly isGuard?: boolean;
   /** Returns null if it cannot be built yet. Its earlier result then stays in use. */
-  build(mesh: Mesh): Work<Built | null>;
+  build(mesh: Mesh, memory?: unknown): Work<Built | null>;
 }

@@ -53,6 +53,8 @@ export interface Sidecar {
   /** All resources but the listeners, by kind and name. */
   readonly resources: Map<string, Resource>;
   readonly parts: Map<string, Source>;
+  /** See `Built`. */
+  readonly partsOf: Map<string, readonly Source[]>;
 }
 
 /** The directions in which all traffic is denied. */

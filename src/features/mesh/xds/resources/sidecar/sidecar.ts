@@ -49,6 +49,7 @@ export function* sidecarOf(mesh: Mesh, instance: NodeService): Work<Built | null
     listeners: new Listeners(proxy.AccessLogs ?? {}, config.count("max_request_headers_kb", HEADERS_KB_MAX), report),
     resources: new Map(),
     parts: new Map([[leaf.key, leaf]]),
+    partsOf: new Map(),
   };
   const defaults = mesh.entry("service-defaults", service);
   const closed = closedDirections(sidecar);
@@ -58,5 +59,5 @@ export function* sidecarOf(mesh: Mesh, instance: NodeService): Work<Built | null
   warnOfUnsupported(sidecar, (defaults.state === "loaded" && defaults.value) || {}, ofDefaults);
   config.finish(BOOTSTRAP_KEYS);
   const resources = [...sidecar.resources.values(), ...sidecar.listeners.resources];
-  return { resources, problems: all.problems, parts: [...sidecar.parts.values()] };
+  return { resources, problems: all.problems, parts: [...sidecar.parts.values()], partsOf: sidecar.partsOf };
 }

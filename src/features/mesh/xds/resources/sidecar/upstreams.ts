@@ -167,6 +167,7 @@ function clusterFor(sidecar: Sidecar, { id, chain, node, isQuery, common, parame
     ? [querySource(name, peers, Service, Datacenter)]
     : [sidecarsSource(name, targets), serversSource(peers, servers)];
   for (const part of own) parts.set(part.key, part);
+  sidecar.partsOf.set(name, own);
   return name;
 }
 
