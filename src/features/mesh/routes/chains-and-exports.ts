@@ -5,6 +5,7 @@ import type { Context } from "../../../http/handler-context.ts";
 import { asIsInParts } from "../../../http/large-value.ts";
 import type { Reply } from "../../../http/reply.ts";
 import { READ_PARAMS, type RouteRow } from "../../../http/route-table.ts";
+import type { Answer, QueryOptions } from "../../../rpc/answer.ts";
 import { newRequest, READ_STALE } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { list, string } from "../../../util/decode-json.ts";
@@ -82,19 +83,30 @@ function overridesOf(body: unknown): ChainOverrides {
 async function chain(c: Context, overrides: ChainOverrides): Promise<Reply> {
   const service = c.requireTail("Missing chain name");
   const datacenter = c.query.get("compile-dc") || c.datacenter || c.agent.datacenter;
-  const trustDomain = await trustDomainOf(c);
   const bound = c.query.has("bounded") && { failoversMax: FAILOVERS_MAX };
-  const request = { service, datacenter, trustDomain, overrides, ...bound };
-  return c.read(discoveryChain, request, asIsInParts(c.pretty));
+  let domain = await trustDomainOf(c);
+  const ask = async (read: QueryOptions): Promise<Answer<object>> => {
+    const trustDomain = domain.name;
+    const request = { service, datacenter, trustDomain, overrides, ...bound };
+    const answer = await c.ask(discoveryChain, request, { ...read, takesRest: true });
+    // A restore may have brought another authority while the read waited. A server would also cache that reply.
+    if (read.index > 0 || c.agent.config.server) domain = await trustDomainOf(c);
+    return domain.name === trustDomain ? answer : ask({ ...read, index: 0 });
+  };
+  const reply = await c.readFrom(ask, asIsInParts(c.pretty));
+  if (!domain.isFixed) c.kept = null;
+  return reply;
 }
 
-async function trustDomainOf(c: Context): Promise<string> {
+/** It is not fixed until there is an authority, which may be created with another. */
+async function trustDomainOf(c: Context): Promise<{ name: string; isFixed: boolean }> {
   const roots = await c.agent.route.query(newRequest(caRoots, null, c, READ_STALE));
+  const { TrustDomain } = roots.shared.read.value;
   try {
-    return roots.shared.read.value.TrustDomain || (await c.act(caFirstTrustDomain, null));
+    return { name: TrustDomain || (await c.act(caFirstTrustDomain, null)), isFixed: TrustDomain !== "" };
   } catch (error) {
     if (!(error instanceof OperationalError) || error.code !== "unsupported") throw error;
     // A server of version 0.2.0 knows its trust domain only after it has created the authority.
-    return (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain;
+    return { name: (await readRoots(c.agent, c, READ_STALE)).shared.read.value.TrustDomain, isFixed: true };
   }
 }
