@@ -7,29 +7,40 @@ import type { LocalService } from "../../agent/local/local-state.ts";
 import { type Answer, ANY_AGE, type QueryOptions } from "../../rpc/answer.ts";
 import { askedBy, newRequest, onAbort, READ_NOW } from "../../rpc/request.ts";
 import { OperationalError } from "../../types/error.ts";
-import { type ProxyDefaults, proxyNames, withProxyDefaults } from "./config-entry/proxy-merge.ts";
+import { type ProxyDefaults, type ProxyNames, proxyNames, withProxyDefaults } from "./config-entry/proxy-merge.ts";
 import { proxyDefaultsGet } from "./endpoints/central-config.ts";
+import { runningStreams } from "./xds/running-streams.ts";
 
 /** The pause before the defaults are requested again after a failure. */
 const RETRY_MS = 5000;
+/** How long to wait for the servers if the agent follows the defaults for a sidecar anyway. */
+const PATIENCE_MS = 200;
 
 /** Returns the service with its defaults, or null if none apply to it. */
 export function withLocalDefaults(agent: Agent, record: LocalService): Promise<AmendedService> | null {
-  const ask = defaultsReader(agent, record);
-  if (ask === null) return null;
-  return ask(READ_NOW).then((defaults) => ({
-    service: defaults ? withProxyDefaults(record.service, defaults.shared.read.value) : record.service,
-    watch: (changed) => watchDefaults(agent, ask, defaults, changed),
-  }));
+  const names = agent.config.enableCentralServiceConfig ? proxyNames(record.service) : null;
+  if (names === null) return null;
+  const ask = defaultsReader(agent, record, names);
+  const followed = runningStreams.get(agent)?.defaultsOf(names);
+  return new Promise<Answer<ProxyDefaults> | null>((resolve, reject) => {
+    // `connect envoy` reads this, and a sidecar must start at once while the servers hang.
+    const timer = followed === undefined ? null : agent.timers.after(PATIENCE_MS, () => resolve(null));
+    void ask(READ_NOW)
+      .then(resolve, reject)
+      .then(() => agent.timers.cancel(timer));
+  }).then((answer) => {
+    const defaults = answer?.shared.read.value ?? followed;
+    return {
+      service: defaults ? withProxyDefaults(record.service, defaults) : record.service,
+      watch: (changed) => watchDefaults(agent, ask, answer, changed),
+    };
+  });
 }
 
 /** Resolves to null if the servers refuse or do not answer. The agent's own services must stay readable then. */
 type DefaultsReader = (read: QueryOptions) => Promise<Answer<ProxyDefaults> | null>;
 
-/** Null if no defaults apply to the service. */
-function defaultsReader({ config, route, tokens, log }: Agent, record: LocalService): DefaultsReader | null {
-  const names = config.enableCentralServiceConfig ? proxyNames(record.service) : null;
-  if (names === null) return null;
+function defaultsReader({ route, tokens, log }: Agent, record: LocalService, names: ProxyNames): DefaultsReader {
   return async (read) => {
     try {
       const options: QueryOptions = { ...read, consistency: "stale", cache: ANY_AGE };

@@ -9,10 +9,10 @@ import { malformedCall } from "../../../rpc/legacy-calls.ts";
 import { askedBy, newRequest } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { XdsAgentStatus, XdsClient, XdsClientDetail, XdsServiceStatus } from "../../../types/xds.ts";
+import type { XdsAgentStatus, XdsClient, XdsServiceStatus } from "../../../types/xds.ts";
 import { hex } from "../../../util/bytes.ts";
 import { quote } from "../../../util/quote.ts";
-import { runningStreams, type ServiceReport } from "../xds/running-streams.ts";
+import { runningStreams, type ServiceReport, type UnparsedDetail } from "../xds/running-streams.ts";
 
 const AGENTS_MAX = 500;
 const CALLS_AT_ONCE = 32;
@@ -41,7 +41,7 @@ export const xdsClients: AgentAction<null, Listing<XdsClient>> = {
 };
 
 /** One client's resources. They were read with its token, so only the agent's administrator may see them. */
-export const xdsClient: AgentAction<string, XdsClientDetail> = {
+export const xdsClient: AgentAction<string, UnparsedDetail> = {
   ...LOCAL_READ,
   name: "xds.client",
   needs: (_id, { config }) => [toWrite("agent", config.nodeName)],

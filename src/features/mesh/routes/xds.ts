@@ -3,23 +3,29 @@
 import { toRead } from "../../../acl/rights.ts";
 import { authorize } from "../../../agent/actions/action.ts";
 import { healthService } from "../../../endpoint/health.ts";
+import { soon } from "../../../host/inline-or-in-turns.ts";
+import { turnsOf } from "../../../host/long-work-turns.ts";
 import { refuseBlocked } from "../../../http/access-guard.ts";
 import type { Context } from "../../../http/handler-context.ts";
+import { inParts, isHuge, jsonTexts } from "../../../http/large-value.ts";
 import { type Reply, reply } from "../../../http/reply.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
-import { READ_NOW } from "../../../rpc/request.ts";
+import { failsIfGone, READ_NOW } from "../../../rpc/request.ts";
 import { invalid, OperationalError } from "../../../types/error.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { list, object, string } from "../../../util/decode-json.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
-import { finish } from "../../../util/interruptible-work.ts";
+import type { Work } from "../../../util/interruptible-work.ts";
+import { parseJsonBodyInSteps } from "../../../util/json.ts";
 import { unobeyedEntries, unobeyedProxies } from "../actions/unobeyed.ts";
 import { xdsClient, xdsClients, xdsService } from "../actions/xds-status.ts";
-import { assignmentOf } from "../xds/resources/endpoints.ts";
+import { assignmentOf, type InstanceGroup } from "../xds/resources/endpoints.ts";
 import { type EnvoyJson, TYPE_URLS } from "../xds/resources/source.ts";
 
 /** Envoy asks for one at a time. */
 const NAMES_MAX = 64;
+/** Resources with more text than this are parsed in steps of so many values, while the reply is sent. */
+const [AT_ONCE_CHARS, STEP_VALUES] = [256 * 1024, 512];
 
 /** The routes of xDS. */
 export const xdsRoutes: readonly RouteRow[] = [
@@ -39,7 +45,7 @@ export const xdsRoutes: readonly RouteRow[] = [
     tail: "client",
     params: [],
     summary: "Shows the resources that an xDS client was sent, without secrets; not in Consul",
-    handle: (c) => c.replyOf(xdsClient, c.requireTail("Missing client ID")),
+    handle: showClient,
   },
   {
     method: "GET",
@@ -67,6 +73,18 @@ export const xdsRoutes: readonly RouteRow[] = [
   },
 ];
 
+async function showClient(c: Context): Promise<Reply> {
+  const client = await c.act(xdsClient, c.requireTail("Missing client ID"));
+  const shown = (parse: (json: string) => unknown): object => ({
+    ...client,
+    Sent: client.Sent.map((each) => ({ ...each, Body: parse(each.Body) })),
+  });
+  if (client.Sent.reduce((chars, { Body }) => chars + Body.length, 0) <= AT_ONCE_CHARS)
+    return c.reply(shown((json) => JSON.parse(json)));
+  const lazy = shown((json) => () => parseJsonBodyInSteps(json, STEP_VALUES));
+  return inParts(c, lazy, []);
+}
+
 const discoveryRequest = object({ VersionInfo: string, ResourceNames: list(string) }, { snakeCase: true });
 
 async function endpoints(c: Context): Promise<Reply> {
@@ -74,7 +92,7 @@ async function endpoints(c: Context): Promise<Reply> {
   const names = [...new Set(ResourceNames)].sort();
   if (names.length === 0 || names.length > NAMES_MAX || names[0] === "")
     throw invalid(`resource_names must name 1 to ${NAMES_MAX} services`);
-  const resources: EnvoyJson[] = [];
+  const groups: InstanceGroup[] = [];
   for (const service of names) {
     refuseBlocked(c.agent.config.httpConfig.blockEndpoints, `/v1/health/service/${service}`, false);
     // Without the right, the list would be empty, and Envoy would drop the instances that it has.
@@ -83,10 +101,25 @@ async function endpoints(c: Context): Promise<Reply> {
     const { read, isFiltered } = (await c.ask(healthService, args, READ_NOW)).shared;
     if (isFiltered === true && read.value.length === 0)
       throw new OperationalError("permission-denied", "Permission denied: the token lacks node:read for the instances");
-    const { body } = finish(assignmentOf(service, [{ id: service, instances: read.value }])).resources[0]!;
+    groups.push({ id: service, instances: read.value });
+  }
+  const onGone = c.request.onGone.bind(c.request);
+  const owner = { asker: c.asker, name: "polled endpoints", onGone };
+  const response = await failsIfGone(soon(turnsOf(c.agent.timers), responseOf(groups), owner), onGone);
+  if (response.version_info === VersionInfo) return reply(304, [], "");
+  return isHuge(response) ? inParts(c, response, []) : c.reply(response);
+}
+
+function* responseOf(groups: readonly InstanceGroup[]): Work<EnvoyJson & { version_info: string }> {
+  const resources: EnvoyJson[] = [];
+  for (const group of groups) {
+    const { body } = (yield* assignmentOf(group.id, [group])).resources[0]!;
     resources.push({ "@type": TYPE_URLS.endpoints, ...body });
   }
-  const version_info = fnv1a64(utf8(JSON.stringify(resources))).toString(16);
-  if (version_info === VersionInfo) return reply(304, [], "");
-  return c.reply({ version_info, type_url: TYPE_URLS.endpoints, resources });
+  let hash: bigint | undefined;
+  for (const [text, rows] of jsonTexts(resources)) {
+    hash = fnv1a64(utf8(text), hash);
+    yield rows;
+  }
+  return { version_info: hash!.toString(16), type_url: TYPE_URLS.endpoints, resources };
 }

@@ -3,13 +3,13 @@ import type { Agent } from "../../../agent/agent.ts";
 import { READ_NOW } from "../../../rpc/request.ts";
 import { fold } from "../../../state/row-key.ts";
 import { OperationalError } from "../../../types/error.ts";
-import type { XdsClient, XdsClientDetail, XdsServiceClient, XdsState } from "../../../types/xds.ts";
+import type { XdsClient, XdsServiceClient, XdsState } from "../../../types/xds.ts";
 import type { LiveReading } from "./feed/live-reading.ts";
 import type { LiveSource } from "./feed/live-source.ts";
-import { serviceOfProxy } from "./feed/mesh-reads.ts";
+import { followedDefaults, serviceOfProxy } from "./feed/mesh-reads.ts";
 import { type Item, KINDS } from "./offer.ts";
 import type { Problem } from "./resources/source.ts";
-import type { RunningStreams, ServiceReport } from "./running-streams.ts";
+import type { RunningStreams, ServiceReport, UnparsedDetail } from "./running-streams.ts";
 import type { Session, SessionHost } from "./session.ts";
 
 const PROBLEMS_MAX = 100;
@@ -138,13 +138,13 @@ function statusOf(agent: Agent, session: Session): XdsClient {
 }
 
 /** The status with the resources that were last sent. */
-function detailOf(agent: Agent, session: Session): XdsClientDetail {
+function detailOf(agent: Agent, session: Session): UnparsedDetail {
   const items = KINDS.flatMap((kind) => [...session.machine.subscriptions[kind].sent.values()]);
   const Sent = items.map((item) => ({
     Kind: item.kind,
     Name: item.name,
     State: stateOf(session, item),
-    Body: item.kind === "secret" ? { name: item.name } : (JSON.parse(item.json) as Record<string, unknown>),
+    Body: item.kind === "secret" ? JSON.stringify({ name: item.name }) : item.json,
   }));
   return { ...statusOf(agent, session), Sent };
 }
@@ -165,7 +165,8 @@ const urgency = ({ State, Problems }: XdsServiceClient): number =>
   State === "rejected" ? 3 : Problems.length > 0 ? 2 : Number(State === "pending");
 
 /** The status of all streams of an agent. Lists are made in slices. */
-export function streamStatus({ feed: { agent, queue }, sessions }: SessionHost): RunningStreams {
+export function streamStatus({ feed, sessions }: SessionHost): RunningStreams {
+  const { agent, queue } = feed;
   const known = (): Session[] => [...sessions].filter(({ client }) => client !== null);
   let listings = 0;
   const limited = async <T>(work: () => Promise<T>): Promise<T> => {
@@ -206,6 +207,7 @@ export function streamStatus({ feed: { agent, queue }, sessions }: SessionHost):
   return {
     list: () => limited(() => inSlices(known(), (each) => [statusOf(agent, each)])),
     report: (service) => limited(() => report(service)),
+    defaultsOf: (names) => followedDefaults(feed, names),
     find(wanted) {
       const all = known();
       const session = all.find(({ id }) => id === wanted) ?? all.findLast(({ client }) => client!.Name === wanted);

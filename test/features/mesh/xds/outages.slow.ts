@@ -74,6 +74,18 @@ for (const downPolicy of ["extend-cache", "deny"] as const)
       await untilServed(cluster, back);
     }));
 
+test("while the servers hang, a proxy is read at once, with the defaults that its sidecar has", () =>
+  withAgent({ config: { acl: aclOn() } }, async (cluster, server, agent) => {
+    const entry = { Kind: "proxy-defaults", Name: "global", Config: { envoy_stats_tags: ["a=b"] } };
+    await cluster.run(server.fetch("PUT", "/v1/config", entry, as(ROOT)));
+    await untilServed(cluster, connect(agent));
+    cluster.cut([server]);
+    const startedMs = cluster.nowMs;
+    const reply = await cluster.run(agent.fetch("GET", "/v1/agent/service/web-sidecar-proxy", undefined, as(ROOT)));
+    assert.deepEqual(reply.json().Proxy.Config, entry.Config);
+    assert.ok(cluster.nowMs - startedMs < 1000, `${cluster.nowMs - startedMs} ms`);
+  }));
+
 test("a first read that fails for a passing reason sends nothing, and the status says why", () =>
   withAgent({}, async (cluster, _server, agent) => {
     const { route } = agent.running!.agent;

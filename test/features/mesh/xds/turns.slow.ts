@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import { RE2JS } from "../../../../src/filter/re2.ts";
-import { manage, newToken, withServer } from "../../../agent/acl/fixture.ts";
+import { as, manage, newToken, ROOT, withServer } from "../../../agent/acl/fixture.ts";
 import type { TestAgent } from "../../../support/agent.ts";
 import { openStream } from "../../../../src/features/mesh/xds/server.ts";
 import { loadWire } from "../../../../src/features/mesh/xds/wire/messages.ts";
 import { TYPE_URLS } from "../../../../src/features/mesh/xds/resources/source.ts";
-import type { XdsClient } from "../../../../src/types/xds.ts";
+import type { XdsClient, XdsClientDetail } from "../../../../src/types/xds.ts";
 import { encodeRequest } from "./fake-client.ts";
 import { LARGE_SCENES, type LargeScene, requestsOf } from "./large-scenes.ts";
 
@@ -79,6 +79,17 @@ async function store(server: TestAgent, scene: LargeScene): Promise<void> {
   for (const [path, body] of scene.writes()) await manage(server, "PUT", path, body);
 }
 
+/** The reply to a request, none of whose turns has written or parsed more than a megabyte. */
+async function inShortTurns(server: TestAgent, method: string, path: string, body?: object) {
+  let reply: Awaited<ReturnType<TestAgent["fetch"]>> | undefined;
+  const { most } = await counted(server, () => {
+    void server.fetch(method, path, body, as(ROOT)).then((late) => (reply = late));
+    return () => reply !== undefined;
+  });
+  assert.ok(Math.max(most.written, most.encoded) <= TURN_MAX.encoded, `${path}: ${JSON.stringify(most)}`);
+  return reply!.json();
+}
+
 for (const [name, scene] of Object.entries(LARGE_SCENES))
   test(`no turn is long with ${name}`, (t) =>
     withServer(async (server) => {
@@ -99,7 +110,29 @@ for (const [name, scene] of Object.entries(LARGE_SCENES))
       const clients: XdsClient[] = (await manage(server, "GET", "agent/xds/clients")).json();
       const denials = clients.flatMap(({ Problems }) => Problems.filter(({ Effect }) => Effect === "denied"));
       assert.match(denials.map(({ Message }) => Message).join("\n"), scene.denied ?? /^$/);
+      for (const { ID, Resources } of clients) {
+        const { Sent } = await inShortTurns(server, "GET", `/v1/agent/xds/client/${ID}`);
+        const count = Resources.reduce((sum, { Count }) => sum + Count, 0);
+        assert.equal(Sent.filter(({ Name, Body }: XdsClientDetail["Sent"][0]) => Body["name"] === Name).length, count);
+      }
     }));
+
+test("no turn is long when the endpoints of many large services are polled", () =>
+  withServer(async (server) => {
+    const resource_names = Array.from({ length: 64 }, (_, at) => `s${at}`);
+    const Service = (at: number) => ({ ID: `${at}`, Service: resource_names[at % 64], Port: 1 + at });
+    for (let at = 0; at < 64 * 200; at += 64) {
+      const Node = `n${at}`;
+      const services = resource_names.map((_, more) => ({
+        Service: { Verb: "set", Node, Service: Service(at + more) },
+      }));
+      await manage(server, "PUT", "txn", [{ Node: { Verb: "set", Node: { Node, Address: "10.0.0.1" } } }, ...services]);
+    }
+    const polled = await inShortTurns(server, "POST", "/v3/discovery:endpoints", { resource_names });
+    assert.equal(JSON.stringify(polled).match(/port_value/g)!.length, 64 * 200);
+    const again = { resource_names, version_info: polled.version_info };
+    assert.equal((await server.fetch("POST", "/v3/discovery:endpoints", again, as(ROOT))).status, 304);
+  }));
 
 test("clients with different tokens share the work for their routes and intentions", async () => {
   const scene = LARGE_SCENES["many patterns"]!;

@@ -80,6 +80,15 @@ export class Feed {
     return reading as LiveReading<T>;
   }
 
+  /** The value of a reading that any token has. Only for answers that are the same for all who may read them. */
+  loadedValue(key: string): unknown {
+    for (const { readings } of this.#tokens.values()) {
+      const current = readings.get(key)?.current;
+      if (current?.state === "loaded") return current.value;
+    }
+    return undefined;
+  }
+
   /** Returns `last` if the resource has not changed. @throws Error if it is not valid. */
   encode(resource: Resource, last: Item | undefined): Work<Item> {
     return this.recent.item(resource, last);

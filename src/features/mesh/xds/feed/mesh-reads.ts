@@ -18,7 +18,7 @@ import { quote } from "../../../../util/quote.ts";
 import { caFirstTrustDomain, caLeaf, readRoots } from "../../../ca/actions.ts";
 import { caRoots } from "../../../ca/endpoints.ts";
 import { meshSettings, sidecarsAllow } from "../../actions/settings.ts";
-import { proxyNames, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
+import { type ProxyDefaults, proxyNames, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
 import { proxyDefaultsGet } from "../../endpoints/central-config.ts";
 import { discoveryChain } from "../../endpoints/chains-and-exports.ts";
 import { configEntryGet } from "../../endpoints/config-entry.ts";
@@ -69,6 +69,14 @@ const fetchedOf = <R, T>({ shared, index }: Answer<R>, pick: (value: R) => T): F
 
 const same = <T>(value: T): T => value;
 
+const queryKey = ({ name }: { name: string }, args: unknown): string => keyOf(name, JSON.stringify(args));
+
+/** See `RunningStreams.defaultsOf`. */
+export const followedDefaults = (
+  feed: { loadedValue(key: string): unknown },
+  names: object,
+): ProxyDefaults | undefined => feed.loadedValue(queryKey(proxyDefaultsGet, names)) as ProxyDefaults | undefined;
+
 /** The mesh as one token sees it. */
 export function meshFor(agent: Agent, recent: RecentWork, asker: string, user: ReadingUser): Mesh {
   const { route, config, datacenter: home } = agent;
@@ -83,7 +91,7 @@ export function meshFor(agent: Agent, recent: RecentWork, asker: string, user: R
   ): Reading<T> => {
     const fetch: Question<T>["fetch"] = async (read) =>
       fetchedOf(await route.query(newRequest(endpoint, args, origin, read)), pick);
-    return user.use(keyOf(endpoint.name, JSON.stringify(args)), () => ({ about, fetch }), origin === anybody);
+    return user.use(queryKey(endpoint, args), () => ({ about, fetch }), origin === anybody);
   };
 
   /** Routing needs no certificates, so this creates no authority, and works where that is turned off. */
