@@ -79,14 +79,14 @@ async function store(server: TestAgent, scene: LargeScene): Promise<void> {
   for (const [path, body] of scene.writes()) await manage(server, "PUT", path, body);
 }
 
-/** The reply to a request, none of whose turns has written or parsed more than a megabyte. */
-async function inShortTurns(server: TestAgent, method: string, path: string, body?: object) {
+/** The reply to a request, none of whose turns has written or parsed too much. */
+async function inShortTurns(server: TestAgent, writtenMax: number, method: string, path: string, body?: object) {
   let reply: Awaited<ReturnType<TestAgent["fetch"]>> | undefined;
   const { most } = await counted(server, () => {
     void server.fetch(method, path, body, as(ROOT)).then((late) => (reply = late));
     return () => reply !== undefined;
   });
-  assert.ok(Math.max(most.written, most.encoded) <= TURN_MAX.encoded, `${path}: ${JSON.stringify(most)}`);
+  assert.ok(most.written <= writtenMax && most.encoded <= TURN_MAX.encoded, `${path}: ${JSON.stringify(most)}`);
   return reply!.json();
 }
 
@@ -111,7 +111,7 @@ for (const [name, scene] of Object.entries(LARGE_SCENES))
       const denials = clients.flatMap(({ Problems }) => Problems.filter(({ Effect }) => Effect === "denied"));
       assert.match(denials.map(({ Message }) => Message).join("\n"), scene.denied ?? /^$/);
       for (const { ID, Resources } of clients) {
-        const { Sent } = await inShortTurns(server, "GET", `/v1/agent/xds/client/${ID}`);
+        const { Sent } = await inShortTurns(server, TURN_MAX.written, "GET", `/v1/agent/xds/client/${ID}`);
         const count = Resources.reduce((sum, { Count }) => sum + Count, 0);
         assert.equal(Sent.filter(({ Name, Body }: XdsClientDetail["Sent"][0]) => Body["name"] === Name).length, count);
       }
@@ -128,7 +128,7 @@ test("no turn is long when the endpoints of many large services are polled", () 
       }));
       await manage(server, "PUT", "txn", [{ Node: { Verb: "set", Node: { Node, Address: "10.0.0.1" } } }, ...services]);
     }
-    const polled = await inShortTurns(server, "POST", "/v3/discovery:endpoints", { resource_names });
+    const polled = await inShortTurns(server, 1_000_000, "POST", "/v3/discovery:endpoints", { resource_names });
     assert.equal(JSON.stringify(polled).match(/port_value/g)!.length, 64 * 200);
     const again = { resource_names, version_info: polled.version_info };
     assert.equal((await server.fetch("POST", "/v3/discovery:endpoints", again, as(ROOT))).status, 304);

@@ -9,7 +9,7 @@ import { clusterOf, edsCluster, isHashed, sizeWrittenOut, targetsOf, TOO_LARGE, 
 import { assignmentOf, type EndpointOptions, endpointsOf, serviceSource, type Target } from "./endpoints.ts";
 import { SAME_STREAM } from "./envoy-values.ts";
 import { routesOf } from "./routes.ts";
-import type { Built, EnvoyJson, Mesh, Problem, ResourceKind, Source } from "./source.ts";
+import type { Built, EnvoyJson, Problem, ResourceKind, Source } from "./source.ts";
 import { mapped, shared } from "./steps.ts";
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
