@@ -84,8 +84,8 @@ export function sourceOfName(kind: ResourceKind, name: string): Source | null {
       const chain = reading.state === "loaded" ? reading.value : null;
       const node = chain?.Nodes[`resolver:${resolver}`];
       const isNamed = chain !== null && node?.Type === "resolver";
-      // If the chain no longer names this cluster, the client still uses it until it has the new routes. So it keeps its
-      // last settings and targets, and is never removed or emptied while the client asks for it.
+      // If the chain no longer names this cluster, the client still uses it until it has the new routes. So it keeps
+      // its last settings and targets, and is never removed or emptied while the client asks for it.
       if (kind === "cluster") {
         const last = { cluster: (memory as EnvoyJson | undefined) ?? edsCluster(name), problems: [] };
         const { cluster, problems } = isNamed ? clusterOf(name, chain, node, "grpc") : last;
