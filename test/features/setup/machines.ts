@@ -130,7 +130,8 @@ export class Machine {
 
   /** Stops the agent as a service manager does. */
   async stop(): Promise<void> {
-    this.#agent!.kill("SIGTERM");
+    if (this.#agent === null) return;
+    this.#agent.kill("SIGTERM");
     await this.exitCode();
   }
 

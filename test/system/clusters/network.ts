@@ -2,11 +2,16 @@
 // can always reach every server. A cut is one-way: it points the sender's neighbour table at an unused MAC address.
 // Frames are then dropped silently, as if a cable had been pulled.
 import { execFileSync } from "node:child_process";
+import { networkInterfaces } from "node:os";
 import type { Place } from "./group.ts";
 
 const NOBODY = "02:00:5e:00:00:ff";
-const LOOPBACKS_MAX = 200;
+/** No real host uses the first (RFC 2544). An agent picks an address by itself only from the second (RFC 6598). */
+const RANGES = { benchmarks: "198.18", private: "100.127" };
+const SUBNETS = 250;
 const HOST = 254;
+/** A server's next address is this much higher. */
+const MOVE = 50;
 
 const made = new Set<Network>();
 process.on("exit", () => {
@@ -29,14 +34,15 @@ export function whyNoNetwork(): string | null {
 }
 
 export class Network {
-  readonly places: readonly Place[];
+  /** The last part of each server's address. */
+  readonly #hosts: number[];
   readonly #bridge: string;
   readonly #prefix: string;
   readonly #subnet: string;
 
   /** @throws Error when the machine does not allow it. */
-  static make(servers: number): Network {
-    const network = new Network(servers);
+  static make(servers: number, range: keyof typeof RANGES = "benchmarks"): Network {
+    const network = new Network(servers, RANGES[range]);
     made.add(network);
     try {
       network.#build();
@@ -47,16 +53,29 @@ export class Network {
     return network;
   }
 
-  constructor(servers: number) {
+  constructor(servers: number, range: string) {
     const number = count++;
     this.#prefix = `pc${process.pid}n${number}s`;
     this.#bridge = `pcb${process.pid}n${number}`.slice(0, 15);
-    // This range is reserved for network benchmarks (RFC 2544), so no real host uses it.
-    this.#subnet = `198.${18 + (Math.floor(process.pid / LOOPBACKS_MAX) % 2)}.${(process.pid + number) % LOOPBACKS_MAX}`;
-    this.places = Array.from({ length: servers }, (_, i) => ({
-      address: this.#address(i),
-      enter: ["ip", "netns", "exec", this.#name(i)],
-    }));
+    this.#subnet = freeSubnet(range, process.pid + number);
+    this.#hosts = Array.from({ length: servers }, (_, i) => i + 1);
+  }
+
+  get places(): readonly Place[] {
+    return this.#hosts.map((_, i) => ({ address: this.#address(i), enter: ["ip", "netns", "exec", this.#name(i)] }));
+  }
+
+  /** The address at which the servers reach this process. */
+  get ownAddress(): string {
+    return `${this.#subnet}.${HOST}`;
+  }
+
+  /** Gives a server a new address, and heals all cuts. Nothing answers at its old one. */
+  move(server: number): void {
+    ip("-n", this.#name(server), "addr", "del", `${this.#address(server)}/24`, "dev", "eth0");
+    this.#hosts[server]! += MOVE;
+    ip("-n", this.#name(server), "addr", "add", `${this.#address(server)}/24`, "dev", "eth0");
+    this.heal();
   }
 
   /** Drops traffic from one server to another. The reverse direction still works. */
@@ -100,7 +119,7 @@ export class Network {
 
   #build(): void {
     ip("link", "add", this.#bridge, "type", "bridge");
-    ip("addr", "add", `${this.#subnet}.${HOST}/24`, "dev", this.#bridge);
+    ip("addr", "add", `${this.ownAddress}/24`, "dev", this.#bridge);
     ip("link", "set", this.#bridge, "up");
     for (let i = 0; i < this.places.length; i += 1) {
       const name = this.#name(i);
@@ -142,7 +161,18 @@ export class Network {
   }
 
   #address(server: number): string {
-    return `${this.#subnet}.${server + 1}`;
+    return `${this.#subnet}.${this.#hosts[server]}`;
+  }
+}
+
+/** One that no interface has, such as the bridge of another test. */
+function freeSubnet(range: string, from: number): string {
+  const taken = Object.values(networkInterfaces()).flatMap((each) =>
+    each!.map(({ address }) => address.replace(/\.\d+$/, "")),
+  );
+  for (let at = from; ; at += 1) {
+    const subnet = `${range}.${at % SUBNETS}`;
+    if (!taken.includes(subnet)) return subnet;
   }
 }
 
