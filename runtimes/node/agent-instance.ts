@@ -38,6 +38,7 @@ import { acquireDataDir, type DataDirLock } from "./storage/data-dir-lock.ts";
 import { trackLastSeen } from "./storage/rejoin-age.ts";
 import { openLogStore } from "./storage/log-store.ts";
 import { withNodeId } from "./storage/node-id.ts";
+import { setAsideIfAsked } from "./storage/set-aside.ts";
 import { textFiles, type TextFiles } from "./storage/text-files.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { withoutSecret } from "../../src/util/shown-path.ts";
@@ -272,6 +273,9 @@ export class AgentInstance {
     if (dataDir === "") return { log: new MemoryLogStore(), blobs: new MemoryBlobs() };
     this.#lock = await acquireDataDir(dataDir);
     keepSpareDescriptors();
+    const aside = this.#config.server ? await setAsideIfAsked(dataDir) : null;
+    if (aside !== null)
+      notice(`this server joins as a new one. Delete its earlier data in ${aside} once it has a vote`);
     const log = await openLogStore(join(dataDir, "raft"), { notice, segmentBytes: this.#config.raft.segmentBytes });
     this.#log = log;
     return { log, blobs: await openBlobs(dataDir), raftFiles: textFiles(await openBlobs(join(dataDir, "raft"))) };

@@ -1,10 +1,11 @@
 // The error that stops a server whose log was changed by something other than the server.
 import { OperationalError } from "../../../src/types/error.ts";
+import { JOIN_AS_NEW } from "../../../src/types/join-as-new.ts";
 
 const REMEDY =
   "Nothing was changed on disk. Acknowledged writes may be lost, so this server must not use the remaining log. " +
-  "If there are other servers, remove this one from the cluster, move its data directory away and let it rejoin. " +
-  "If it is the only server, restore a snapshot into an empty data directory.";
+  `If there are other servers, let it join as a new one: ${JOIN_AS_NEW}. ` +
+  "If it is the only server, restore a backup.";
 
 /** Thrown by `load` for anything that a crash or a power cut does not explain. */
 export class LogDamaged extends OperationalError {

@@ -3,6 +3,7 @@
 import type { AgentConfig } from "../../../src/config/agent-config.ts";
 import type { Blobs } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
+import { JOIN_AS_NEW } from "../../../src/types/join-as-new.ts";
 import { text, utf8 } from "../../../src/util/bytes.ts";
 import { formatDuration, nsPerMs } from "../../../src/util/duration.ts";
 
@@ -26,7 +27,7 @@ export async function trackLastSeen(
     throw new OperationalError(
       "refused",
       `refusing to rejoin: this server has been offline for more than server_rejoin_age_max (${formatDuration(maxMs * nsPerMs)}). ` +
-        `Start it with an empty data directory, or delete ${FILE} there to keep its data`,
+        `To let it join as a new server, ${JOIN_AS_NEW}. To keep its data, delete ${FILE} there instead`,
     );
   const record = (): Promise<void> =>
     blobs

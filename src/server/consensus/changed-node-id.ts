@@ -2,6 +2,7 @@
 // while the data was kept. Raft only elects servers that are in the configuration, so this one would wait forever.
 import type { Raft } from "../../raft/raft.ts";
 import type { Server } from "../../raft/types.ts";
+import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 
 type Log = Pick<Raft, "configuration" | "lastIndex">;
 
@@ -25,6 +26,6 @@ export function strangerAdvice(log: Log, id: string): string {
   return (
     `this server's node id is ${id}, but its data belongs to a group of ${servers}: the id was lost or changed. Stop it, ` +
     'write its former id into the file node-id of its data directory (or set "node_id"), and start it again. To have it join as a ' +
-    "new server, start it with an empty data directory"
+    `new server, ${JOIN_AS_NEW}`
   );
 }

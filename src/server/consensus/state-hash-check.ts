@@ -6,6 +6,7 @@ import { decode, encode } from "../../codec/value.ts";
 import type { Timer, Timers } from "../../host/timers.ts";
 import type { PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
+import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 
 const PATH = "/raft/1/state-hash";
 const INTERVAL_MS = 5000;
@@ -137,7 +138,7 @@ export class StateCheck {
         "storage-failed",
         `the state of this server differs from that of the others: ${own} instead of ${wanted} at index ${index}. ` +
           "It is stopping to avoid serving wrong data. Restart it: if its memory was at fault, replaying the log repairs the state. " +
-          "If it stops again, keep a copy of its data directory, and let it rejoin with an empty one",
+          `If it stops again, let it join as a new server: ${JOIN_AS_NEW}`,
       ),
     );
   }

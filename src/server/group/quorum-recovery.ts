@@ -9,6 +9,7 @@ import type { Raft } from "../../raft/raft.ts";
 import type { ConfigurationChange, Server } from "../../raft/types.ts";
 import type { Peer, PeerClient, PeerDoor } from "../../rpc/peer-door.ts";
 import { OperationalError } from "../../types/error.ts";
+import { JOIN_AS_NEW } from "../../types/join-as-new.ts";
 import { utf8 } from "../../util/bytes.ts";
 import { formerSelf, strangerAdvice } from "../consensus/changed-node-id.ts";
 import type { Consensus } from "../consensus/consensus.ts";
@@ -465,5 +466,5 @@ const leftOut = ({ droppedAt, droppedBy }: Record): OperationalError =>
     "refused",
     `This server was left out of its group: the quorum was lost, and the group was recovered without it (reported by ${droppedBy} at ${droppedAt}). ` +
       "Its data may be stale or uncommitted, so it can no longer take part. " +
-      "To let it join as a new server, move its data directory away and start it again: it then gets a new node id",
+      `To let it join as a new server, ${JOIN_AS_NEW}`,
   );
