@@ -70,7 +70,7 @@ function Findings({ Findings: findings, Unchecked, Passed, node }: Report & { no
     <>
       {findings.length > 0 && (
         <section class="problems" aria-label="Findings">
-          {findings.map(({ Check, Severity, Problem, Remedy, Commands: commands }, at) => (
+          {findings.map(({ Check, Severity, Problem, Remedy, Commands: commands, Otherwise }, at) => (
             <Card
               id={`${Check}-${at}`}
               status={Severity}
@@ -79,6 +79,12 @@ function Findings({ Findings: findings, Unchecked, Passed, node }: Report & { no
             >
               <p class="dim">{Remedy}</p>
               <Commands of={commands} />
+              {Otherwise && (
+                <>
+                  <p class="dim">{Otherwise.Remedy}</p>
+                  <Commands of={Otherwise.Commands} />
+                </>
+              )}
             </Card>
           ))}
         </section>

@@ -1,7 +1,7 @@
 // The checks of the agent that was asked, and of its machine.
 import { describeExposure } from "../../util/describe-exposure.ts";
 import { type AgentFacts, type Fill, type TokenState, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+import { configFile, createToken, DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
 import { notLoaded } from "./memory-checks.ts";
 
 const CERTIFICATE_DAYS = 30;
@@ -48,7 +48,9 @@ export function workerSecrets({ WeakSecrets }: AgentFacts): Verdict | null {
   return WeakSecrets?.map(finding) ?? null;
 }
 
-function token(kind: "agent" | "dns", state: TokenState, harm: string, grant: string): Verdict {
+function token(kind: "agent" | "dns", state: TokenState, harm: string, agent: AgentFacts): Verdict {
+  // A Worker has no files.
+  const isKept = agent.KeepsTokens === true || agent.Exposure === null;
   const name = kind === "dns" ? "DNS token" : "agent token";
   if (state === "good" || state === "unused") return [];
   if (state === "unknown") return [new Unknown(`No server could resolve the ${name}`)];
@@ -57,24 +59,22 @@ function token(kind: "agent" | "dns", state: TokenState, harm: string, grant: st
     {
       Severity: "critical",
       Problem: `The ${name} ${fault}, so ${harm}.`,
-      Remedy: `Give the agent a new one. To outlast a restart, it must also be in acl.tokens.${kind}, unless acl.enable_token_persistence is on.`,
-      Commands: [`proconsul acl token create ${grant}`, `proconsul acl set-agent-token ${kind} <SecretID>`],
+      Remedy: `Give the agent a new one.${isKept ? "" : " The last command keeps it through a reload and a restart."}`,
+      Commands: [
+        createToken(kind, agent),
+        `proconsul acl set-agent-token ${kind} <SecretID>`,
+        ...(isKept ? [] : [configFile(kind, agent)]),
+      ],
     },
   ];
 }
 
 /** The token with which the agent writes its node. */
-export const agentToken = ({ Tokens, Node, Datacenter }: AgentFacts): Verdict =>
-  token(
-    "agent",
-    Tokens.Agent,
-    "the agent cannot update its node in the catalog",
-    `-node-identity=${forShell(`${Node}:${Datacenter}`)}`,
-  );
+export const agentToken = (agent: AgentFacts): Verdict =>
+  token("agent", agent.Tokens.Agent, "the agent cannot update its node in the catalog", agent);
 
 /** The token with which the agent answers DNS questions. */
-export const dnsToken = ({ Tokens }: AgentFacts): Verdict =>
-  token("dns", Tokens.DNS, "DNS finds no services", "-templated-policy=builtin/dns");
+export const dnsToken = (agent: AgentFacts): Verdict => token("dns", agent.Tokens.DNS, "DNS finds no services", agent);
 
 /** Services and checks whose changes do not reach the catalog. */
 export function registrations({ Unsynced, NotLoaded, Node }: AgentFacts): Verdict {
@@ -110,7 +110,7 @@ export function certificates({ Certificates, TimeMs, Managed, Server, Datacenter
     const ends = `${days > 0 ? "expires" : "expired"} at ${new Date(ExpiresMs).toISOString().replace(/\.\d+/, "")}`;
     if (renews) {
       const Remedy =
-        "The log says why. A client agent needs a server and its token. A restart makes the agent try at once.";
+        'Check the clock with "date -u" first. If it is right, the log says why. A client agent needs a server and its token. A restart makes the agent try at once.';
       const Problem = `The agent's certificate ${ends}, and has not been renewed.`;
       return [{ Severity, Problem, Remedy, Commands: [RESTART] }];
     }
@@ -206,7 +206,8 @@ export function heap({ Heap }: AgentFacts): Verdict {
     {
       Severity: part >= CRITICALLY_FULL ? "critical" : "warning",
       Problem: `The heap has used ${percent(part)} of its ${limit} MiB, which makes everything slow.`,
-      Remedy: "Restart the agent with this in its environment. On Bun, give the machine more memory instead.",
+      Remedy:
+        "Restart the agent with this in its environment. Under systemd, put each variable on a line of /etc/default/proconsul. On Bun, give the machine more memory instead.",
       Commands: [`export NODE_OPTIONS=${flag} DENO_V8_FLAGS=${flag}`],
     },
   ];

@@ -15,6 +15,7 @@ import {
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
+import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
@@ -61,15 +62,28 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "mesh-rules": meshRules,
 };
 
+/** These are about the agent alone. The others need a leader. */
+const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files"];
+const FOLDED = "The finding above must be mended first";
+
 /** Runs every check. */
 export function judge(facts: Facts): Report {
   const report: Report = { Findings: [], Unchecked: [], Passed: [] };
+  const causes = firstCauses(facts);
+  const isLost = causes.length > 0 && isLeaderless(facts);
+  const isCause = (check: string): boolean => causes.some(({ Check }) => Check === check);
+  report.Findings.push(...causes);
   for (const [Check, check] of Object.entries(CHECKS)) {
-    const verdict = check(facts);
+    if (isCause(Check)) continue;
+    // A server that cannot be called is unhealthy, and by a wrong clock no expiry can be judged.
+    const isEffect =
+      (Check === "failure-tolerance" && causes.length > 0) || (Check === "certificates" && isLost && isCause("clocks"));
+    const isFolded = isLost && (facts.agent instanceof Unknown || !OWN_CHECKS.includes(Check));
+    const verdict = isEffect ? [new Unknown(FOLDED)] : check(facts);
     if (verdict === null) continue;
     if (verdict.length === 0) report.Passed.push(Check);
     for (const each of verdict)
-      if (each instanceof Unknown) report.Unchecked.push({ Check, Reason: each.why });
+      if (each instanceof Unknown) report.Unchecked.push({ Check, Reason: isFolded ? FOLDED : each.why });
       else report.Findings.push({ Check, ...each });
   }
   report.Findings.sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical"));

@@ -1,7 +1,7 @@
 // The checks of the datacenter. Any of its agents gives the same results.
 import type { BackupStatus } from "../../types/backup.ts";
 import { type AgentFacts, type Facts, type GroupFacts, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+import { DAY_MS, type Finding, forShell, RESTART, SET_CLOCK, some, type Verdict } from "./finding.ts";
 
 const SKEW_MS = 2000;
 /** Half of what agents with a gossip key accept. */
@@ -24,11 +24,17 @@ function ofVoters({ agent, group }: Facts, judge: (voters: Voters, tolerance: nu
     : judge(voters, group.FailureTolerance);
 }
 
-function addServers({ agent, group }: Facts, voters: Voters, count: number): Pick<Finding, "Remedy" | "Commands"> {
-  const waiting = group instanceof Unknown ? [] : group.Servers.filter(({ Voter }) => !Voter);
+function addServers(
+  { agent, group, members }: Facts,
+  voters: Voters,
+  count: number,
+): Pick<Finding, "Remedy" | "Commands"> {
+  const { readReplicas = [] } = members instanceof Unknown ? {} : members;
+  const waiting =
+    group instanceof Unknown ? [] : group.Servers.filter(({ Voter, Name }) => !Voter && !readReplicas.includes(Name));
   if (waiting.length > 0)
     return {
-      Remedy: `Joined, but without a vote so far: ${some(waiting.map(({ Name, Address }) => Name || Address))}. A healthy server gets it after ten seconds, so ask again. This shows their health.`,
+      Remedy: `Joined, but without a vote so far: ${some(waiting.map(({ Name, Address }) => Name || Address))}. A healthy server gets it after ten seconds, unless it is a read replica, so ask again. This shows their health.`,
       Commands: ["proconsul operator autopilot state"],
     };
   const what = count === 1 ? "one server" : `${count} servers`;
@@ -54,7 +60,8 @@ export const failureTolerance = (facts: Facts): Verdict =>
         {
           Severity: "critical",
           Problem: `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`,
-          Remedy: "Run this on each of those. If one is gone for good, replace it.",
+          Remedy:
+            "Run this on each of those. If one runs already, run doctor there first. If one is gone for good, replace it.",
           Commands: [RESTART],
         },
       ];
@@ -74,7 +81,9 @@ export const serverCount = (facts: Facts): Verdict =>
 /** The servers' clocks against each other. */
 export function clocks({ agent, group }: Facts): Verdict {
   if (agent instanceof Unknown) return [agent];
-  const { Clocks } = agent;
+  // A client agent is refused for its clock like a server.
+  const own = { Node: agent.Node, OffsetMs: 0, RoundTripMs: 0, Error: "" };
+  const Clocks = agent.Server || agent.Clocks.length === 0 ? agent.Clocks : [...agent.Clocks, own];
   // The agent asks only the servers that it believes to be alive. A witness has no clock that matters.
   const listed = group instanceof Unknown ? [] : group.Servers.filter(({ Name }) => Name !== "witness");
   const unasked = listed.filter(({ Name }) => !Clocks.some(({ Node }) => Node === Name));
@@ -83,8 +92,8 @@ export function clocks({ agent, group }: Facts): Verdict {
   const skewed = (Severity: Finding["Severity"], Problem: string): Finding => ({
     Severity,
     Problem: `${Problem} Agents with a gossip key refuse each other from 60 s.`,
-    Remedy: "Turn time synchronization on, on every server.",
-    Commands: ["timedatectl set-ntp true"],
+    Remedy: "Turn time synchronization on, on every machine.",
+    Commands: [SET_CLOCK],
   });
   const verdict = Clocks.filter(({ OffsetMs }) => OffsetMs === null).map(({ Node, Error }) =>
     REFUSED_FOR_SKEW.test(Error)
@@ -125,7 +134,14 @@ export function backupFindings(
     }
     const Remedy =
       'Create one key, and keep a copy elsewhere. Put it on every server, for the agent\'s user alone to read. Set backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" } there, and restart them one at a time.';
-    return [{ Severity: "warning", Problem, Remedy, Commands: ["proconsul keygen > backup.key", RESTART] }];
+    return [
+      {
+        Severity: "warning",
+        Problem,
+        Remedy,
+        Commands: ["(umask 077; set -C; proconsul keygen > backup.key)", RESTART],
+      },
+    ];
   }
   if (!backup.Healthy)
     return [

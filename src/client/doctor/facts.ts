@@ -23,6 +23,45 @@ export interface ServerClock {
   Error: string;
 }
 
+/** Why a port did not take a call. `expired` and `authority` are about the other side's certificate. */
+export type Fault =
+  | "refused"
+  | "silent"
+  | "foreign"
+  | "expired"
+  | "authority"
+  | "own-certificate"
+  | "key"
+  | "clock"
+  | "other";
+
+/** One call to one port. */
+export interface PortProbe {
+  Kind: "server" | "gossip";
+  Address: string;
+  /** Empty if the call was answered. */
+  Fault: Fault | "";
+  Detail: string;
+  /** How far the other clock is ahead, if a refusal said so. */
+  OffsetMs: number | null;
+}
+
+/** Another server, or an address that the agent would join. */
+export interface ServerProbe {
+  Name: string;
+  Voter: boolean;
+  Ports: PortProbe[];
+}
+
+/** What an agent finds when it tries its servers. */
+export interface Reach {
+  /** Whether it knows a leader. Null on a client agent. */
+  Leader: boolean | null;
+  /** How many servers of its group vote. 0 if it has no group. */
+  Voters: number;
+  Servers: ServerProbe[];
+}
+
 /** The last lock-out that an agent knows of. */
 export interface LockOutFacts {
   Finished: boolean;
@@ -72,6 +111,14 @@ export interface AgentFacts {
   /** Absent before version 0.3.0, and before the first lock-out. */
   LockOut?: LockOutFacts;
   Clocks: ServerClock[];
+  /** Absent from older agents, and without gossip. */
+  Reach?: Reach;
+  /** False on a server that has not caught up since its start, and has no `initial_management`. */
+  ChecksTokens?: boolean;
+  /** `acl.enable_token_persistence`. Older agents do not say. */
+  KeepsTokens?: boolean;
+  /** The folder of init.hcl, if there is one. */
+  ConfigDir?: string;
   OpenFilesMax: number | null;
   /** In bytes. */
   Heap: Fill | null;
@@ -93,6 +140,7 @@ export interface GroupFacts {
 /** What `doctor` reads of /v1/agent/members. */
 export interface MemberFacts {
   alive: { name: string; build: string }[];
+  readReplicas?: string[];
   /** ACLs hid some. */
   isPartial: boolean;
 }

@@ -1,5 +1,5 @@
 // What a check returns, and the words that the checks share.
-import type { Unknown } from "./facts.ts";
+import type { AgentFacts, Unknown } from "./facts.ts";
 
 /** `critical` does harm now, or lets anybody do harm. `warning` will, or will after one more failure. */
 export type Severity = "critical" | "warning";
@@ -12,6 +12,8 @@ export interface Finding {
   readonly Remedy: string;
   /** Shell commands, in their order. A word in angle brackets must be filled in. */
   readonly Commands: readonly string[];
+  /** The last resort, which may lose data. */
+  readonly Otherwise?: { readonly Remedy: string; readonly Commands: readonly string[] };
 }
 
 /** An empty list is a pass. */
@@ -21,6 +23,8 @@ export type Verdict = readonly (Finding | Unknown)[];
 export const DAY_MS: number = 24 * 3_600_000;
 /** The command that restarts a packaged agent. */
 export const RESTART = "systemctl restart proconsul";
+/** The command that sets a machine's clock. */
+export const SET_CLOCK = "timedatectl set-ntp true";
 const NAMES_MAX = 5;
 
 /** Names and paths come from the agent, and end up in commands that people paste. */
@@ -30,3 +34,21 @@ export const forShell = (word: string): string =>
 /** The first few names. */
 export const some = (names: readonly string[]): string =>
   names.slice(0, NAMES_MAX).join(", ") + (names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : "");
+
+/** The command that writes a file for the owner of the data directory alone. `file` is quoted already. */
+export const writeSecret = (text: string, file: string, dataDir: string): string =>
+  `(umask 077; echo ${forShell(text)} > ${file}${dataDir && ` && chown --reference=${forShell(dataDir)} ${file}`})`;
+
+/** The command that puts one of the agent's tokens in its configuration. The file's name sorts last, so it counts. */
+export function configFile(kind: "agent" | "dns", { ConfigDir, DataDir }: AgentFacts): string {
+  const file = `${ConfigDir ? forShell(ConfigDir) : "<config directory>"}/zz-${kind}-token.hcl`;
+  return writeSecret(`acl { tokens { ${kind} = "<SecretID>" } }`, file, DataDir);
+}
+
+/** The command that makes such a token. Lock-outs and restores know the tokens of `init` by their description. */
+export function createToken(kind: "agent" | "dns", { Node, Datacenter, Managed }: AgentFacts): string {
+  const grant =
+    kind === "dns" ? "-templated-policy=builtin/dns" : `-node-identity=${forShell(`${Node}:${Datacenter}`)}`;
+  const description = `${kind === "dns" ? "DNS" : "Agent"} token of node "${Node}", from init`;
+  return `proconsul acl token create ${grant}${Managed ? ` -local -description=${forShell(description)}` : ""}`;
+}

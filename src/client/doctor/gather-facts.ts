@@ -6,6 +6,7 @@ import type { XdsUnobeyedLists } from "../../types/xds.ts";
 import { parseJson } from "../json.ts";
 import { ClientError, type RequestOptions, type Transport } from "../transport.ts";
 import type { AgentMember } from "../types.ts";
+import { isCutOff } from "./first-causes.ts";
 import { type AgentFacts, type Facts, type GroupFacts, type MemberFacts, Unknown } from "./facts.ts";
 
 /** How long to wait for the facts: longer than an agent holds a request while there is no leader. */
@@ -29,14 +30,18 @@ export const readBackup = (transport: Transport, options: RequestOptions): Promi
 /**
  * @param signal aborts after `GATHER_MS`
  * @param describe words a failure to connect
+ * @param key shows that the caller operates the agent's machine, in case the token cannot be checked
  * @returns `Unknown` if the agent answered nothing at all
  */
 export async function gather(
   transport: Transport,
   signal: AbortSignal,
   describe: (error: unknown) => string,
+  key?: string,
 ): Promise<Facts | Unknown> {
-  const options = { signal };
+  const ending = new AbortController();
+  const options = { signal: ending.signal };
+  signal.addEventListener("abort", () => ending.abort(), { once: true });
   const silences: string[] = [];
 
   /** `isSound` tells a reply of the route from what a proxy or another program may send. */
@@ -47,6 +52,7 @@ export async function gather(
       return isSound(value) ? value : strange;
     } catch (error) {
       const isLate = signal.aborted;
+      if (!isLate && ending.signal.aborted) return new Unknown("No cluster leader");
       if (!isLate && !(error instanceof ClientError)) return strange;
       const { status = 0, body } = error as ClientError;
       if (status === 404 && !body.startsWith("A server is too old"))
@@ -58,13 +64,25 @@ export async function gather(
     }
   }
 
-  const readAgent = async (): Promise<AgentFacts> => (await transport.read<AgentFacts>("agent/doctor", options)).value;
+  const readWith = async (token?: string): Promise<AgentFacts> => {
+    const { value } = await transport.read<AgentFacts>("agent/doctor", token ? { ...options, token } : options);
+    // The other routes would only wait for a leader.
+    if (isCutOff(value)) ending.abort();
+    return value;
+  };
+  const readAgent = async (): Promise<AgentFacts> => {
+    const byKey = key === undefined ? null : readWith(key).catch(() => null);
+    return readWith().catch(async (error: unknown) => (await byKey) ?? Promise.reject(error));
+  };
   const readGroup = (): Promise<GroupFacts> => readHealth(transport, "operator/autopilot/health", options);
   const readMembers = async (): Promise<MemberFacts> => {
     const { value, filteredByAcls } = await transport.read<AgentMember[]>("agent/members", options);
     const alive = value.filter(({ Status }) => Status === ALIVE);
     return {
       alive: alive.map(({ Name, Tags }) => ({ name: Name, build: buildOf(Tags) })),
+      readReplicas: value
+        .filter(({ Tags }) => Tags.read_replica === "1" || Tags.nonvoter === "1")
+        .map(({ Name }) => Name),
       isPartial: filteredByAcls,
     };
   };

@@ -230,6 +230,9 @@ test("`doctor` passes three servers with a backup, and reports a failed server o
   for (const node of [one!, other!]) await node.crash();
   await cluster.advance(5000);
   const alone = await report();
+  const lost = finding(alone, "quorum", new RegExp(`No agent listens on .*${one!.name}`));
+  assert.deepEqual(lost.Commands, ["systemctl start proconsul"]);
+  assert.match(`${lost.Otherwise?.Remedy} ${lost.Otherwise?.Commands}`, /loses the writes.*raft recover -dry-run/);
   assert.deepEqual(
     [...new Set(checksOf(alone.Unchecked))],
     ["failure-tolerance", "routes", "backup", "clocks", "server-count"],
@@ -254,6 +257,17 @@ test("`doctor` detects a wrong clock from a client agent, even if a server refus
   passes(await report(), "clocks");
 });
 
+test("`doctor` does not blame the token at an agent that is cut off, which takes no made-up key", async (t) => {
+  const { cluster } = await several(t, 1, { config: { acl: testConfig({ settings: ACLS }).acl } });
+  const client = await cluster.join("client");
+  await cluster.advance(1000);
+  cluster.cut([client]);
+  const { out } = await cluster.run(cli(client.running!, "doctor"));
+  assert.match(out, /^CRITICAL quorum: .*cannot check the token/);
+  assert.doesNotMatch(out, /lacks permission/);
+  assert.match((await cluster.run(cli(client.running!, "doctor", "doctor-key-00"))).out, /ports.*ACL not found/);
+});
+
 test("`doctor` does not mistake a slow reply for a wrong clock", async (t) => {
   const clock = { OffsetMs: 0, RoundTripMs: 0, Error: "" };
   const Clocks = [
@@ -273,6 +287,9 @@ test("`doctor` adapts its server count checks to a witness, an `init` setup and 
   const growing = { ...group, Servers: [...voters("a"), { ...voters("b")[0]!, Voter: false }] };
   const { Remedy } = finding(judge(await factsOf(t, {}, { group: growing })), "failure-tolerance", /only one/);
   assert.match(Remedy, /without a vote so far: b\. /);
+  const members = { alive: [], readReplicas: ["b"], isPartial: false };
+  const withReplica = judge(await factsOf(t, {}, { group: growing, members }));
+  assert.match(finding(withReplica, "failure-tolerance", /only one/).Remedy, /^Add 2 servers/);
   const worker = judge(await factsOf(t, { OnWorkers: true, Exposure: null }, { group }));
   assert.deepEqual(worker.Findings, []);
   assert.deepEqual(worker.Passed, ["certificates", "agent-token", "dns-token", "registrations", "clocks"]);

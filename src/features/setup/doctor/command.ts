@@ -6,6 +6,11 @@ import { judge, type Report } from "../../../client/doctor/build-report.ts";
 import { Unknown } from "../../../client/doctor/facts.ts";
 import { gather, GATHER_MS } from "../../../client/doctor/gather-facts.ts";
 import { stringifyJson } from "../../../util/json.ts";
+import { FILES } from "../init-files.ts";
+import { operatorKey } from "./operator-key.ts";
+
+const DATA_DIR = "/var/lib/proconsul";
+const LOCAL = /^(?:unix:\/\/.*|(?:https?:\/\/)?(?:127\.0\.0\.1|localhost|\[::1\])?(?::\d+)?\/?)$/;
 
 /** The command. */
 export const doctor: Command = {
@@ -13,11 +18,20 @@ export const doctor: Command = {
   synopsis: "Finds what is unsafe or about to fail, and says how to mend it",
   help: `Checks an agent, its machine and its datacenter. It prints the worst finding
 first, each with its remedy, and changes nothing. The token needs agent:read,
-operator:read and node:read.
+operator:read and node:read. An agent that reaches no server cannot check it.
+On a machine from "init", it then answers whoever can read its data directory.
 
 The exit code is 0 if all is well, and 2 if there are findings. It is 1 if
 there are none, but the agent could not be asked or a check could not be made.`,
-  flags: [formatFlag],
+  flags: [
+    formatFlag,
+    {
+      name: "data-dir",
+      type: "string",
+      placeholder: "path",
+      usage: `The agent's data directory, on a machine from "init". The default is ${DATA_DIR}.`,
+    },
+  ],
   http: true,
   async run(call) {
     const isJson = wantsJson(call.flags);
@@ -25,9 +39,10 @@ there are none, but the agent could not be asked or a check could not be made.`,
     if (call.flags.has("datacenter"))
       throw new UsageError("-datacenter cannot be used: set -http-addr to an agent of that datacenter");
     const { transport } = await call.client();
+    const key = await keyOf(call);
     const deadline = new AbortController();
     void call.io.sleep(GATHER_MS, deadline.signal).then(() => deadline.abort());
-    const facts = await gather(transport, deadline.signal, errorText);
+    const facts = await gather(transport, deadline.signal, errorText, key);
     deadline.abort();
     if (facts instanceof Unknown) throw new CliError(`Error asking the agent: ${facts.why}`);
     const report = judge(facts);
@@ -38,12 +53,22 @@ there are none, but the agent could not be asked or a check could not be made.`,
   },
 };
 
+/** Unless a directory is named, the key goes only to an agent of this machine. */
+async function keyOf(call: Invocation): Promise<string | undefined> {
+  const given = call.flags.string("data-dir");
+  if (given) return operatorKey(await call.readFile(`${given}/${FILES.settings}`, 'the settings of "init"'));
+  if (!LOCAL.test(call.flags.string("http-addr") || call.io.env.CONSUL_HTTP_ADDR || "")) return undefined;
+  return call.io.readFile(`${DATA_DIR}/${FILES.settings}`).then(operatorKey, () => undefined);
+}
+
 function print(call: Invocation, { Findings, Unchecked, Passed, Usage }: Report): void {
-  for (const { Severity, Check, Problem, Remedy, Commands } of Findings) {
+  for (const { Severity, Check, Problem, Remedy, Commands, Otherwise } of Findings) {
     call.printRow(`${Severity.toUpperCase()} ${Check}: ${Problem}`);
-    call.printRow(`  ${Remedy}`);
-    for (const command of Commands) call.printRow(`    $ ${command}`);
-    call.print("");
+    for (const way of [{ Remedy, Commands }, ...(Otherwise ? [Otherwise] : [])]) {
+      call.printRow(`  ${way.Remedy}`);
+      for (const command of way.Commands) call.printRow(`    $ ${command}`);
+      call.print("");
+    }
   }
   for (const reason of new Set(Unchecked.map(({ Reason }) => Reason))) {
     const checks = Unchecked.filter(({ Reason }) => Reason === reason).map(({ Check }) => Check);

@@ -10,9 +10,17 @@ import type { RouteRow } from "../../../http/route-table.ts";
 import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { isSameSecret } from "../../../agent/acl/secret-cache.ts";
+import { noToken } from "../../../endpoint/endpoint.ts";
+import { aclNotFound } from "../../../acl/permission-denied.ts";
+import { CA_FILE, FILES } from "../init-files.ts";
+import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
+import { reachOf } from "./probe-servers.ts";
 import { followers } from "../lock-out/endpoints.ts";
 import { loadIfItFits } from "../../../agent/actions/unloaded-removal.ts";
 
+/** An agent that is cut off would wait for a server much longer. */
+const RESOLVE_MS = 3000;
 const UNSYNCED_MAX = 100;
 /** Each may be a call to a server. The others show once an update has been refused. */
 const TOKENS_TRIED_MAX = 256;
@@ -49,10 +57,11 @@ function clocksOf({ config, platform, lan, network }: Agent, asker: string): Pro
   return Promise.all(lan.servers.map(ask));
 }
 
-async function stateOf({ resolver }: Agent, secret: string, needs: readonly Need[]): Promise<TokenState> {
+async function stateOf({ resolver, timers }: Agent, secret: string, needs: readonly Need[]): Promise<TokenState> {
   if (resolver === null || needs.length === 0) return "unused";
   try {
-    await resolver.load(secret, "cached");
+    const loading = resolver.load(secret, "cached");
+    if (loading !== null) await timers.within(RESOLVE_MS, loading, () => new OperationalError("timeout", "No answer"));
     const rights = resolver.rightsOf(secret);
     // Such rights come from `down_policy`, or from a store that has no tokens yet.
     if (rights.token === null) return "unknown";
@@ -92,13 +101,16 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, usage] = await Promise.all([
+    const [own, dns, Unsynced, Clocks, usage, Reach] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
       agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
       clocksOf(agent, asker),
       host?.usage?.(config.dataDir),
+      reachOf(agent),
     ]);
+    const { caFile } = config.tls.internalRpc;
+    const isBehind = agent.role.server?.reads.catchUp.isDone === false;
     const [heap, disk] = [host?.heap?.(), usage?.disk];
     const LockOut = followers.get(agent)?.facts();
     // A Worker's settings are not its owner's words.
@@ -124,6 +136,11 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       })),
       ...(LockOut && { LockOut }),
       Clocks,
+      ...(Reach && { Reach }),
+      ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
+      KeepsTokens: config.acl.enableTokenPersistence,
+      ...(config.tls.isManaged &&
+        caFile.endsWith(`/${CA_FILE}`) && { ConfigDir: caFile.slice(0, -CA_FILE.length - 1) }),
       OpenFilesMax: host?.openFilesMax?.() ?? null,
       Heap: heap ? { Used: heap.used, Limit: heap.limit } : null,
       ...(agent.role.server?.memory && { Held: agent.role.server.memory.use }),
@@ -140,6 +157,18 @@ const agentFacts: AgentAction<null, AgentFacts> = {
   },
 };
 
+/** The same facts for the operator of a machine from `init`. It asks no server whether they may be read. */
+const factsByKey: AgentAction<null, AgentFacts> = {
+  ...agentFacts,
+  name: "agent.doctor-by-key",
+  needs: noToken,
+  async run(agent, args, request) {
+    const settings = agent.config.tls.isManaged ? await agent.platform.blobs.read(FILES.settings) : null;
+    if (settings === null || !isSameSecret(request.asker, operatorKey(settings))) throw aclNotFound();
+    return agentFacts.run(agent, args, { ...request, asker: "" });
+  },
+};
+
 /** The routes. */
 export const doctorRoutes: readonly RouteRow[] = [
   {
@@ -147,6 +176,6 @@ export const doctorRoutes: readonly RouteRow[] = [
     path: "/v1/agent/doctor",
     params: [],
     summary: "Reads the facts that `doctor` judges; not in Consul",
-    handle: (c) => c.replyOf(agentFacts, null),
+    handle: (c) => c.replyOf(c.asker.startsWith(KEY_PREFIX) ? factsByKey : agentFacts, null),
   },
 ];

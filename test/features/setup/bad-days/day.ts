@@ -26,6 +26,8 @@ export interface Day extends Layout {
   readonly fill?: (site: Site, word: string, output: string) => string;
   /** What the operator does before the commands, because no command can, or because the manual is the remedy. */
   readonly mend?: (site: Site, remedy: string) => unknown;
+  /** The checks that may still fail afterwards, because the remedy leaves the datacenter smaller. */
+  readonly leaves?: readonly string[];
   /** Further assertions, once all is well. */
   readonly after?: (site: Site) => unknown;
 }
@@ -67,7 +69,7 @@ async function until(what: string, read: () => string | Promise<string>, wanted:
 }
 
 const doctorAt = (site: Site, machine: Machine, flags = ""): Promise<string> =>
-  site.type(machine, `proconsul doctor ${flags} 2>&1 || true`);
+  site.type(machine, `proconsul doctor -data-dir=${machine.dataDir} ${flags} 2>&1 || true`);
 
 /** The lines of the first finding's remedy, as they are printed. */
 async function findingOf(site: Site, at: string, finds: RegExp): Promise<string[]> {
@@ -94,12 +96,12 @@ async function findings(site: Site): Promise<string[]> {
 const checkOf = (finding: string): string => finding.split(":")[0]!;
 
 /** The checks that the datacenter fails on a good day, such as for a backup that it does not have. */
-async function usualFindings(site: Site, { smallDisks }: Day): Promise<Set<string>> {
+async function usualFindings(site: Site, { smallDisks, leaves = [] }: Day): Promise<Set<string>> {
   const [first] = site.machines.values();
   await first!.until("autopilot finds all servers healthy", async () => {
     return (await first!.api("GET", "operator/autopilot/health", site.token)).json?.Healthy;
   });
-  const usual = new Set([...OF_THE_HOST, ...(await findings(site)).map(checkOf)]);
+  const usual = new Set([...OF_THE_HOST, ...leaves, ...(await findings(site)).map(checkOf)]);
   if (smallDisks) usual.delete("disk");
   return usual;
 }

@@ -1,0 +1,179 @@
+// Why an agent has no leader, or cannot work with a server. Other checks fail with such a cause, and are folded into it.
+import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
+import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
+
+/** A finding, and the check under which it is listed. */
+export type Cause = Finding & { Check: string };
+
+const LEADERLESS = /No cluster leader|No known Consul servers/;
+const UNRESOLVED = /AccessorID 'unresolved'|cannot check this token/;
+const START = "systemctl start proconsul";
+/** An earlier fault explains a later one. */
+const ORDER: readonly Fault[] = ["clock", "expired", "authority", "own-certificate", "key", "foreign"];
+
+const names = (servers: readonly ServerProbe[]): string => some(servers.map(({ Name }) => Name));
+const has = ({ Ports }: ServerProbe, fault: Fault | ""): boolean => Ports.some(({ Fault }) => Fault === fault);
+const critical = (Check: string, Problem: string, Remedy: string, ...Commands: string[]): Cause => ({
+  Check,
+  Severity: "critical",
+  Problem,
+  Remedy,
+  Commands,
+});
+
+/** True if the agent itself knows that no leader can answer it. */
+export const isCutOff = ({ Reach }: AgentFacts): boolean =>
+  Reach !== undefined &&
+  !(Reach.Leader ?? Reach.Servers.some(({ Ports }) => Ports.some(({ Kind, Fault }) => Kind === "server" && !Fault)));
+
+/** True if the datacenter cannot be asked through this agent. */
+export const isLeaderless = ({ agent, group }: Facts): boolean =>
+  agent instanceof Unknown
+    ? UNRESOLVED.test(agent.why) || (group instanceof Unknown && LEADERLESS.test(group.why))
+    : group instanceof Unknown && (isCutOff(agent) || LEADERLESS.test(group.why));
+
+function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | "" {
+  const fault = ORDER.find((each) => has(server, each));
+  // The servers of `init` sign their own certificates, so only a clock makes one seem expired.
+  const isExpiry = server.Ports.some(({ Detail }) => Detail.includes("HAS_EXPIRED"));
+  if (agent.Managed && isExpiry && (fault === "expired" || agent.Server)) return "clock";
+  if (fault !== undefined) return fault;
+  const isShut = has(server, "refused") || has(server, "silent");
+  if (has(server, "")) return isShut ? "blocked" : "";
+  return server.Ports[0]?.Fault ?? "";
+}
+
+/** The causes, the first one first. Empty if the agent has a leader, and every server is well or merely down. */
+export function firstCauses(facts: Facts): Cause[] {
+  const { agent } = facts;
+  const isLost = isLeaderless(facts);
+  if (agent instanceof Unknown && UNRESOLVED.test(agent.why)) return [uncheckedToken];
+  if (agent instanceof Unknown || agent.Reach === undefined) {
+    if (!isLost || (!(agent instanceof Unknown) && agent.OnWorkers)) return [];
+    const Remedy = "Start every server that is off, and check the network between them.";
+    return [{ ...critical("quorum", "The agent reaches no leader.", Remedy, START), Otherwise: recovery(null) }];
+  }
+  const { Servers, Voters } = agent.Reach;
+  const withFault = (...faults: string[]): ServerProbe[] =>
+    Servers.filter((server) => faults.includes(faultOf(server, agent)));
+  const down = withFault("refused", "silent", "other");
+  const causes = [...ORDER, "blocked" as const].flatMap((fault) => {
+    const servers = withFault(fault);
+    // If no server accepts this agent, the fault is likely to be here.
+    return servers.length === 0 ? [] : [causeOf(fault, servers, agent, isLost && withFault("").length === 0)];
+  });
+  const lacksQuorum = Voters > 0 && 2 * down.filter(({ Voter }) => Voter).length >= Voters;
+  return isLost && (causes.length === 0 || lacksQuorum) ? [...causes, quorum(agent, down)] : causes;
+}
+
+const uncheckedToken = critical(
+  "quorum",
+  "The agent reaches no leader, so it cannot check the token.",
+  'Ask again as root on its machine. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
+  "proconsul doctor -data-dir=<data directory>",
+);
+
+function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentFacts, isOwn: boolean): Cause {
+  const { Node, DataDir } = agent;
+  const who = names(servers);
+  const failed = servers.flatMap(({ Ports }) => Ports).filter(({ Fault }) => Fault !== "");
+  const detail = (failed.find(({ Fault }) => Fault === fault) ?? failed[0])?.Detail;
+  const there = `Run doctor on ${who} for the remedy.`;
+  if (fault === "clock") {
+    const offsetMs = failed.find(({ OffsetMs }) => OffsetMs !== null)?.OffsetMs ?? null;
+    const how =
+      offsetMs === null ? "so much that certificates seem invalid" : `by ${Math.round(Math.abs(offsetMs) / 1000)} s`;
+    const Remedy = `Compare "date -u" on them, and set the wrong clock. That is likely to be on ${isOwn ? Node : who}. The agents then recover within a minute.`;
+    return critical(
+      "clocks",
+      `${Node} cannot work with ${who}, because their clocks differ ${how}.`,
+      Remedy,
+      SET_CLOCK,
+    );
+  }
+  if (fault === "key") {
+    const Problem = `${Node} and ${who} share no gossip key.`;
+    if (!isOwn) return critical("gossip-key", Problem, there);
+    if (DataDir === "") return critical("gossip-key", Problem, "Set encrypt to the key of the others.", RESTART);
+    const Remedy = `"proconsul keyring -list" on an agent that works shows the key. This replaces the keys of ${Node} with it. With disable_keyring_file, set encrypt instead. A machine that was locked out must join again.`;
+    const write = writeSecret('["<key>"]', forShell(`${DataDir}/serf/local.keyring`), DataDir);
+    return critical("gossip-key", Problem, Remedy, write, RESTART);
+  }
+  if (fault === "own-certificate") {
+    const Problem = `The certificate of ${Node} is refused by ${who} (${detail}).`;
+    if (!agent.Managed || agent.Server) {
+      const Remedy =
+        "Check the clocks first. Then give this agent a current certificate from their authority, and reload.";
+      return critical("certificates", Problem, Remedy);
+    }
+    const Remedy =
+      "If the clocks are right, it is renewed within a minute, unless the agent token has ended. Then create a new one on a server, and run the rest here.";
+    return critical("certificates", Problem, Remedy, createToken("agent", agent), configFile("agent", agent), RESTART);
+  }
+  if (fault === "expired") {
+    const Remedy = `Check both clocks with "date -u". If they are right: ${there}`;
+    return critical("certificates", `The certificate of ${who} has expired, by the clock of ${Node}.`, Remedy);
+  }
+  if (fault === "authority") {
+    const Remedy = agent.Managed
+      ? 'They may belong to different datacenters. Set the stray machine up again with "proconsul init -join", in new directories.'
+      : "Give both the same authority in ca_file, and certificates from it. Then reload.";
+    return critical("certificates", `${Node} does not trust the certificate of ${who} (${detail}).`, Remedy);
+  }
+  if (fault === "foreign") {
+    const Remedy = "Stop that program and start the server, or correct the address in retry_join.";
+    return critical("peer-ports", `Another program or datacenter answers in the place of ${who} (${detail}).`, Remedy);
+  }
+  const ports = some(failed.map(({ Address }) => Address));
+  const Remedy = `Let TCP from ${Node} through to ${ports}, in every firewall between them. No restart is needed.`;
+  return critical("peer-ports", `A port of ${who} is blocked, though the other one answers: ${ports}.`, Remedy);
+}
+
+function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
+  const { Node, Server, Reach } = agent;
+  const { Servers = [], Voters = 0 } = Reach ?? {};
+  if (down.length === 0) {
+    if (Servers.length === 0 && Voters === 0)
+      return critical("quorum", `${Node} knows no other server.`, "Put a server's address in its retry_join.", RESTART);
+    const Remedy = Server
+      ? "Ask again, because an election takes a moment. A new group waits for bootstrap_expect servers. Otherwise run doctor on the others, and read this agent's log."
+      : `Run doctor on ${names(Servers)}.`;
+    return critical("quorum", `${Node} reaches no leader, though all servers that it knows answer.`, Remedy);
+  }
+  const off = down.filter((server) => has(server, "refused"));
+  const silent = down.filter((server) => !off.includes(server));
+  const addresses = some(silent.flatMap(({ Ports }) => Ports.map(({ Address }) => Address)));
+  const [problems, remedies] = [[`${Node} reaches no leader.`], [] as string[]];
+  if (off.length > 0) {
+    problems.push(`No agent listens on ${names(off)}.`);
+    remedies.push(`Run this on ${names(off)}.`);
+  }
+  if (silent.length > 0) {
+    problems.push(`No answer comes from ${names(silent)}.`);
+    remedies.push(`Check this machine's network and the way to ${addresses}. Start those machines if they are off.`);
+  }
+  const Remedy = `${remedies.join(" ")} Nothing is lost if a majority of the servers returns.`;
+  const cause = critical("quorum", problems.join(" "), Remedy, ...(off.length > 0 ? [START] : []));
+  // A recovery runs on a server, and only that server knows whether one is possible.
+  if (!Server)
+    return {
+      ...cause,
+      Remedy: `${Remedy} If they are gone for good, run doctor on a server that is left, or restore the backup.`,
+    };
+  return 2 * down.filter(({ Voter }) => Voter).length >= Voters && Voters > 0
+    ? { ...cause, Otherwise: recovery(agent) }
+    : cause;
+}
+
+function recovery(agent: AgentFacts | null): NonNullable<Finding["Otherwise"]> {
+  const Remedy =
+    "Only if they are gone for good, and not merely cut off, recover on a server that is left. This loses the writes that only they had, and they cannot return with their data. The dry run says what is at risk.";
+  const Commands = ["proconsul operator raft recover -dry-run", "proconsul operator raft recover"];
+  if (agent?.ChecksTokens !== false) return { Remedy, Commands };
+  const file = `${agent.ConfigDir ? forShell(agent.ConfigDir) : "<config directory>"}/zz-recovery.hcl`;
+  const write = writeSecret('acl { tokens { initial_management = "<management token>" } }', file, agent.DataDir);
+  return {
+    Remedy: `${Remedy} This server has restarted, so it must first be told the management token.`,
+    Commands: [write, RESTART, `rm ${file}`, ...Commands],
+  };
+}

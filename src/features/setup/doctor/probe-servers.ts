@@ -1,0 +1,100 @@
+// Tries the ports of the servers that an agent knows, as the agent's own calls would. No address comes from the caller.
+import type { Agent } from "../../../agent/agent.ts";
+import { splitHostPort, withPort } from "../../../agent/pool/member-address.ts";
+import { isReadReplica, serverTags } from "../../../agent/pool/member-tags.ts";
+import type { Fault, PortProbe, Reach, ServerProbe } from "../../../client/doctor/facts.ts";
+import { PING_PATH } from "../../../rpc/forward-request.ts";
+import { OperationalError } from "../../../types/error.ts";
+
+/** Also longer than an election takes. */
+const PROBE_MS = 2000;
+const SERVERS_MAX = 32;
+const DETAIL_CHARS_MAX = 300;
+
+/** Peers of every version word their refusals so. The first row that matches counts. */
+const FAULTS: readonly (readonly [RegExp, Fault])[] = [
+  [/clocks differ|NOT_YET_VALID/, "clock"],
+  [/refuses the caller|accepts no certificate/, "own-certificate"],
+  [/HAS_EXPIRED/, "expired"],
+  [/its certificate|presented no certificate/, "authority"],
+  [/`encrypt` key|different key/, "key"],
+  [/connection refused|ECONNREFUSED/, "refused"],
+  [/in time|timeout|no route|unreachable|no such host/, "silent"],
+  [/handshake|another pro|not from a Proconsul|it answered|does not serve|is in datacenter|Parse Error/, "foreign"],
+];
+
+interface Target extends Omit<ServerProbe, "Ports"> {
+  server?: string | undefined;
+  gossip?: string | undefined;
+}
+
+/** Null without gossip: an anchor and its leaves have no ports. */
+export async function reachOf(agent: Agent): Promise<Reach | null> {
+  if (agent.lan.gossip === null) return null;
+  const { server } = agent.role;
+  const targets = (await targetsOf(agent)).slice(0, SERVERS_MAX);
+  const [Servers] = await Promise.all([
+    Promise.all(targets.map((target) => probeServer(agent, target))),
+    server?.leader === null ? server.untilChange(PROBE_MS) : null,
+  ]);
+  if (server === null) return { Leader: null, Voters: 0, Servers };
+  const Voters = server.group.servers.filter(({ voter }) => voter).length;
+  return { Leader: server.leader !== null, Voters, Servers };
+}
+
+async function targetsOf({ config, lan, role }: Agent): Promise<Target[]> {
+  const remembered = lan.gossip?.remembered ?? [];
+  const hostOf = (address: string): string => splitHostPort(address).host;
+  const savedAt = (address: string): (typeof remembered)[number] | undefined => {
+    const saved = remembered.filter((each) => hostOf(each.address) === hostOf(address));
+    return saved.length === 1 ? saved[0] : undefined;
+  };
+  const byId = new Map<string, Target>();
+  for (const member of lan.serverMembers) {
+    const tags = member.status === "left" ? null : serverTags(member);
+    if (tags === null) continue;
+    const Voter = role.server === null && !isReadReplica(member.tags);
+    byId.set(tags.id, { Name: member.name, Voter, server: tags.address, gossip: member.address });
+  }
+  for (const { id, address, voter, witness } of role.server?.group.servers ?? []) {
+    const Name = witness === true ? "witness" : (savedAt(address)?.name ?? address);
+    byId.set(id, { Name, server: address, ...byId.get(id), Voter: voter });
+  }
+  byId.delete(config.nodeId);
+  if (byId.size > 0 || (role.server?.group.servers.length ?? 0) > 0) return [...byId.values()];
+  // It has met no server in this run, so it has only what it would join.
+  const { found = [] } = (await lan.gossip?.addresses.resolveKnown(config.retryJoin.addresses)) ?? {};
+  const own = withPort(config.advertiseAddress, config.ports.serfLan);
+  return [...new Set([...found, ...remembered.map(({ address }) => address)])]
+    .filter((gossip) => gossip !== own)
+    .map((gossip) => ({
+      Name: remembered.find(({ address }) => address === gossip)?.name ?? gossip,
+      Voter: false,
+      gossip,
+    }));
+}
+
+async function probeServer(agent: Agent, { server, gossip, ...target }: Target): Promise<ServerProbe> {
+  const ports = [server && probePort(agent, "server", server), gossip && probePort(agent, "gossip", gossip)];
+  return { ...target, Ports: await Promise.all(ports.filter((port) => typeof port === "object")) };
+}
+
+async function probePort({ network, config }: Agent, Kind: PortProbe["Kind"], Address: string): Promise<PortProbe> {
+  const well: PortProbe = { Kind, Address, Fault: "", Detail: "", OffsetMs: null };
+  const client = Kind === "server" ? network.client : network.memberClient;
+  try {
+    await client.call({ id: "", address: Address }, PING_PATH, new Uint8Array(0), PROBE_MS);
+    return well;
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    const { message, code } = error;
+    const fault = FAULTS.find(([words]) => words.test(message))?.[1] ?? "other";
+    // A member serves no pings on its gossip port, but to say so it has had to accept the call.
+    if (code === "unsupported" && fault === "other") return well;
+    // Calls to members are sealed even while keys are being rolled out.
+    if (fault === "key" && Kind === "gossip" && !config.encryptVerifyOutgoing) return well;
+    const [, sealed = "", arrived = ""] = /sealed at (\S+) and arrived at (\S+)/.exec(message) ?? [];
+    const OffsetMs = Date.parse(arrived) - Date.parse(sealed) || null;
+    return { ...well, Fault: fault, Detail: message.slice(0, DETAIL_CHARS_MAX), OffsetMs };
+  }
+}
