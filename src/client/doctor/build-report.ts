@@ -74,6 +74,13 @@ export function judge(facts: Facts): Report {
   const isCause = (check: string): boolean => causes.some(({ Check }) => Check === check);
   report.Findings.push(...causes);
   for (const [Check, check] of Object.entries(CHECKS)) {
+    // What a lock-out has left to do is no effect of any cause.
+    if (
+      Check === "certificates" &&
+      !(facts.agent instanceof Unknown) &&
+      (isCause(Check) || (isLost && isCause("clocks")))
+    )
+      for (const each of lockOut(facts.agent)) if (!(each instanceof Unknown)) report.Findings.push({ Check, ...each });
     if (isCause(Check)) continue;
     // A server that cannot be called is unhealthy, and by a wrong clock no expiry can be judged.
     const isEffect =

@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { cipher } from "../../../runtimes/node/cipher.ts";
 import { type AgentConfig, buildConfig } from "../../../src/config/agent-config.ts";
 import { exposureOf } from "../../../src/config/exposed-ports.ts";
-import { type AgentFacts, type Facts, Unknown } from "../../../src/client/doctor/facts.ts";
+import { type AgentFacts, type Facts, type Fault, Unknown } from "../../../src/client/doctor/facts.ts";
 import { judge, type Report } from "../../../src/client/doctor/build-report.ts";
 import { agentFile } from "../../../src/features/setup/init/write-init-hcl.ts";
 import type { RunningAgent } from "../../../src/index.ts";
@@ -265,7 +265,24 @@ test("`doctor` does not blame the token at an agent that is cut off, which takes
   const { out } = await cluster.run(cli(client.running!, "doctor"));
   assert.match(out, /^CRITICAL quorum: .*cannot check the token/);
   assert.doesNotMatch(out, /lacks permission/);
-  assert.match((await cluster.run(cli(client.running!, "doctor", "doctor-key-00"))).out, /ports.*ACL not found/);
+  const guess = new Request("http://agent/v1/agent/doctor", { headers: { "X-Consul-Token": "doctor-key-00" } });
+  assert.equal((await cluster.run(Promise.resolve(client.running!.fetch(guess, "127.0.0.1")))).status, 403);
+});
+
+test("`doctor` names one cause for refused certificates and for another program", async (t) => {
+  const first = async (Managed: boolean, Fault: Fault, Detail: string) => {
+    const Ports = [{ Kind: "server" as const, Address: "10.0.0.2:8300", Fault, Detail, OffsetMs: null }];
+    const Reach = { Leader: null, Voters: 0, Servers: [{ Name: "s2", Voter: true, Ports }] };
+    const Certificates = [{ Kind: "cert" as const, File: "", ExpiresMs: 0 }];
+    const own = { Managed, Server: false, Reach, ...(Fault !== "foreign" && { Certificates }) };
+    const { Findings } = judge(await factsOf(t, own));
+    return Findings.map(({ Check, Problem, Commands }) => `${Check}: ${Problem} ${Commands}`).join("\n");
+  };
+  assert.match(await first(true, "expired", "CERT_HAS_EXPIRED"), /^clocks: .* timedatectl set-ntp true$/);
+  assert.match(await first(false, "expired", "CERT_HAS_EXPIRED"), /^certificates: .* of s2 has expired.*$/);
+  assert.match(await first(false, "authority", ""), /^certificates: .* does not trust the certificate of s2.*$/);
+  assert.match(await first(true, "own-certificate", ""), /^certificates: .* refused by s2.*zz-agent-token\.hcl.*$/);
+  assert.match(await first(false, "foreign", ""), /^peer-ports: Another program .*$/);
 });
 
 test("`doctor` does not mistake a slow reply for a wrong clock", async (t) => {
