@@ -1,4 +1,4 @@
-// Why an agent has no leader, or cannot work with a server. Other checks fail with such a cause, and are folded into it.
+// Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
 
@@ -96,7 +96,7 @@ function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentF
     if (!isOwn) return critical("gossip-key", Problem, there);
     if (DataDir === "") return critical("gossip-key", Problem, "Set encrypt to the key of the others.", RESTART);
     const Remedy = `"proconsul keyring -list" on an agent that works shows the key. This replaces the keys of ${Node} with it. With disable_keyring_file, set encrypt instead. A machine that was locked out must join again.`;
-    const write = writeSecret('["<key>"]', forShell(`${DataDir}/serf/local.keyring`), DataDir);
+    const write = writeSecret('["<key>"]', forShell(`${DataDir}/serf%2Flocal.keyring`), DataDir);
     return critical("gossip-key", Problem, Remedy, write, RESTART);
   }
   if (fault === "own-certificate") {

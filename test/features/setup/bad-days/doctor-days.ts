@@ -101,7 +101,7 @@ export const DOCTOR_DAYS: readonly Day[] = [
     async happen(site) {
       const c1 = site.at("c1");
       await c1.stop();
-      writeFileSync(join(c1.dataDir, "serf/local.keyring"), JSON.stringify([btoa("k".repeat(32))]));
+      writeFileSync(join(c1.dataDir, "serf%2Flocal.keyring"), JSON.stringify([btoa("k".repeat(32))]));
       await site.restart(c1);
     },
     message: ANY,
