@@ -74,6 +74,8 @@ export class ServerRole implements Role {
   readonly #agent: ServingAgent;
   readonly #logger: Logger;
   readonly #reconciler: MemberReconciler;
+  /** Servers that left and were pruned, by id. Autopilot must still see that they left, or they keep their votes. */
+  readonly #pruned = new Map<string, MemberView>();
 
   constructor(agent: ServingAgent, { bootstrap, pools }: ServerRoleOptions) {
     const { config, platform, timers, random, logs, metrics: meter, lan, gate, network } = agent;
@@ -184,6 +186,7 @@ export class ServerRole implements Role {
   /** The leader updates the catalog. */
   memberChanged(event: MemberEventKind, view: MemberView): void {
     if (this.server.writes.isReadOnly) return;
+    this.#notePruned(event, view);
     // A failed member that is reaped is gone for good. Ignore the reaping of a member that had already left, because
     // its name may have been reused by now.
     if (event === "reap" && view.status !== "failed") return;
@@ -280,10 +283,19 @@ export class ServerRole implements Role {
   }
 
   /** The pool member for a server of the Raft group. */
+  #notePruned(event: MemberEventKind, view: MemberView): void {
+    const id = view.tags.id ?? "";
+    this.#pruned.delete(id);
+    if (event !== "reap" || view.status !== "left") return;
+    const inGroup = new Set(this.server.group.servers.map((server) => server.id));
+    this.#pruned.set(id, view);
+    for (const each of this.#pruned.keys()) if (!inGroup.has(each)) this.#pruned.delete(each);
+  }
+
   #serverMember(id: string): ServerMember | null {
     const { lan, config } = this.#agent;
     const isOwn = id === lan.pool.self.tags.id;
-    const view = isOwn ? lan.pool.self : serverWithId(lan.serverMembers, id);
+    const view = isOwn ? lan.pool.self : (serverWithId(lan.serverMembers, id) ?? this.#pruned.get(id) ?? null);
     if (view === null) return null;
     const { name, status, server } = catalogMember(view);
     return {
