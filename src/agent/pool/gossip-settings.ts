@@ -56,7 +56,8 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
     },
     defaultPort: isReachable ? pool.port : SERF_PORT,
     retryJoin: kind === "lan" ? config.retryJoin : config.retryJoinWan,
-    rejoinAfterLeave: config.rejoinAfterLeave,
+    // `init` names only the servers of its day in `retry_join`, and they may all be gone.
+    rejoinAfterLeave: config.rejoinAfterLeave || (config.tls.isManaged && !config.settings.has("rejoin_after_leave")),
   };
 }
 

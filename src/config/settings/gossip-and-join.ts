@@ -15,7 +15,7 @@ export class GossipRows {
   retryJoin: Block<JoinRows> = block(new JoinRows());
   retryJoinWan: Block<JoinRows> = block(new WanJoinRows());
   // ---- Joining and gossip
-  /** Rejoins the known members at startup, even after `leave`. */
+  /** Rejoins the known members at startup, even after `leave`. Default: true for agents from `init`. */
   rejoinAfterLeave: Row<boolean> = bool("rejoin_after_leave", { shown });
   /** Leaves on `SIGTERM`. Default: true for client agents only. */
   leaveOnTerminate: Row<boolean> = bool("leave_on_terminate", {
