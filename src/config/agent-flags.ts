@@ -198,6 +198,10 @@ export const agentFlagSpecs: readonly FlagSpec[] = table.map(({ name, key, type,
   ...(sameAs === undefined ? {} : { sameAs }),
 }));
 
+/** The flags that set a port, each with its key in `ports`. */
+export const portFlags = (): [flag: string, key: string][] =>
+  table.flatMap(({ name, key }) => (key?.startsWith("ports.") ? [[name, key.slice("ports.".length)]] : []));
+
 /** The parsed flags of `agent`. */
 export interface AgentFlags {
   values: FlagValues;

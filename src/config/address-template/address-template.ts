@@ -3,6 +3,7 @@
 //   {{ GetInterfaceIP "eth0" }}
 //   {{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address" }}
 import { formatIp } from "../../util/ip-address.ts";
+import { findPrivateIp } from "./find-address.ts";
 import { attributeOf, moved } from "./interface-attributes.ts";
 import { InterfaceList } from "./interface-list.ts";
 import { type Candidate, type InterfaceAddress, isForwardable, isInRfc } from "./network-interface.ts";
@@ -50,6 +51,7 @@ function addressFunctions(machine: InterfaceList | null): [string, TemplateFunct
       firstAddress(named(pattern).filter((each) => isForwardable(each.ip))),
     ),
     define("GetInterfaceIPs", ["text"], (pattern: string) => addressesOf(named(pattern))),
+    define("FindPrivateIP", ["text", "text"], (name: string, first: string) => findPrivateIp(name, first, all().items)),
     define("sort", ["text", "list"], sorted),
     define("include", ["text", "text", "list"], (selector: string, parameter: string, list: InterfaceList) =>
       list.include(selector, parameter),

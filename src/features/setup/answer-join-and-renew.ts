@@ -105,6 +105,7 @@ export class Reception {
       server: Server ? { authority: this.#signer.authority.pem, caSecrets: config.connect.caSecrets } : null,
       certificate,
       hasMesh: config.connect.enabled,
+      ...(config.ports.grpc > 0 && { grpcPort: config.ports.grpc }),
       ...(rotation && { rotation: Datacenter === "" ? rotation : withRoster(rotation, []) }),
     };
   }

@@ -49,6 +49,8 @@ export interface Welcome {
   readonly rotation?: Rotation;
   /** The server's `connect.enabled`, on which all servers must agree. Earlier versions leave it out. */
   readonly hasMesh?: boolean;
+  /** The server's `ports.grpc`, if it is open. Earlier versions neither send nor read it. */
+  readonly grpcPort?: number;
 }
 
 /** The encoded call, or null if the bytes are another feature's. */

@@ -1,10 +1,11 @@
 // `init`: sets this machine up for a secure datacenter. Not in Consul.
 import { CliError, type Command, type Invocation, UsageError } from "../../../cli/command.ts";
 import type { Installer } from "../../../cli/io.ts";
+import { findingTemplate } from "../../../config/address-template/find-address.ts";
 import { privateIpv4 } from "../../../config/address-template/network-interface.ts";
 import { forShell } from "../../../client/doctor/finding.ts";
 import { buildConfig } from "../../../config/agent-config.ts";
-import { agentFlagSpecs, parseAgentFlags } from "../../../config/agent-flags.ts";
+import { agentFlagSpecs, parseAgentFlags, portFlags } from "../../../config/agent-flags.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
@@ -13,9 +14,10 @@ import { parseInvitation } from "../invitation-text.ts";
 const CONFIG_DIR = "/etc/proconsul.d";
 const DATA_DIR = "/var/lib/proconsul";
 const HTTP_PORT = 8500;
-const PORTS = ["http", "https", "dns", "server", "serf-lan", "serf-wan"];
+const GRPC_PORT = 8502;
+const PORTS = portFlags();
 /** These mean what they mean for `agent`. */
-const AGENT_FLAGS = ["datacenter", "node", "bind", "advertise", ...PORTS.map((name) => `${name}-port`)];
+const AGENT_FLAGS = ["datacenter", "node", "bind", "advertise", ...PORTS.map(([flag]) => flag)];
 
 /** The command. */
 export const init: Command = {
@@ -52,6 +54,11 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
       usage: 'Joins with an invitation: "-" reads it from standard input, and "@FILE" from a file.',
     },
     { name: "read-replica", type: "bool", usage: "Joins as a read replica. It needs an invitation for a server." },
+    {
+      name: "sidecars",
+      type: "bool",
+      usage: `Opens port ${GRPC_PORT} on loopback, for Envoy and gRPC clients. Invited machines inherit it.`,
+    },
   ],
   async run(call) {
     const { flags, io } = call;
@@ -70,14 +77,20 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     const host = await io.installer();
     const configDir = host.absolute(flags.string("config-dir") || CONFIG_DIR);
     const config = configOf(call, host);
-    const given = PORTS.filter((name) => flags.has(`${name}-port`));
-    const ports = Object.fromEntries(given.map((name) => [name.replace("-", "_"), flags.number(`${name}-port`)]));
+    const ports = {
+      ...(flags.has("sidecars") && { grpc: flags.bool("sidecars") ? GRPC_PORT : -1 }),
+      ...Object.fromEntries(PORTS.filter(([flag]) => flags.has(flag)).map(([flag, key]) => [key, flags.number(flag)])),
+    };
+    const isFound = flags.string("advertise") === "" && config.bindAddress === "0.0.0.0";
+    const advertise = isFound ? findingTemplate(config.advertiseAddress, host.interfaces ?? []) : undefined;
     const { AGENT_FILE, initialize } = await import("../init/initialize.ts");
-    const machine = await initialize({ config, ports, configDir, invitation, isReadReplica }, host, io);
+    const machine = await initialize({ config, ports, advertise, configDir, invitation, isReadReplica }, host, io);
     const { isServer, datacenter, caFile } = machine;
     const role = machine.isReadReplica === true ? "read replica" : isServer ? "server" : "client agent";
     if (isReadReplica && machine.isReadReplica !== true)
       call.warn("-read-replica had no effect: the invitation is not for a further server of this datacenter.");
+    if (flags.bool("sidecars") && machine.hasMesh !== true)
+      call.warn("Sidecars also need connect { enabled = true } on all agents, and the servers do not have it.");
 
     const token = `${config.dataDir}/${FILES.managementToken}`;
     if (invitation === null) {

@@ -22,7 +22,10 @@ const PUBLIC = 0o644;
 const KEY_BYTES = 32;
 
 /** What to set up. */
-export interface InitRequest extends Pick<Machine, "config" | "ports" | "followsAddress" | "isReadReplica"> {
+export interface InitRequest extends Pick<
+  Machine,
+  "config" | "ports" | "advertise" | "followsAddress" | "isReadReplica"
+> {
   /** An absolute path, like `config.dataDir`. */
   readonly configDir: string;
   /** Null founds a new datacenter. */
@@ -84,6 +87,7 @@ export async function initialize(
     // Only the answer tells what the invitation was for.
     isReadReplica: request.isReadReplica === true && server !== null && !isFounder,
     hasMesh: welcome.hasMesh === true,
+    ports: { ...(welcome.grpcPort !== undefined && { grpc: welcome.grpcPort }), ...request.ports },
     datacenter: welcome.datacenter,
     primaryDatacenter,
     ...(isFounder ? { joinWan: members } : { join: members }),

@@ -17,6 +17,8 @@ export interface Machine {
   readonly ports: Readonly<Record<string, number>>;
   /** Leaves the addresses to each start, because a container gets new ones. */
   readonly followsAddress?: boolean;
+  /** A template that finds the address again at each start. Absent if the address was given. */
+  readonly advertise?: string | undefined;
   readonly isReadReplica?: boolean;
   /** Turns on `connect.enabled`, which routes need. */
   readonly hasMesh?: boolean;
@@ -40,7 +42,10 @@ export function agentFile(machine: Machine): string {
     server: isServer,
     read_replica: machine.isReadReplica === true ? true : undefined,
     data_dir: config.dataDir,
-    ...(machine.followsAddress !== true && { bind_addr: config.bindAddress, advertise_addr: config.advertiseAddress }),
+    ...(machine.followsAddress !== true && {
+      bind_addr: config.bindAddress,
+      advertise_addr: machine.advertise ?? config.advertiseAddress,
+    }),
     retry_join: join.length === 0 ? undefined : join,
     retry_join_wan: joinWan.length === 0 ? undefined : joinWan,
     addresses: { https: config.bindAddress },
@@ -53,6 +58,7 @@ export function agentFile(machine: Machine): string {
     tls: {
       managed: true,
       defaults: { ca_file: machine.caFile },
+      grpc: (machine.ports["grpc_tls"] ?? 0) > 0 ? { use_auto_cert: true } : undefined,
       internal_rpc: { verify_incoming: true, verify_outgoing: true, verify_server_hostname: true, verify_gossip: true },
     },
     connect: machine.hasMesh === true ? { enabled: true } : undefined,
