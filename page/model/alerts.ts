@@ -6,6 +6,7 @@ const DATACENTER_CAUSES = new Map([
   ["failure-tolerance", ["Servers", ""]],
   ["backup", ["Backups", "backups"]],
   ["certificate", ["Certificate", "doctor"]],
+  ["client-certificate", ["Certificate of a client agent", "doctor"]],
 ]);
 
 /** An alert's title, and the view that shows its cause. */

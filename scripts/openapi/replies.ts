@@ -14,7 +14,7 @@ import type { AgentFacts } from "../../src/client/doctor/facts.ts";
 import type { QuotaReport } from "../../src/types/usage.ts";
 import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/ca.ts";
 import type { Intention } from "../../src/types/intention.ts";
-import type { AlertStatus, AlertTest } from "../../src/types/alerts.ts";
+import type { AlertRetirement, AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
 import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";
@@ -156,6 +156,7 @@ export interface Replies {
   "GET /v1/operator/primary": api.PrimaryStatus | api.PrimaryMovePlan;
   "PUT /v1/operator/primary": api.PrimaryMove;
   "GET /v1/alerts": AlertStatus;
+  "PUT /v1/alerts/retire/{service}": AlertRetirement;
   "PUT /v1/alerts/test/{receiver}": AlertTest;
   "PUT /v1/operator/invitation": ShownInvitation & Record<"Invitation", string>;
   "GET /v1/operator/invitations": ShownInvitation[];

@@ -1,6 +1,6 @@
 // Raft, autopilot and the keyring: https://developer.hashicorp.com/consul/api-docs/operator
 import type { MigrationOutcome, MigrationStatus, MigrationStep } from "../types/migration.ts";
-import type { AlertStatus, AlertTest } from "../types/alerts.ts";
+import type { AlertRetirement, AlertStatus, AlertTest } from "../types/alerts.ts";
 import type { BackupStatus } from "../types/backup.ts";
 import type { CasOptions } from "./config-entry.ts";
 import { parseJson } from "./json.ts";
@@ -56,6 +56,8 @@ export interface OperatorArea {
   alerts(options?: RequestOptions): Promise<AlertStatus>;
   /** Sends a test message to a receiver of alerts. Returns normally even if the receiver fails. Proconsul only. */
   testAlerts(receiver: string, options?: RequestOptions): Promise<AlertTest>;
+  /** Says that a service loses its last instance on purpose, so that it gets no alert for that. Proconsul only. */
+  retireService(service: string, options?: RequestOptions): Promise<AlertRetirement>;
   keyringList(options?: KeyringOptions & { localOnly?: boolean }): Promise<KeyringResponse[]>;
   keyringInstall(key: string, options?: KeyringOptions): Promise<void>;
   keyringUse(key: string, options?: KeyringOptions): Promise<void>;
@@ -113,6 +115,7 @@ export function operatorArea(transport: Transport): OperatorArea {
       return parseJson(await response.text()) as BackupStatus;
     },
     alerts: async (options) => (await transport.read<AlertStatus>("alerts", options)).value,
+    retireService: (service, options) => transport.write("PUT", `alerts/retire/${segment(service)}`, options),
     testAlerts: (receiver, options) => transport.write("PUT", `alerts/test/${segment(receiver)}`, options),
     async keyringList(options) {
       const query = {

@@ -58,6 +58,8 @@ export class AppliedStore {
   readonly #restoring = new RestoreReader();
   /** Null if the store lives in memory only. */
   readonly #stored: StoredState | null;
+  /** When the latest change was written, in epoch milliseconds. That may be long before it is applied here. */
+  writtenAtMs = 0;
   #state = new StateStore();
   /** The store's index minus the log's. A store restored from elsewhere can be ahead of this log. */
   #indexOffset = 0;
@@ -183,8 +185,8 @@ export class AppliedStore {
   /** An entry from version 0.1.0 has no time. This server's clock is used instead, unless it is applied late. */
   #record(index: number, command: Command, changes: readonly Change[], previousIndex: number): void {
     const { platform } = this.#host;
+    const atMs = (this.writtenAtMs = command.atMs ?? platform.wall());
     if (command.atMs === undefined && this.#applied <= this.#lateUntil) return this.recorder?.restart();
-    const atMs = command.atMs ?? platform.wall();
     this.#state.statusTimes.note(changes, atMs);
     this.recorder?.record(index, atMs, command, changes, previousIndex);
   }

@@ -26,7 +26,7 @@ export interface OpenAlert {
   /** The same in all messages about it, from its opening to its closing. */
   ID: string;
   Kind: AlertKind;
-  /** The node or the service. For the datacenter: `failure-tolerance`, `backup` or `certificate`. */
+  /** The node or the service. For the datacenter: `failure-tolerance`, `backup`, `certificate` or `client-certificate`. */
   Name: string;
   /** The highest severity that a receiver currently knows of. */
   Severity: AlertSeverity;
@@ -69,6 +69,13 @@ export interface AlertStatus {
   More: number;
   /** Null if the token lacks `operator = "read"`, or if the leader is too old to have any. */
   Receivers: AlertReceiver[] | null;
+}
+
+/** The reply of PUT /v1/alerts/retire/:service, which needs `service` write. */
+export interface AlertRetirement {
+  Service: string;
+  /** How many instances it still has. */
+  Instances: number;
 }
 
 /** The reply of PUT /v1/alerts/test/:receiver, which needs `operator = "write"`. An unknown receiver is a 404. */

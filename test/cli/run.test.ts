@@ -159,6 +159,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "snapshot restore": [1, 1],
   "snapshot save": [1, 1],
   validate: [1, Infinity],
+  "alerts retire": [1, 1],
   "alerts test": [1, 1],
   watch: [0, Infinity],
   "xds bootstrap": [0, Infinity],

@@ -6,7 +6,7 @@ import { anyToken } from "../../endpoint/endpoint.ts";
 import type { Api } from "../../http/feature.ts";
 import type { Context } from "../../http/handler-context.ts";
 import { isUnknownEndpoint } from "../../rpc/forward-request.ts";
-import type { AlertStatus, AlertTest } from "../../types/alerts.ts";
+import type { AlertRetirement, AlertStatus, AlertTest } from "../../types/alerts.ts";
 import { OperationalError } from "../../types/error.ts";
 import { quote } from "../../util/quote.ts";
 import { alertings } from "./index.ts";
@@ -58,6 +58,19 @@ const alertsTest: AgentAction<string, AlertTest> = {
   },
 };
 
+const alertsRetire: AgentAction<string, AlertRetirement> = {
+  kind: "action",
+  at: "leader",
+  isWrite: true,
+  name: "alerts.retire",
+  needs: (service) => [toWrite("service", String(service))],
+  async run(agent, service) {
+    const alerting = await alertings.get(agent);
+    if (alerting === undefined) throw new OperationalError("not-found", OFF.Reason);
+    return { Service: service, Instances: await alerting.retire(String(service)) };
+  },
+};
+
 async function statusAt(c: Context): Promise<LeaderStatus> {
   try {
     return await c.act(alertsStatus, null);
@@ -70,7 +83,7 @@ async function statusAt(c: Context): Promise<LeaderStatus> {
 
 /** Listed in features/on-demand-api.ts. */
 export const alertsApi: Api = {
-  endpoints: [alertsStatus, alertsTest],
+  endpoints: [alertsStatus, alertsTest, alertsRetire],
   routes: [
     {
       method: "GET",
@@ -90,6 +103,14 @@ export const alertsApi: Api = {
       params: [],
       summary: "Sends a test message to a receiver of alerts; not in Consul",
       handle: (c) => c.replyOf(alertsTest, c.requireTail("Missing receiver name")),
+    },
+    {
+      method: "PUT",
+      path: "/v1/alerts/retire/*",
+      tail: "service",
+      params: [],
+      summary: "Says that a service loses its last instance on purpose; not in Consul",
+      handle: (c) => c.replyOf(alertsRetire, c.requireTail("Missing service name")),
     },
   ],
 };

@@ -1,4 +1,4 @@
-// `alerts`: lists the open alerts, and tests a receiver. Not in Consul.
+// `alerts`: lists the open alerts, tests a receiver, and retires a service. Not in Consul.
 import { count, duration } from "../../causes/words.ts";
 import { CliError, type Command } from "../../cli/command.ts";
 import { attempt } from "../../cli/error-text.ts";
@@ -64,9 +64,28 @@ const test: Command = {
   },
 };
 
+const retire: Command = {
+  name: "alerts retire",
+  synopsis: "Says that a service is removed on purpose",
+  operands: "[options] SERVICE",
+  help: `Run it after the last instance is deregistered, or up to a day before. The
+service then gets no alert for having no instance, until it is registered
+again. It needs write permission for the service.`,
+  http: true,
+  async run(call) {
+    const name = call.operand("SERVICE");
+    const { operator } = await call.client();
+    const { Instances } = await attempt("Failed to retire the service", () => operator.retireService(name));
+    const rest = Instances === 0 ? "" : ` It still has ${count(Instances, "instance")}: deregister within a day.`;
+    call.print(`${printableLine(name)} is retired.${rest}`);
+    return 0;
+  },
+};
+
 /** The group and its commands. */
 export const alertCommands: readonly Command[] = [
   { name: "alerts", synopsis: "Shows alerts and tests their receivers" },
   list,
+  retire,
   test,
 ];

@@ -7,6 +7,7 @@ import { lazy } from "../../util/lazy.ts";
 import type { Alerting } from "./server/alerting.ts";
 
 const loadServer = lazy(() => import("./server/alerting.ts"));
+const loadClient = lazy(() => import("./client-certificate.ts"));
 
 /** By agent. Only a server that has had receivers or a heartbeat has one. */
 export const alertings: WeakMap<object, Promise<Alerting>> = new WeakMap();
@@ -16,8 +17,12 @@ export const alerts: Feature = {
   gatewayRoutes: [
     [/^alerts\.status$/, "alerts"],
     [/^alerts\.test$/, "alerts/test/*"],
+    [/^alerts\.retire$/, "alerts/retire/*"],
   ],
-  attach: (agent) => (agent.config.server ? attachServer(agent) : null),
+  attach(agent) {
+    if (agent.config.server) return attachServer(agent);
+    return agent.platform.tls === undefined ? null : loadClient().then(({ announceExpiry }) => announceExpiry(agent));
+  },
 };
 
 async function attachServer(agent: Agent): Promise<FeaturePart> {

@@ -103,7 +103,7 @@ test("a dead node is one alert that names its services, for the receivers that w
   );
 });
 
-test("what is removed or goes into maintenance does not look like a recovery", () =>
+test("an alert says if what failed was removed or went into maintenance, and stays if nothing is left", () =>
   withAlerts(ONE, async (agent, got) => {
     for (const id of ["all-1", "one-1", "kept-1", "hidden-1"]) await setInstance(agent, id, "critical", id);
     await setInstance(agent, "one-2", "passing");
@@ -119,10 +119,9 @@ test("what is removed or goes into maintenance does not look like a recovery", (
     await setNode(agent, "hidden-1", "critical");
     await agent.advance(200_000);
     assert.deepEqual(got.events().sort(), [
-      "closed all gone",
       "closed dead gone",
       "closed kept maintenance",
-      "closed one gone",
+      "closed one recovered",
       "closed repaired maintenance",
       "opened hidden-1 critical",
     ]);
@@ -138,7 +137,8 @@ test("an alert remembers which instance fails now, not which one failed first", 
     await agent.advance(60_000);
     await remove(agent, "app", { ServiceID: "web-2" });
     await agent.advance(61_000);
-    assert.deepEqual(got.events(), ["opened web critical", "closed web gone"]);
+    assert.deepEqual(got.events(), ["opened web critical", "closed web recovered"]);
+    assert.match(got.all[1]!.json.data.summary, /^web has recovered .* was removed, and 1 instance remains\.$/);
   }));
 
 test("a warning that stays does not hide the next outage", () =>

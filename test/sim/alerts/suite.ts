@@ -29,6 +29,8 @@ export function createAlertsSuite(world: World, times: AlertTimes, options: Suit
   };
   const mend = (): void => {
     for (const check of failingIn(reference.state)) void troubles.set(check, "passing");
+    for (const { Kind, Name } of reference.state.alerts())
+      if (Kind === "service" && reference.state.countInstances(Name, false) === 0) void troubles.retire(Name);
     world.after(MEND_MS, mend);
   };
   const left = (): string | null => {

@@ -32,6 +32,7 @@ export class Troubles extends Clients {
     for (const node of ["box-0", Node]) await this.#register({ Node: node, Service: { Service: "steady" } });
     if (ServiceID !== "" && this.random.below(2) === 0)
       await this.#register({ Node: "box-0", Service: { Service: ServiceID } });
+    if (ServiceID !== "" && this.random.below(4) === 0) return this.#crashLoop({ Node, ServiceID });
     for (let flaps = 1 + this.random.below(3); flaps > 0 && !this.isStopped; flaps--) {
       await this.set({ Node, ServiceID }, this.pick(["critical", "critical", "warning"]));
       await this.sim.sleep(between(this.random, 0, this.pick([1000, 10_000, 40_000])));
@@ -46,10 +47,25 @@ export class Troubles extends Clients {
     }
   }
 
+  /** Its breaks are long enough for the leader to see, and its failures are often shorter than `after`. */
+  async #crashLoop(check: Pick<HealthCheck, "Node" | "ServiceID">): Promise<void> {
+    for (let rounds = 12; rounds > 0 && !this.isStopped; rounds--) {
+      await this.set(check, "critical");
+      await this.sim.sleep(4000);
+      if (this.isStopped) return;
+      await this.set(check, "passing");
+      await this.sim.sleep(600);
+    }
+  }
+
   /** Sets the status of a node's check, or of a service's. */
   set({ Node, ServiceID }: Pick<HealthCheck, "Node" | "ServiceID">, Status: string): Promise<unknown> {
     const Check = { CheckID: "trouble", Name: "trouble", ServiceID, Status };
     return this.#register({ Node, Check, ...(ServiceID === "" ? {} : { Service: { Service: ServiceID } }) });
+  }
+
+  retire(service: string): Promise<unknown> {
+    return this.ask(this.anyNode(), "PUT", `/v1/alerts/retire/${service}`);
   }
 
   #register(body: object): Promise<unknown> {

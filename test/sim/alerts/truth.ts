@@ -7,6 +7,7 @@ import { type AlertTimes, RECEIVERS } from "./receivers.ts";
 import { subjectOf } from "./troubles.ts";
 
 export const DELIVERED = "every lasting problem is delivered";
+const MOSTLY = "a service that is mostly down is told";
 const PASSING = "no passing service alerts";
 const ENDED = "an alert closes only for its true reason";
 
@@ -32,6 +33,9 @@ export class Truth {
   readonly #affected = new Set<string>();
   /** The committed messages that each receiver has not accepted yet. */
   readonly #owed = new Map<string, AlertMessage[]>(RECEIVERS.map(({ name }) => [name, []]));
+  /** By how much each service's time without a healthy instance exceeds its time with one, in the worst window up to now. */
+  readonly #downMs = new Map<string, number>();
+  readonly #isDown = new Set<string>();
   #steady = { term: 0, sinceMs: 0, lastMs: 0 };
 
   constructor(world: World, reference: Reference, inboxes: Inboxes, { afterMs }: AlertTimes) {
@@ -82,12 +86,34 @@ export class Truth {
     const steady = this.#steady;
     const isSame = steady.term === term && atMs - steady.lastMs <= GAP_MS && state.level >= 3;
     this.#steady = { term, sinceMs: isSame ? steady.sinceMs : atMs, lastMs: atMs };
+    this.#weigh(isSame ? atMs - steady.lastMs : null);
     for (const [subject, { status, sinceMs }] of this.#troubles) {
       const lastedMs = atMs - Math.max(sinceMs, this.#steady.sinceMs);
       if (status !== "critical" || lastedMs < this.#afterMs + SLACK_MS) continue;
       const alert = state.alerts().find(({ Kind, Name }) => `${Kind}/${Name}` === subject);
       if (alert?.Told.length !== RECEIVERS.length)
         this.#world.found(DELIVERED, `${subject} has been critical for ${Math.round(lastedMs)} ms under one leader`);
+    }
+  }
+
+  /** @param passedMs null starts all windows again. */
+  #weigh(passedMs: number | null): void {
+    const { state } = this.#reference;
+    for (const subject of this.#troubles.keys()) {
+      if (!subject.startsWith("service/")) continue;
+      const name = subject.slice("service/".length);
+      const isTold = state.alerts().some(({ Name }) => Name === name);
+      const before = this.#downMs.get(name) ?? 0;
+      // The leader looks twice a second, so it may take a break for longer than it was.
+      const downMs =
+        passedMs === null || isTold ? 0 : Math.max(0, before + (this.#isDown.has(name) ? 1 : -2) * passedMs);
+      this.#downMs.set(name, downMs);
+      if (downMs > this.#afterMs + SLACK_MS)
+        this.#world.found(MOSTLY, `${name} was down ${Math.round(downMs)} ms longer than up`);
+      const instances = state.healthService(name).value;
+      if (instances.length > 0 && instances.every(({ Checks }) => Checks.some(({ Status }) => Status === "critical")))
+        this.#isDown.add(name);
+      else this.#isDown.delete(name);
     }
   }
 
@@ -102,7 +128,10 @@ export class Truth {
       world.found(ORDER, `${receiver} got ${id} about ${subject}, but the next committed message is ${next?.ID}`);
     const seen = this.#troubles.get(subject)?.seen;
     const needed = { recovered: "passing", gone: "gone", improved: "warning" }[data.ending ?? ""];
-    if (seen !== undefined && data.ending !== undefined && !seen.has(needed ?? ""))
+    // Callers are served again when only healthy instances remain.
+    const isServed =
+      data.ending === "recovered" && seen?.has("gone") && this.#reference.state.countInstances(data.name, false) > 0;
+    if (!isServed && seen !== undefined && data.ending !== undefined && !seen.has(needed ?? ""))
       world.found(ENDED, `${subject} closed as ${data.ending}, but has only been ${[...seen].join(", ")}`);
   }
 }

@@ -43,7 +43,14 @@ export const ALERT_BUGS: readonly Bug[] = [
     "removal-taken-for-recovery",
     "a service that is removed while it fails is said to have recovered",
     "logic/record.ts",
-    "if (size === 0) return gone;",
-    'if (size === 0) return ["recovered", gone[1]];',
+    'return ["gone", `${Name} was retired',
+    'return ["recovered", `${Name} was retired',
+  ),
+  bug(
+    "each-pass-restarts-the-wait",
+    "a service in a crash loop gets no alert",
+    "logic/machine.ts",
+    "? failsMs : nowMs",
+    "? nowMs : nowMs",
   ),
 ];

@@ -20,6 +20,7 @@ import { findRoutes } from "./route-findings.ts";
 const ROWS_AT_ONCE = 250;
 /** The failing instances that an alert remembers. */
 const INSTANCES_MAX = 10;
+const CAUSES_MAX = 3;
 
 interface TimedCheck extends CheckRow {
   readonly sinceMs: number | undefined;
@@ -216,5 +217,12 @@ function findingOf(problem: Problem, patterns: ReadonlyMap<ReceiverConfig, Patte
     Instances: failing.slice(0, INSTANCES_MAX).map(({ node, id }) => [node, id]),
     wanted,
     problem,
+    // A deployment has one new instance after another fail for a while, so only the same instance counts again.
+    causes:
+      outages.length > 0
+        ? ["outage"]
+        : failing.length === 0
+          ? [status]
+          : failing.slice(0, CAUSES_MAX).map(({ key }) => `${status} ${key}`),
   };
 }

@@ -10,6 +10,8 @@ export interface Finding extends Pick<StoredAlert, "Kind" | "Name" | "Summary" |
   readonly wanted: ReadonlyMap<string, AlertSeverity>;
   /** Absent for the datacenter's own trouble. */
   readonly problem?: Problem;
+  /** The times of a cause that returns add up. The default is the summary. */
+  readonly causes?: readonly string[];
 }
 
 /** Null if nothing is wrong. `held` leaves an alert as it is, because something else hides the problem for now. */
@@ -33,10 +35,13 @@ export function wantedBy(
 }
 
 /** The datacenter's own trouble, or its end if `text` is "". A receiver that names services does not get it. */
-export function ownTrouble(Name: string, text: string, receivers: readonly ReceiverConfig[]): Found {
-  const wanted = wantedBy(receivers, ({ services }) =>
-    services.length > 0 ? "" : Name === "leader" ? "outage" : "critical",
-  );
+export function ownTrouble(
+  Name: string,
+  text: string,
+  receivers: readonly ReceiverConfig[],
+  severity: AlertSeverity = "critical",
+): Found {
+  const wanted = wantedBy(receivers, ({ services }) => (services.length > 0 ? "" : severity));
   const Summary = plain(text);
   const finding: Finding = { Kind: "datacenter", Name, Summary, Headline: Summary, Instances: [], wanted };
   return [`datacenter/${Name}`, text === "" ? null : finding];

@@ -1,5 +1,6 @@
 // Decides when an alert opens, changes and closes. It compares what is wrong with what each receiver was told. Each
-// difference starts a clock, and is recorded if it still exists when that clock runs out.
+// difference starts a clock, and is recorded if it still exists when that clock runs out. A cause that returns
+// continues its time, less the length of the break.
 import { alertKey, type StoredAlert } from "../../../state/tables/alerts.ts";
 import type { AlertSeverity } from "../../../types/alerts.ts";
 import { type Finding, type Found, rankOf } from "./finding.ts";
@@ -47,13 +48,19 @@ interface Subject {
   /** Undefined until it has been looked at. Its clocks cannot run out before that. */
   finding: Found[1] | undefined;
   alert: StoredAlert | null;
-  /** The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock. */
+  /**
+   * The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock.
+   * "fails CAUSE 0" is the start that a cause would have had without its breaks. "rests CAUSE 0" is when a break makes up
+   * for it. Neither ever runs out.
+   */
   readonly clocks: Map<string, number>;
   dueMs: number;
 }
 
 /** The clock for an open alert whose text is out of date. It sends nothing. */
 const REWRITE = "text  0";
+
+const isOfCause = (clock: string): boolean => clock.startsWith("fails ") || clock.startsWith("rests ");
 
 const isIdle = ({ alert, clocks }: Subject): boolean => alert === null && clocks.size === 0;
 
@@ -126,18 +133,36 @@ export class AlertMachine {
     const { finding, alert, clocks } = subject;
     if (finding === undefined) return;
     const needed = finding === "held" ? [] : this.#differences(finding, alert);
-    for (const clock of clocks.keys()) {
-      if (needed.includes(clock)) continue;
-      clocks.delete(clock);
-      effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs: null });
+    const set = (clock: string, sinceMs: number | null): void => {
+      if (sinceMs === null) clocks.delete(clock);
+      else clocks.set(clock, sinceMs);
+      effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs });
+    };
+    const { afterMs } = this.#timing;
+    const present = finding === null || finding === "held" ? [] : (finding.causes ?? [finding.Summary]);
+    const causes = present.map((cause) => cause.replace(/\s/g, "_"));
+    const isRising = afterMs > 0 && needed.some((clock) => clock.startsWith("up"));
+    for (const [clock, atMs] of Array.from(clocks)) {
+      const [kind, cause] = clock.split(" ") as [string, string];
+      if (kind === "rests") {
+        if (atMs > nowMs && !causes.includes(cause)) continue;
+        if (atMs > nowMs && isRising) set(`fails ${cause} 0`, nowMs - Math.min(afterMs, atMs - nowMs));
+      } else if (kind === "fails") {
+        if (causes.includes(cause) && isRising) continue;
+        if (!causes.includes(cause)) set(`rests ${cause} 0`, nowMs + Math.min(afterMs, nowMs - atMs));
+      } else if (needed.includes(clock)) continue;
+      set(clock, null);
+    }
+    let failsMs = nowMs;
+    for (const cause of isRising ? causes : []) {
+      if (!clocks.has(`fails ${cause} 0`)) set(`fails ${cause} 0`, nowMs);
+      failsMs = Math.min(failsMs, clocks.get(`fails ${cause} 0`)!);
     }
     subject.dueMs = Infinity;
     for (const clock of needed) {
+      const startMs = clock.startsWith("up") ? failsMs : nowMs;
       // A saved start lies ahead if the wall clock was set back.
-      if ((clocks.get(clock) ?? Infinity) > nowMs) {
-        clocks.set(clock, nowMs);
-        effects.push({ type: "clock", name: `${clock} ${key}`, sinceMs: nowMs });
-      }
+      if ((clocks.get(clock) ?? Infinity) > startMs) set(clock, startMs);
       subject.dueMs = Math.min(subject.dueMs, clocks.get(clock)! + this.#waitMs(clock));
     }
     // A subject whose write is under way gets its alert soon, and must not lose its finding before that.
@@ -170,7 +195,7 @@ export class AlertMachine {
       const tell = new Map<string, AlertSeverity | "">();
       let waitedMs = 0;
       for (const [clock, sinceMs] of clocks) {
-        if (sinceMs + this.#waitMs(clock) > nowMs) continue;
+        if (isOfCause(clock) || sinceMs + this.#waitMs(clock) > nowMs) continue;
         const receiver = clock.split(" ")[1]!;
         if (clock !== REWRITE) tell.set(receiver, finding?.wanted.get(receiver) ?? "");
         waitedMs = Math.max(waitedMs, nowMs - sinceMs);

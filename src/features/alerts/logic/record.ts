@@ -8,6 +8,7 @@ import type { StateStore } from "../../../state/store.ts";
 import type { AlertMessage } from "../../../state/tables/alert-messages.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
 import type { HealthCheck } from "../../../types/records.ts";
+import { goneMsOf } from "./absences.ts";
 import { type Finding, plain, rankOf } from "./finding.ts";
 import type { Decision } from "./machine.ts";
 import { isAboutRoutes } from "./route-findings.ts";
@@ -23,6 +24,7 @@ export interface Recording {
   readonly hasRoutes: boolean;
   readonly wallMs: number;
   newId(): string;
+  isRetired(service: string): boolean;
   /** A sentence about the change just before a problem, by the decision. */
   readonly changes: ReadonlyMap<Decision, string>;
   /** How the datacenter's own trouble ended. @param after is like "after 6 min". */
@@ -73,7 +75,7 @@ function decided(decision: Decision, recording: Recording, messages: AlertMessag
     };
     if (severity === "") {
       told.delete(Receiver);
-      ending ??= finding ? endingWith(finding, after) : endingOf(alert!, after, recording);
+      ending ??= finding && goneMsOf(finding) === 0 ? endingWith(finding, after) : endingOf(alert!, after, recording);
       messages.push({ ...message, Event: "closed", Ending: ending[0], Summary: plain(ending[1]), Output: "" });
     } else if (
       message.Event === "lowered" &&
@@ -146,14 +148,19 @@ function endingOf({ Kind, Name, Instances }: StoredAlert, after: string, recordi
     return ["recovered", `${Name} is healthy again ${after}.`];
   }
   const size = state.countInstances(Name, false);
+  if (size === 0 && recording.isRetired(Name)) return ["gone", `${Name} was retired, so this alert is closed.`];
   if (isAboutRoutes({ Kind, Instances })) return endingOfRoutes(recording, Name, after);
   if (size === 0) return gone;
   const left = Instances.filter(([node, id]) => fold(state.instance(node!, id!)?.Service ?? "") === fold(Name));
   const what = `The failing ${Instances.length === 1 ? `instance of ${Name} was` : `instances of ${Name} were`}`;
+  if (left.length === 0 && state.healthService(Name).value.every(({ Checks }) => Checks.some(isMaintenance)))
+    return ["maintenance", `${Name} was put into maintenance ${silenced}`];
+  if (goneMsOf({ Instances }) > 0) return ["recovered", `${Name} has recovered ${after}.`];
+  // Callers are served again, as after a rollback.
   if (left.length === 0)
     return [
-      "gone",
-      `${what} removed ${after}, and did not recover. ${count(size, "instance remains", "instances remain")}.`,
+      "recovered",
+      `${Name} has recovered ${after}. ${what} removed, and ${count(size, "instance remains", "instances remain")}.`,
     ];
   if (left.every(([node, id]) => [...checksOf(state, node!, ""), ...checksOf(state, node!, id!)].some(isMaintenance)))
     return ["maintenance", `${what} put into maintenance ${silenced}`];

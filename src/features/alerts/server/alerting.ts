@@ -7,25 +7,28 @@ import { wakingOf } from "../../../host/waking.ts";
 import type { PeerDoor } from "../../../rpc/peer-door.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
-import { StateStore } from "../../../state/store.ts";
 import { alerts as alertsTable } from "../../../state/tables/alerts.ts";
 import type { AlertTest } from "../../../types/alerts.ts";
+import { OperationalError } from "../../../types/error.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
 import type { Counter, GaugeSource } from "../../../util/metric-instruments.ts";
-import { ownTrouble } from "../logic/finding.ts";
+import { Absences, retirementOf } from "../logic/absences.ts";
 import { postOf } from "../logic/formats.ts";
-import { Dispatcher } from "./dispatcher.ts";
 import type { AlertHost } from "./host.ts";
 import { Leading } from "./leading.ts";
 import { encodedReport, REPORT_PATH, votersOf } from "./own-trouble.ts";
 import { send } from "./send.ts";
 import { type LeaderStatus, statusOf } from "./status.ts";
+import { Unrecorded } from "./unrecorded.ts";
 
 const { level: LEVEL } = alertsTable;
 const MINUTE_MS = 60_000;
 const POLL_MS = 2000;
 const LEVEL_RETRY_MS = 10_000;
+const DISK_MS = 10_000;
+/** With less than this, the log cannot grow. */
+const FREE_BYTES_MIN = 1 << 20;
 const NO_SETTINGS: AlertsConfig = { receivers: [], afterMs: 0, clearAfterMs: 0, pageUrl: "", heartbeatUrl: "" };
 
 /** The alerts of one server. */
@@ -37,8 +40,10 @@ export class Alerting implements ServerPart {
   #leading: Leading | null = null;
   /** Set while this server leads, but the group's level has no alerts yet. */
   #waiting: { reason: string } | null = null;
-  /** Sends what the log cannot take. Null until that first happens. */
-  #unrecorded: Dispatcher | null = null;
+  /** Sends what the log cannot take. */
+  #unrecorded: Unrecorded | null = null;
+  #lacksSpace = false;
+  #diskAtMs = -Infinity;
   #isStarted = false;
   #hadThree = false;
   /** How long this server has followed a leader that has not started alerts. */
@@ -52,7 +57,8 @@ export class Alerting implements ServerPart {
   constructor(agent: Agent) {
     const dropped = agent.metrics.counter("alerts.dropped", "Messages that were dropped from a full queue of alerts");
     this.#missedBeats = agent.metrics.counter("alerts.heartbeat_failed", "Failed calls of the heartbeat's URL");
-    this.#host = { agent, dropped, log: agent.logs.logger("agent.server.alerts"), settings: NO_SETTINGS };
+    const absences = new Absences(() => this.#host.settings, agent.platform.tables?.table("alert-absences"));
+    this.#host = { agent, dropped, absences, log: agent.logs.logger("agent.server.alerts"), settings: NO_SETTINGS };
     const { platform } = agent;
     this.#minutes = platform.alarmWasAt === undefined ? null : new RoundClock(wakingOf(platform));
     this.#minutes?.add("heartbeat", MINUTE_MS);
@@ -85,7 +91,7 @@ export class Alerting implements ServerPart {
     this.#isStarted = true;
     agent.timers.cancel(this.#timers.poll ?? null);
     // A server that sleeps is alone, and so always leads.
-    if (settings.receivers.length > 0 && agent.platform.alarmAt === undefined) this.#poll();
+    if (settings !== NO_SETTINGS && agent.platform.alarmAt === undefined) this.#poll();
   }
 
   led(): void {
@@ -104,6 +110,10 @@ export class Alerting implements ServerPart {
   }
 
   changed(changes: readonly Change[]): void {
+    const { agent, settings, absences } = this.#host;
+    const { state, store } = agent.server;
+    if (settings.receivers.length > 0 && !state.isFrozen && absences.note(state, changes, store.writtenAtMs))
+      this.#leading?.look();
     this.#leading?.changed(changes);
   }
 
@@ -154,10 +164,39 @@ export class Alerting implements ServerPart {
     return { Receiver: name, Delivered: outcome === "delivered", Status: status, DurationMs, Error: error };
   }
 
+  /** Stops missing a service. Returns its number of instances. @throws OperationalError */
+  async retire(service: string): Promise<number> {
+    const { server, platform } = this.#host.agent;
+    if (this.#leading === null)
+      throw new OperationalError("conflict", 'Alerts are not running: "proconsul alerts list" says why');
+    await server.write(retirementOf(service, uuid(platform.random(16)), platform.wall()), "alerts");
+    return server.state.countInstances(service, false);
+  }
+
+  /** A sentence if this server cannot store more, or "". */
+  get #storageTrouble(): string {
+    const { config, server, platform } = this.#host.agent;
+    const failure = this.#leading?.dispatcher.failure;
+    if (failure) return `The leader ${config.nodeName} cannot record alerts: ${failure}`;
+    const isFull = this.#lacksSpace || (server.group.isDiskFull && platform.alarmAt === undefined);
+    return isFull ? `The disk of ${config.nodeName} is full. Free some space for its data directory.` : "";
+  }
+
+  /** Nobody may be writing, so this finds out by itself when the disk fills up, and when it has room again. */
+  async #checkDisk(): Promise<void> {
+    const { platform, server, timers } = this.#host.agent;
+    if (timers.now < this.#diskAtMs) return;
+    this.#diskAtMs = timers.now + DISK_MS;
+    this.#lacksSpace = ((await platform.blobs.freeBytes?.().catch(() => null)) ?? Infinity) < FREE_BYTES_MIN;
+    // This entry changes nothing.
+    if (server.leading && server.group.isDiskFull && !this.#lacksSpace)
+      await server.write({ type: "level.set", level: server.state.level }, "alerts").catch(() => {});
+  }
+
   /** Why the leader cannot open or close alerts, or "". */
   get #blocked(): string {
     const failure = this.#leading?.dispatcher.failure;
-    return this.#waiting?.reason ?? (failure ? `The leader cannot record alerts: ${failure}` : "");
+    return this.#waiting?.reason ?? (failure ? `The leader cannot record alerts: ${failure}` : this.#storageTrouble);
   }
 
   async #reachLevel(): Promise<void> {
@@ -207,7 +246,10 @@ export class Alerting implements ServerPart {
   /** Looks for trouble that keeps alerts out of the log. The server then sends it by itself. */
   #poll(): void {
     const { agent, settings } = this.#host;
-    const { server, config, timers } = agent;
+    const { server, timers } = agent;
+    this.#timers.poll = timers.after(POLL_MS, () => this.#poll());
+    void this.#checkDisk();
+    if (settings.receivers.length === 0) return;
     this.#hadThree ||= votersOf(server) >= 3;
     const isUnused = server.leader !== null && !server.leading && server.state.level < LEVEL;
     this.#unusedMs = isUnused ? this.#unusedMs + POLL_MS : 0;
@@ -217,18 +259,7 @@ export class Alerting implements ServerPart {
       });
     // A new server that waits for the others has never had a leader.
     const isAdrift = server.leader === null && !server.isVirgin;
-    const failure = this.#leading?.dispatcher.failure;
-    if (isAdrift || failure) this.#unrecorded ??= inMemory(this.#host);
-    const adrift = `${config.nodeName} has had no leader for a minute. Without one, the datacenter accepts no writes and sends no other alerts.`;
-    this.#unrecorded?.found([
-      ownTrouble("leader", isAdrift ? adrift : "", settings.receivers),
-      ownTrouble(
-        "storage",
-        failure ? `The leader ${config.nodeName} cannot record alerts: ${failure}` : "",
-        settings.receivers,
-      ),
-    ]);
-    this.#timers.poll = timers.after(POLL_MS, () => this.#poll());
+    (this.#unrecorded ??= new Unrecorded(this.#host)).report(isAdrift, this.#storageTrouble);
   }
 
   #gauges(gauge: Parameters<GaugeSource>[0]): void {
@@ -242,21 +273,4 @@ export class Alerting implements ServerPart {
         ["receiver", name],
       ]);
   }
-}
-
-/** A dispatcher with a store of its own, which is lost with the process. */
-function inMemory(host: AlertHost): Dispatcher {
-  const state = new StateStore();
-  state.apply(2, { type: "level.set", level: LEVEL });
-  const dispatcher: Dispatcher = new Dispatcher(host, {
-    state: () => state,
-    async write(command) {
-      const { result, changes } = state.apply(state.lastIndex + 1, command);
-      dispatcher.changed(changes);
-      return result.ok && result.value;
-    },
-    times: null,
-    afterMs: MINUTE_MS,
-  });
-  return dispatcher;
 }

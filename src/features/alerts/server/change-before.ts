@@ -26,6 +26,7 @@ export async function changesBefore(
     .filter(
       ({ finding, alert, tell }) =>
         finding?.Kind === "service" &&
+        finding.problem !== undefined &&
         [...tell].some(
           ([name, severity]) =>
             rankOf(severity) > rankOf(alert?.Told.find(({ Receiver }) => Receiver === name)?.Severity),

@@ -120,6 +120,7 @@ export class Dispatcher {
         wallMs,
         changes,
         newId: () => uuid(platform.random(16)),
+        isRetired: (name) => this.#host.absences.isRetired(name),
         ownEnding: (name, after) => ownEnding(agent, name, after),
       });
       const dropped = Number(await this.#ledger.write(command));

@@ -7,6 +7,7 @@ import type { StoredTable } from "../../../platform.ts";
 import type { AlertRecord, AlertSent } from "../../../state/alert.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { Counter } from "../../../util/metric-instruments.ts";
+import type { Absences } from "../logic/absences.ts";
 
 /** The server that sends alerts. */
 export interface AlertHost {
@@ -14,6 +15,7 @@ export interface AlertHost {
   readonly log: Logger;
   /** Messages that were dropped from a full queue. */
   readonly dropped: Counter;
+  readonly absences: Absences;
   /** A reload replaces them. */
   settings: AlertsConfig;
 }

@@ -7,6 +7,7 @@ import type { Work } from "../../../util/interruptible-work.ts";
 import { continuousBackups } from "../../backup/status.ts";
 import { federationOf } from "../../mesh/actions/settings.ts";
 import type { RouteQuestion } from "../../mesh/route-health/problems.ts";
+import { lapsesAtMs } from "../logic/absences.ts";
 import { CatalogFindings } from "../logic/catalog-findings.ts";
 import { type Found, ownTrouble } from "../logic/finding.ts";
 import { SUBJECTS_MAX } from "../logic/machine.ts";
@@ -30,12 +31,14 @@ export class Leading {
   readonly #servers: ServerWatch;
   /** Has a row while the alerts reflect the catalog and the settings, so that a wake-up need not read the catalog. */
   readonly #looked: StoredTimes | null;
-  readonly #timers: { look?: Timer; poll?: Timer } = {};
+  readonly #timers: { look?: Timer; poll?: Timer; lapse?: Timer } = {};
   #findings: CatalogFindings;
   #isStale = false;
   #isLooking = false;
   #isStopped = false;
   #isFull = false;
+  #lacksTolerance = false;
+  #lookedWallMs = 0;
   #datacenters: string | undefined;
   #lookAtMs = -Infinity;
 
@@ -62,7 +65,17 @@ export class Leading {
     const isOwn = changes[0]?.table.startsWith("alert") === true;
     if (isOwn) this.dispatcher.changed(changes);
     // An alert that closes makes room for another.
-    if (isOwn ? this.#isFull : this.#findings.note(changes) || this.#steers(changes)) this.look();
+    if (isOwn ? this.#isFull : this.#findings.note(changes) || this.#steers(changes) || this.#comesOrGoes(changes))
+      this.look();
+  }
+
+  /** A service with an alert or a clock gets its first instance, or loses its last. */
+  #comesOrGoes(changes: readonly Change[]): boolean {
+    const { subjects } = this.dispatcher.machine;
+    return changes.some(
+      ({ table, key, before, after }) =>
+        table === "service-names" && !(before && after) && subjects.has(`service/${key}`),
+    );
   }
 
   #steers(changes: readonly Change[]): boolean {
@@ -150,8 +163,13 @@ export class Leading {
     const found = new Map<string, Found[1]>();
     // The catalog of a frozen store is only an old copy.
     const { isFrozen } = agent.server.state;
-    const take = ([key, finding]: Found): void => void found.set(key, finding);
+    const take = ([key, finding]: Found): void => void found.set(key, this.#withoutEcho(finding));
     if (!isFrozen) yield* this.#findings.find(settings.receivers, take, this.#routing);
+    this.#lookedWallMs = agent.platform.wall();
+    for (const [key, absent] of isFrozen ? [] : this.#host.absences.find(agent.server.state, this.#lookedWallMs)) {
+      // Its routes say more. They also know if a failover spares the callers.
+      if ((found.get(key) ?? null) === null) found.set(key, absent);
+    }
     const ended = [...subjects.keys()].filter((key) => !found.has(key) && !key.startsWith("datacenter/"));
     const all = ended.map((key): Found => [key, isFrozen ? "held" : null]).concat([...found]);
     for (let at = 0; at < all.length; at += FOUND_AT_ONCE) {
@@ -163,12 +181,40 @@ export class Leading {
     this.#isFull = isFull;
   }
 
+  /** `failure-tolerance` names a dead server, so its receivers hear of the node only if a service is lost with it. */
+  #withoutEcho(finding: Found[1]): Found[1] {
+    if (!this.#lacksTolerance || finding === null || finding === "held" || finding.Kind !== "node") return finding;
+    const { agent, settings } = this.#host;
+    const { state, raft, group } = agent.server;
+    const { Name, problem } = finding;
+    const isDead = state
+      .nodeChecks(Name)
+      .value.some((each) => each.CheckID === "serfHealth" && each.Status === "critical");
+    const hasNoVote = raft.configuration.servers.some(({ id, voter }) => !voter && group.nameOf(id) === Name);
+    if (!isDead || hasNoVote || problem!.isOutage || state.instance(Name, "consul") === null) return finding;
+    const told = state.alerts().find((alert) => alert.Kind === "node" && alert.Name === Name)?.Told ?? [];
+    const wanted = new Map(finding.wanted);
+    for (const { name, services } of settings.receivers)
+      if (services.length === 0 && !told.some(({ Receiver }) => Receiver === name)) wanted.delete(name);
+    return { ...finding, wanted };
+  }
+
+  /** Looks again when the alert of a removed service has had its day. */
+  #planLapse(): void {
+    const { agent, settings } = this.#host;
+    const times = agent.server.state.alerts().map((alert) => lapsesAtMs(alert, settings.receivers));
+    const waitMs = Math.min(...times.filter((atMs) => atMs > this.#lookedWallMs)) - agent.platform.wall();
+    agent.timers.cancel(this.#timers.lapse ?? null);
+    if (waitMs < Infinity) this.#timers.lapse = agent.timers.after(Math.max(0, waitMs), () => this.look(), true);
+  }
+
   /** These timers do not wake a sleeping server, which polls whenever it wakes. */
   #poll(): void {
     const { agent } = this.#host;
     const datacenters = this.#routing.datacenters.join();
     if (datacenters !== (this.#datacenters ?? datacenters)) this.look();
     this.#datacenters = datacenters;
+    this.#planLapse();
     const isBehind = continuousBackups.get(agent)?.isBehind;
     this.#servers.poll(this.#hadThree(), (name, text) => this.#report(name, text));
     if (isBehind !== null) this.#report("backup", isBehind === true ? BACKUP_BEHIND : "");
@@ -176,6 +222,10 @@ export class Leading {
   }
 
   #report(name: string, text: string): void {
+    if (name === "failure-tolerance" && this.#lacksTolerance !== (text !== "")) {
+      this.#lacksTolerance = text !== "";
+      this.look();
+    }
     this.dispatcher.found([ownTrouble(name, text, this.#host.settings.receivers)]);
   }
 }

@@ -3,6 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { count, someOf } from "../../../causes/words.ts";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { EXPIRY_TAG, nearExpiryMs } from "../client-certificate.ts";
 import type { Ending } from "../logic/record.ts";
 import type { AlertHost } from "./host.ts";
 
@@ -10,28 +11,44 @@ import type { AlertHost } from "./host.ts";
 export const REPORT_PATH = "/rpc/1/alert-report";
 const CALL_MS = 5000;
 const REPORTS_MS = 60_000;
-const WEEK_MS = 7 * 86_400_000;
 
 interface ServerReport {
   /** When its certificate expires, if that is soon. Otherwise 0. */
   readonly expiresAtMs: number;
   /** Its receivers' names. */
   readonly receivers: string;
+  /** Earlier versions do not say. */
+  readonly hasLeader?: boolean;
 }
 
-/** Every way of renewing a certificate has done so before its last tenth. */
-function reportOf({ agent: { platform }, settings }: AlertHost): ServerReport {
-  const soon = (platform.tls?.expiries() ?? [])
-    .filter(
-      ({ expiresAtMs: endMs, startsAtMs = 0 }) =>
-        endMs - platform.wall() < Math.min(WEEK_MS, (endMs - startsAtMs) / 10),
-    )
-    .map(({ expiresAtMs }) => expiresAtMs);
+function reportOf({ agent: { platform, server }, settings }: AlertHost): ServerReport {
   const receivers = settings.receivers
     .map(({ name }) => name)
     .sort()
     .join(", ");
-  return { expiresAtMs: soon.length === 0 ? 0 : Math.min(...soon), receivers };
+  return { expiresAtMs: nearExpiryMs(platform), receivers, hasLeader: server.leader !== null };
+}
+
+/** Null if the server does not answer. */
+export function askServer(
+  agent: Agent,
+  { id, address }: { id: string; address: string },
+): Promise<ServerReport | null> {
+  const peer = { id, address: agent.server.addressOf(id) ?? address };
+  return agent.network.client.call(peer, REPORT_PATH, new Uint8Array(0), CALL_MS).then(
+    (reply) => decode(reply) as ServerReport,
+    (error: unknown) =>
+      error instanceof OperationalError && error.code === "unsupported" ? { expiresAtMs: 0, receivers: "" } : null,
+  );
+}
+
+/** A sentence about the certificates of some agents, or "". */
+function certificateTrouble(agents: readonly (readonly [name: string, expiresAtMs: number])[]): string {
+  const late = agents.filter(([, atMs]) => atMs > 0 && !Number.isNaN(new Date(atMs).getTime()));
+  if (late.length === 0) return "";
+  const firstMs = late.reduce((first, [, atMs]) => Math.min(first, atMs), Infinity);
+  const names = someOf(late.map(([name]) => name).sort());
+  return `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
 }
 
 /** This server's answer to the leader. */
@@ -54,6 +71,12 @@ export class ServerWatch {
     report("failure-tolerance", toleranceTrouble(agent, hadThree));
     if (agent.timers.now < this.askAtMs) return;
     this.askAtMs = agent.timers.now + REPORTS_MS;
+    // An agent fails once its certificate has expired, and that must not close the alert.
+    const members = (agent.lan.gossip === null ? [] : agent.lan.pool.members).filter(({ status }) => status !== "left");
+    report(
+      "client-certificate",
+      certificateTrouble(members.map(({ name, tags }) => [name, Number(tags[EXPIRY_TAG] ?? 0)])),
+    );
     void this.#ask().then((text) => report("certificate", text));
   }
 
@@ -65,12 +88,7 @@ export class ServerWatch {
     const servers = raft.configuration.servers.filter(({ witness }) => witness !== true);
     const asking = servers.map(async ({ id, address }) => {
       if (id === raft.id) return void this.#reports.set(id, own);
-      const peer = { id, address: agent.server.addressOf(id) ?? address };
-      const report = await agent.network.client.call(peer, REPORT_PATH, new Uint8Array(0), CALL_MS).then(
-        (reply) => decode(reply) as ServerReport,
-        (error: unknown) =>
-          error instanceof OperationalError && error.code === "unsupported" ? { expiresAtMs: 0, receivers: "" } : null,
-      );
+      const report = await askServer(agent, { id, address });
       if (report === null) return;
       const { receivers } = report;
       if (receivers !== own.receivers && receivers !== this.#reports.get(id)?.receivers && !group.isReadReplica(id))
@@ -81,11 +99,9 @@ export class ServerWatch {
       this.#reports.set(id, report);
     });
     await Promise.allSettled(asking);
-    const late = servers.filter(({ id }) => this.#reports.get(id)?.expiresAtMs);
-    if (late.length === 0) return "";
-    const firstMs = Math.min(...late.map(({ id }) => this.#reports.get(id)!.expiresAtMs));
-    const names = someOf(late.map(({ id }) => group.nameOf(id) || id).sort());
-    return `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
+    return certificateTrouble(
+      servers.map(({ id }) => [group.nameOf(id) || id, this.#reports.get(id)?.expiresAtMs ?? 0]),
+    );
   }
 }
 
@@ -119,8 +135,9 @@ export function ownEnding({ server, config }: Agent, name: string, after: string
     "failure-tolerance": "The datacenter can again survive the failure of a server",
     backup: "The backup is up to date again",
     certificate: "The servers' certificates are up to date again",
+    "client-certificate": "No client agent's certificate is about to expire any more",
     leader: `The server ${config.nodeName} has found a leader again`,
-    storage: `The trouble with recording alerts on ${config.nodeName} is over`,
+    storage: `The trouble with the storage of ${config.nodeName} is over`,
   };
   return ["recovered", `${sentences[name]}, ${after}.`];
 }

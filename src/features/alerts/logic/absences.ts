@@ -1,0 +1,197 @@
+// Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so from
+// the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
+import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
+import type { AlertRecord } from "../../../state/alert.ts";
+import type { Change } from "../../../state/change.ts";
+import { fold } from "../../../state/row-key.ts";
+import type { StateStore } from "../../../state/store.ts";
+import type { StoredTable } from "../../../state/stored-tables.ts";
+import type { StoredAlert } from "../../../state/tables/alerts.ts";
+import { text, utf8 } from "../../../util/bytes.ts";
+import { type Finding, plain, wantedBy } from "./finding.ts";
+import { SUBJECTS_MAX } from "./machine.ts";
+import { nameMatcher } from "./name-patterns.ts";
+
+const DAY_MS = 86_400_000;
+/** A service that lived for less than this was a job or a preview. */
+const SHORT_LIFE_MS = 600_000;
+/** A service that returns within this time has restarted. */
+const RESTART_MS = 60_000;
+/** `DeregisterCriticalServiceAfter` waits for at least a minute. */
+const FAILED_MS = 50_000;
+const RETIRED = "retired ";
+
+/** The life of one service. Times are epoch milliseconds, and 0 stands for none or unknown. */
+interface Life {
+  name: string;
+  bornMs: number;
+  goneMs: number;
+  retiredMs: number;
+  /** The length of the last gap, and the number of gaps in a row that were longer than the life after them. */
+  gapMs: number;
+  loops: number;
+  /** It was old before it restarted. */
+  isOld: boolean;
+  /** The state of its last instance. */
+  end: "" | "failing" | "maintenance";
+}
+const NEW = { bornMs: 0, goneMs: 0, retiredMs: 0, gapMs: 0, loops: 0, isOld: false, end: "" } as const;
+
+const hasLasted = ({ isOld, bornMs, goneMs }: Life): boolean => isOld || goneMs - bornMs >= SHORT_LIFE_MS;
+
+const isNamed = ({ services }: ReceiverConfig, name: string): boolean =>
+  services.some((each) => fold(each) === fold(name));
+
+/** When the service of this alert lost its last instance, or 0. Earlier versions read that as an unknown instance. */
+export const goneMsOf = ({ Instances }: Pick<StoredAlert, "Instances">): number => Number(Instances[0]?.[2] ?? 0);
+
+/** When the alert ends for the receivers that do not name its service exactly. Infinity if there are none. */
+export function lapsesAtMs(alert: StoredAlert, receivers: readonly ReceiverConfig[]): number {
+  const lapses = (each: ReceiverConfig): boolean =>
+    !isNamed(each, alert.Name) && alert.Told.some(({ Receiver }) => Receiver === each.name);
+  return goneMsOf(alert) > 0 && receivers.some(lapses) ? goneMsOf(alert) + DAY_MS : Infinity;
+}
+
+/** Tells every server that a service is retired, with a row that is written and deleted in one entry. */
+export function retirementOf(service: string, ID: string, wallMs: number): AlertRecord {
+  const Summary = plain(`${service} was retired.`);
+  const facts = { ID, Kind: "datacenter", Name: RETIRED + service, Severity: "warning", Summary } as const;
+  const row = {
+    ...facts,
+    Headline: Summary,
+    Since: Math.floor(wallMs),
+    Change: "",
+    Output: "",
+    Instances: [],
+    Told: [],
+  };
+  const Told = [{ Receiver: "", Severity: "warning", Message: "", Attempts: 0, Error: "" }] as const;
+  return { type: "alert.record", alerts: [{ ...row, Told }, row], messages: [] };
+}
+
+/** The recent lives of services, as one server knows them. */
+export class Absences {
+  readonly #settings: () => AlertsConfig;
+  readonly #table: StoredTable | undefined;
+  #loaded: Map<string, Life> | undefined;
+  #prunedMs = 0;
+
+  /** @param table keeps them while the server sleeps. It is read on first use. */
+  constructor(settings: () => AlertsConfig, table?: StoredTable) {
+    this.#settings = settings;
+    this.#table = table;
+  }
+
+  /** Takes a write and its time. Returns true if a finding may have changed. */
+  note(state: StateStore, changes: readonly Change[], atMs: number): boolean {
+    let matters = false;
+    let ends: Map<string, Life["end"]> | undefined;
+    for (const change of changes) {
+      if (change.table === "alerts" && change.after?.Kind === "datacenter" && change.after.Name.startsWith(RETIRED)) {
+        this.#put({ ...this.#of(change.after.Name.slice(RETIRED.length)), retiredMs: atMs });
+        matters = true;
+      }
+      if (change.table !== "service-names" || (change.before === null) === (change.after === null)) continue;
+      this.#prune(atMs);
+      const life = this.#of((change.after ?? change.before)!.Name);
+      if (change.after === null) {
+        const loops = life.bornMs > 0 && atMs - life.bornMs < life.gapMs ? life.loops + 1 : 0;
+        const end = (ends ??= endsOf(state, changes, atMs)).get(change.key) ?? "";
+        this.#put({ ...life, goneMs: atMs, loops, end });
+        matters ||= end === "failing" || loops > 1 || this.#isCovered(life.name);
+      } else if (life.goneMs > 0 || life.retiredMs > 0 || this.#isCovered(life.name)) {
+        const gapMs = atMs - life.goneMs < RESTART_MS ? atMs - life.goneMs : 0;
+        // A restart does not make an old service young.
+        const isOld = gapMs > 0 && hasLasted(life);
+        this.#put({ ...NEW, name: life.name, bornMs: atMs, gapMs, loops: life.loops, isOld });
+        matters ||= life.goneMs > 0;
+      }
+    }
+    return matters;
+  }
+
+  /** True if the service has no instance on purpose. */
+  isRetired(name: string): boolean {
+    return this.#of(name).retiredMs > 0;
+  }
+
+  /** The findings of the services without an instance, by key. */
+  find(state: StateStore, wallMs: number): Map<string, Finding> {
+    this.#prune(wallMs);
+    const { receivers } = this.#settings();
+    const matchers = new Map(receivers.map((each) => [each, nameMatcher(each.services)]));
+    const open = new Map<string, StoredAlert>();
+    for (const alert of state.alerts())
+      if (alert.Kind === "service" && alert.Instances.length > 0) open.set(fold(alert.Name), alert);
+    const found = new Map<string, Finding>();
+    for (const key of new Set([...open.keys(), ...this.#lives.keys()])) {
+      const alert = open.get(key);
+      const life = this.#of(alert?.Name ?? key);
+      if (life.retiredMs > 0 || (life.goneMs === 0 && !alert) || state.countInstances(key, false) > 0) continue;
+      const { name: Name, loops, end } = life;
+      const goneMs = Math.floor(life.goneMs || goneMsOf(alert!) || alert!.Since);
+      const wanted = wantedBy(receivers, (receiver) => {
+        if (isNamed(receiver, Name)) return "outage";
+        const matches = matchers.get(receiver)!(Name);
+        if (wallMs >= goneMs + DAY_MS || end === "maintenance" || (!matches && receiver.services.length > 0)) return "";
+        const knows = alert?.Told.some(({ Receiver }) => Receiver === receiver.name) === true;
+        return knows || end === "failing" || loops >= 2 || (matches && hasLasted(life)) ? "outage" : "";
+      });
+      if (wanted.size === 0) continue;
+      const Headline = plain(`${Name} has no instance left.`);
+      const word = /^\w[\w.-]*$/.test(Name) ? Name : `-- '${Name.replaceAll("'", "'\\''")}'`;
+      const Summary = plain(`${Headline} If that is on purpose, run: proconsul alerts retire ${word}`);
+      const Instances = [["", "", String(goneMs)]];
+      found.set(`service/${key}`, { Kind: "service", Name, Summary, Headline, Instances, wanted, causes: ["outage"] });
+    }
+    return found;
+  }
+
+  #isCovered(name: string): boolean {
+    return this.#settings().receivers.some(({ services }) => nameMatcher(services)(name));
+  }
+
+  get #lives(): Map<string, Life> {
+    return (this.#loaded ??= new Map(
+      Array.from(this.#table?.rows(null, null) ?? [], ([key, bytes]) => [key, JSON.parse(text(bytes)) as Life]),
+    ));
+  }
+
+  #of(name: string): Life {
+    return this.#lives.get(fold(name)) ?? { ...NEW, name };
+  }
+
+  #put(life: Life): void {
+    const key = fold(life.name);
+    this.#lives.delete(key);
+    if (this.#lives.size >= 2 * SUBJECTS_MAX) this.#forget(this.#lives.keys().next().value!);
+    this.#lives.set(key, life);
+    this.#table?.set(key, utf8(JSON.stringify(life)), 0);
+  }
+
+  #forget(key: string): void {
+    this.#lives.delete(key);
+    this.#table?.delete(key);
+  }
+
+  #prune(wallMs: number): void {
+    if (Math.abs(wallMs - this.#prunedMs) < RESTART_MS) return;
+    this.#prunedMs = wallMs;
+    const keptMs = SHORT_LIFE_MS + this.#settings().afterMs;
+    for (const [key, { bornMs, goneMs, retiredMs }] of this.#lives)
+      if (wallMs > Math.max(bornMs + keptMs, goneMs + keptMs, retiredMs + DAY_MS)) this.#forget(key);
+  }
+}
+
+/** The state of the checks that a write removes, by their service. */
+function endsOf(state: StateStore, changes: readonly Change[], atMs: number): Map<string, Life["end"]> {
+  const ends = new Map<string, Life["end"]>();
+  for (const change of changes) {
+    if (change.table !== "checks" || change.after !== null || change.before?.Status !== "critical") continue;
+    const { CheckID, ServiceName } = change.before;
+    if (CheckID.startsWith("_service_maintenance:")) ends.set(fold(ServiceName), "maintenance");
+    else if (!ends.has(fold(ServiceName)) && atMs - (state.statusTimes.get(change.before) ?? atMs) >= FAILED_MS)
+      ends.set(fold(ServiceName), "failing");
+  }
+  return ends;
+}
