@@ -2,11 +2,12 @@
 //   node --test --test-name-pattern="a part of its title" test/features/setup/bad-days/bad-days.slow.ts
 import { describe, test } from "node:test";
 import { whyNoNetwork } from "../../../system/clusters/network.ts";
+import { ALERT_DAYS } from "./alert-days.ts";
 import { live } from "./day.ts";
 import { DOCTOR_DAYS } from "./doctor-days.ts";
 import { MANUAL_DAYS } from "./manual-days.ts";
 
-const DAYS = [...MANUAL_DAYS, ...DOCTOR_DAYS];
+const DAYS = [...MANUAL_DAYS, ...ALERT_DAYS, ...DOCTOR_DAYS];
 
 // A day mostly waits.
 describe("a bad day is told and mended", { concurrency: 3, skip: whyNoNetwork() ?? false }, () => {
