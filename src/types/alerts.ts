@@ -26,7 +26,7 @@ export interface OpenAlert {
   /** The same in all messages about it, from its opening to its closing. */
   ID: string;
   Kind: AlertKind;
-  /** The node or the service. For the datacenter: `failure-tolerance`, `backup`, `certificate` or `client-certificate`. */
+  /** The node or the service. For the datacenter: `failure-tolerance`, `backup`, `certificate` and so on. */
   Name: string;
   /** The highest severity that a receiver currently knows of. */
   Severity: AlertSeverity;

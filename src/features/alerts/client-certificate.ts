@@ -9,7 +9,7 @@ export const EXPIRY_TAG = "cert_ends";
 const WEEK_MS = 7 * 86_400_000;
 const CHECK_MS = 60_000;
 
-/** When a certificate expires, if that is soon. Otherwise 0. Every way of renewing has done so before the last tenth. */
+/** When a certificate expires, if that is soon. Otherwise 0. Every renewal is due before the last tenth. */
 export function nearExpiryMs(platform: Platform): number {
   const soon = (platform.tls?.expiries() ?? [])
     .filter(

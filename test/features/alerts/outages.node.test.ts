@@ -106,6 +106,16 @@ test("a server that is alone says what it knows, and closes that alert after a r
   await cluster.stop();
 });
 
+test("a follower that is cut off does not speak for the datacenter", async () => {
+  const { got, cluster, followers } = await three();
+  cluster.cut([followers[0]!]);
+  await cluster.advance(90_000);
+  const { summary } = got.all.find(({ json }) => json.data.name === "leader")!.json.data;
+  assert.match(summary, /Either it is cut off/);
+  assert.doesNotMatch(summary, /accepts no writes/);
+  await cluster.stop();
+});
+
 test("a disk that fills up while nobody writes is told, and stops the heartbeat", () =>
   withAlerts({ receivers: [HOOK], heartbeat_url: "https://beat.example.com/" }, async (agent, got) => {
     agent.platform.blobs.freeBytes = async () => 0;
@@ -153,7 +163,7 @@ test("a client agent's certificate that is not renewed opens an alert", async ()
     platformOf: () => ({ fetch: got.fetch }),
   });
   const { platform } = (await cluster.untilLeader()).running!.agent;
-  const client = await cluster.addClient();
+  const client = await cluster.join("client");
   const { agent } = client.running!;
   let expiresAtMs = platform.wall() + 3_600_000;
   const tls = { expiries: () => [{ kind: "cert", file: "", expiresAtMs }] };

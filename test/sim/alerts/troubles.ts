@@ -30,9 +30,9 @@ export class Troubles extends Clients {
     const ServiceID = this.random.below(3) === 0 ? "" : `ailing-${number}`;
     // A node's failure affects all of its instances, so this one has another instance elsewhere.
     for (const node of ["box-0", Node]) await this.#register({ Node: node, Service: { Service: "steady" } });
+    if (ServiceID !== "" && this.random.below(4) === 0) return this.#crashLoop({ Node, ServiceID });
     if (ServiceID !== "" && this.random.below(2) === 0)
       await this.#register({ Node: "box-0", Service: { Service: ServiceID } });
-    if (ServiceID !== "" && this.random.below(4) === 0) return this.#crashLoop({ Node, ServiceID });
     for (let flaps = 1 + this.random.below(3); flaps > 0 && !this.isStopped; flaps--) {
       await this.set({ Node, ServiceID }, this.pick(["critical", "critical", "warning"]));
       await this.sim.sleep(between(this.random, 0, this.pick([1000, 10_000, 40_000])));
@@ -49,9 +49,9 @@ export class Troubles extends Clients {
 
   /** Its breaks are long enough for the leader to see, and its failures are often shorter than `after`. */
   async #crashLoop(check: Pick<HealthCheck, "Node" | "ServiceID">): Promise<void> {
-    for (let rounds = 12; rounds > 0 && !this.isStopped; rounds--) {
+    for (let rounds = 16; rounds > 0 && !this.isStopped; rounds--) {
       await this.set(check, "critical");
-      await this.sim.sleep(4000);
+      await this.sim.sleep(4400);
       if (this.isStopped) return;
       await this.set(check, "passing");
       await this.sim.sleep(600);

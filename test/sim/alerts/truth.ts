@@ -86,7 +86,9 @@ export class Truth {
     const steady = this.#steady;
     const isSame = steady.term === term && atMs - steady.lastMs <= GAP_MS && state.level >= 3;
     this.#steady = { term, sinceMs: isSame ? steady.sinceMs : atMs, lastMs: atMs };
-    this.#weigh(isSame ? atMs - steady.lastMs : null);
+    // A crash loop itself writes every few seconds.
+    const isLed = steady.term === term && atMs - steady.lastMs <= 3 * GAP_MS && state.level >= 3;
+    this.#weigh(isLed ? atMs - steady.lastMs : null);
     for (const [subject, { status, sinceMs }] of this.#troubles) {
       const lastedMs = atMs - Math.max(sinceMs, this.#steady.sinceMs);
       if (status !== "critical" || lastedMs < this.#afterMs + SLACK_MS) continue;

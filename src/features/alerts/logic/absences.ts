@@ -1,5 +1,5 @@
-// Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so from
-// the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
+// Remembers the services that have lost their last instance, which the catalog forgets at once. Every server does so
+// from the log, so a new leader knows them too. Once an alert is open, that alert is the memory.
 import type { AlertsConfig, ReceiverConfig } from "../../../config/alerts.ts";
 import type { AlertRecord } from "../../../state/alert.ts";
 import type { Change } from "../../../state/change.ts";

@@ -50,8 +50,8 @@ interface Subject {
   alert: StoredAlert | null;
   /**
    * The starts, by "DIRECTION RECEIVER RANK". The rank is what the receiver knows, so a message resets a clock.
-   * "fails CAUSE 0" is the start that a cause would have had without its breaks. "rests CAUSE 0" is when a break makes up
-   * for it. Neither ever runs out.
+   * "fails CAUSE 0" is the start that a cause would have had without its breaks. "rests CAUSE 0" is when a break
+   * makes up for it. Neither ever runs out.
    */
   readonly clocks: Map<string, number>;
   dueMs: number;
