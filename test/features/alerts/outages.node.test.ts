@@ -33,7 +33,7 @@ for (const [how, crash] of Object.entries(CRASHES))
 test("a rolling deployment sends nothing, and one instance in a crash loop does", () =>
   withAlerts(ALL, async (agent, got) => {
     await setInstance(agent, "web-old", "passing");
-    for (const id of [..."abcdefzz"]) {
+    for (const id of "abcdefzz") {
       assert.deepEqual(got.all, []);
       await setInstance(agent, `web-${id}`, "critical");
       await agent.advance(22_000);
