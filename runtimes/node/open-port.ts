@@ -95,7 +95,8 @@ export function listenError(error: NodeJS.ErrnoException, address: string, port:
     error.code === "EADDRINUSE"
       ? "the port is in use; stop the other process or choose another port"
       : error.code === "EADDRNOTAVAIL"
-        ? "this machine has no such address"
+        ? "this machine has no such address; if it has a new one, replace the old one in the flags and in every " +
+          "configuration file, such as init.hcl (bind_addr, advertise_addr, addresses), and start again"
         : error.code === "EACCES"
           ? "no permission to listen on this port"
           : error.message;
