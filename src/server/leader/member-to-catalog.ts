@@ -95,6 +95,7 @@ const isAnother = (id: string, other: string): boolean => id !== "" && id !== ot
 function isCurrent(member: Member, state: StateStore): boolean {
   const node = state.nodeNamed(member.name);
   if (node === null || node.Address !== member.address || node.ID !== member.id) return false;
+  if (node.Datacenter !== member.datacenter) return false;
   const health = state.check(member.name, SERF_HEALTH).value;
   if (health === null || health.Status !== "passing" || health.Output !== ALIVE_OUTPUT) return false;
   if (member.server === null) return true;

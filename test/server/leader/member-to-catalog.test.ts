@@ -148,3 +148,10 @@ test("a member whose name is the start of another node's ID is not taken for tha
   assert.equal(reconcileMember({ ...client, name: "db", status: "left" }, state), null);
   assert.equal(reconcileMember({ ...client, name: "db", status: "failed" }, state), null);
 });
+
+test("a server that returns under another datacenter's name gets that name in the catalog", () => {
+  const renamed = { ...server, datacenter: "east" };
+  const state = storeAfter(server, renamed);
+  assert.equal(state.node("s1").value?.Datacenter, "east");
+  assert.equal(reconcileMember(renamed, state), null);
+});
