@@ -90,7 +90,11 @@ export function judge(facts: Facts): Report {
     if (verdict === null) continue;
     if (verdict.length === 0) report.Passed.push(Check);
     for (const each of verdict)
-      if (each instanceof Unknown) report.Unchecked.push({ Check, Reason: isFolded ? FOLDED : each.why });
+      if (each instanceof Unknown)
+        report.Unchecked.push({
+          Check,
+          Reason: isFolded && !each.why.startsWith("The agent has no") ? FOLDED : each.why,
+        });
       else report.Findings.push({ Check, ...each });
   }
   report.Findings.sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical"));

@@ -51,6 +51,10 @@ export function firstCauses(facts: Facts): Cause[] {
   if (agent instanceof Unknown || agent.Reach === undefined) {
     if (!isLost || (!(agent instanceof Unknown) && agent.OnWorkers)) return [];
     const Remedy = "Start every server that is off, and check the network between them.";
+    const { members } = facts;
+    // Consul has neither of the commands.
+    if (!(members instanceof Unknown) && members.alive.some(({ build }) => !build.includes(":proconsul-")))
+      return [critical("quorum", "The agent reaches no leader.", Remedy)];
     return [{ ...critical("quorum", "The agent reaches no leader.", Remedy, START), Otherwise: recovery(null) }];
   }
   const { Servers, Voters } = agent.Reach;

@@ -325,6 +325,13 @@ test("`doctor` reports mixed versions among live members, even if the agent lack
   assert.match(report.Unchecked[0]!.Reason, /Consul, or an older version/);
 });
 
+test("`doctor` reports that Consul has no leader, without commands that Consul lacks", () => {
+  const unknown = new Unknown("No cluster leader");
+  const members = { alive: [{ name: "n", build: "1.7.3:8b4a3d95" }], isPartial: false };
+  const report = judge({ agent: unknown, group: unknown, backup: unknown, members });
+  assert.deepEqual(finding(report, "quorum", /no leader/).Commands, []);
+});
+
 test("`doctor` tells builds apart by version, commit and level, but not by an unknown commit", async () => {
   const problems = async (...builds: string[]) => {
     const listed = builds.map((text, at) => {

@@ -75,11 +75,19 @@ async function targetsOf({ config, lan, role }: Agent): Promise<Target[]> {
 }
 
 async function probeServer(agent: Agent, { server, gossip, ...target }: Target): Promise<ServerProbe> {
-  const ports = [server && probePort(agent, "server", server), gossip && probePort(agent, "gossip", gossip)];
+  const ports = [
+    server && probePort(agent, "server", server),
+    gossip && probePort(agent, "gossip", gossip, server === undefined),
+  ];
   return { ...target, Ports: await Promise.all(ports.filter((port) => typeof port === "object")) };
 }
 
-async function probePort({ network, config }: Agent, Kind: PortProbe["Kind"], Address: string): Promise<PortProbe> {
+async function probePort(
+  { network, config }: Agent,
+  Kind: PortProbe["Kind"],
+  Address: string,
+  isStranger = false,
+): Promise<PortProbe> {
   const well: PortProbe = { Kind, Address, Fault: "", Detail: "", OffsetMs: null };
   const client = Kind === "server" ? network.client : network.memberClient;
   try {
@@ -89,6 +97,9 @@ async function probePort({ network, config }: Agent, Kind: PortProbe["Kind"], Ad
     if (!(error instanceof OperationalError)) throw error;
     const { message, code } = error;
     const fault = FAULTS.find(([words]) => words.test(message))?.[1] ?? "other";
+    // Any reply that is not a member's reads so. Only from a known server does it mean an old version.
+    if (isStranger && message.includes("a version before"))
+      return { ...well, Fault: "foreign", Detail: "it is no agent of this datacenter, or it wants a gossip key" };
     // A member serves no pings on its gossip port, but to say so it has had to accept the call.
     if (code === "unsupported" && fault === "other") return well;
     // Calls to members are sealed even while keys are being rolled out.

@@ -65,6 +65,9 @@ export const DOCTOR_DAYS: readonly Day[] = [
       const report = await site.type(s1, `proconsul doctor -data-dir=${s1.dataDir} || true`);
       for (const [, command] of report.split("\n\n")[1]!.matchAll(/^ +\$ (.*)$/gm))
         await site.type(s1, command!.replace("<management token>", site.token));
+      // A new leader gives the nodes that it has not met a minute or two to appear.
+      const failed = async () => (await s1.api("GET", "health/state/critical", site.token)).json?.length === 2;
+      await s1.until("the lost servers count as failed", failed, 150_000);
     },
     leaves: ["failure-tolerance"],
   },
