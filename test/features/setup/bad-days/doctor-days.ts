@@ -65,9 +65,8 @@ export const DOCTOR_DAYS: readonly Day[] = [
       const report = await site.type(s1, `proconsul doctor -data-dir=${s1.dataDir} || true`);
       for (const [, command] of report.split("\n\n")[1]!.matchAll(/^ +\$ (.*)$/gm))
         await site.type(s1, command!.replace("<management token>", site.token));
-      // A new leader gives the nodes that it has not met a minute or two to appear.
-      const failed = async () => (await s1.api("GET", "health/state/critical", site.token)).json?.length === 2;
-      await s1.until("the lost servers count as failed", failed, 150_000);
+      // The lost machines would stay in the catalog, as failed, for three days.
+      for (const Node of ["s2", "s3"]) await s1.api("PUT", "catalog/deregister", site.token, { Node });
     },
     leaves: ["failure-tolerance"],
   },
