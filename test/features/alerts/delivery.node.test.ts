@@ -8,7 +8,18 @@ import { aclOn, manage } from "../../agent/acl/fixture.ts";
 import { startTestAgent } from "../../support/agent.ts";
 import { BACKUP, MemoryObjects } from "../backup/support.ts";
 import { onTables } from "../history/journal-fixture.ts";
-import { CHAT, HOOK, receiver, Receivers, reload, SECRET, setInstance, statusAt, withAlerts } from "./support.ts";
+import {
+  CHAT,
+  HOOK,
+  receiver,
+  Receivers,
+  reload,
+  SECRET,
+  remove,
+  setInstance,
+  statusAt,
+  withAlerts,
+} from "./support.ts";
 
 const ONE = { receivers: [HOOK] };
 const DAY_MS = 86_400_000;
@@ -229,6 +240,27 @@ test("a server that sleeps keeps its deadlines, and sets no alarm when nothing i
   await wake((agent) => setInstance(agent, "web-1", "passing"));
   assert.equal(Math.floor((alarmMs - wallMs) / 1000), 60);
 });
+
+for (const vanishes of [false, true])
+  test(`a server that sleeps between all steps tells of a service that keeps ${vanishes ? "vanishing" : "failing"}`, async () => {
+    const [stores, got] = [onTables(), new Receivers()];
+    let wallMs = Date.UTC(2030, 0, 1);
+    const wake = async (untilNextMs: number, use: (agent) => unknown) => {
+      const platform = { ...stores.platform, fetch: got.fetch, alarmAt: () => {} };
+      const options = { ...stores, settings: { alerts: ONE }, platform, startMs: wallMs, seed: wallMs % 9973 };
+      const agent = await startTestAgent(options);
+      await use(agent);
+      await agent.advance(1000);
+      await agent.stop();
+      wallMs += untilNextMs;
+    };
+    for (let round = 0; round < 6; round++) {
+      await wake(2000, (agent) => setInstance(agent, "web-1", "passing"));
+      await wake(20_000, (agent) => (vanishes ? remove(agent, "app") : setInstance(agent, "web-1", "critical")));
+      await wake(2000, () => {});
+    }
+    assert.deepEqual(got.events(), ["opened web outage"]);
+  });
 
 test("a certificate in its last tenth opens an alert", async () => {
   const nowMs = Date.UTC(2030, 0, 1);
