@@ -34,7 +34,10 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     stderr: (text) => write(process.stderr, text),
     drain,
     stdin: readStdin,
-    prompt: async (question) => (process.stdin.isTTY ? askLine(question) : null),
+    async prompt(question, isWhole) {
+      if (!process.stdin.isTTY) return null;
+      return isWhole ? (await import("./pasted-lines.ts")).askPasted(question, isWhole) : askLine(question);
+    },
     confirm,
     writeFile: writeWhole,
     makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),

@@ -33,8 +33,11 @@ export interface CliIo {
   drain?(): Promise<void>;
   /** Reads standard input to the end. */
   stdin(): Promise<Uint8Array>;
-  /** Asks for one line. It returns null, and reads nothing, unless standard input is a terminal. */
-  prompt?(question: string): Promise<string | null>;
+  /**
+   * Asks for one line. It returns null, and reads nothing, unless standard input is a terminal.
+   * @param isWhole makes it read lines until they are whole, or until the user enters an empty one.
+   */
+  prompt?(question: string, isWhole?: (text: string) => boolean): Promise<string | null>;
   /** Asks a yes-or-no question. The end of the input counts as no. */
   confirm?(question: string): Promise<boolean>;
 

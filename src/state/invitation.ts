@@ -103,18 +103,13 @@ export function admission(
     const message = `Another invitation has founded ${quote(Datacenter)}. If that server is gone, delete that invitation`;
     return isFounded ? { code: "conflict", message } : null;
   }
-  const isHeld = (other: Invitation): boolean =>
-    other.Datacenter === "" &&
-    other.UsedBy.some((use) => fold(use.Node) === fold(node) && nowMs < use.Time + NAME_HELD_MS);
-  if (!store.hasNode(node) && !store.invitations.some(isHeld)) return null;
-  return {
-    code: "conflict",
-    message:
-      `The node name ${quote(node)} is taken: choose another with -node. If that machine is gone, run ` +
-      `"proconsul force-leave -prune" for it, or PUT /v1/catalog/deregister if it is no member. Delete its ` +
-      "invitation if it joined within the last hour",
-  };
+  if (!store.hasNode(node) && !store.invitations.some((other) => holdsName(other, node, nowMs))) return null;
+  return { code: "conflict", message: `The node name ${quote(node)} is taken: choose another with -node` };
 }
+
+/** True if a machine has just joined under this name with the invitation. */
+export const holdsName = ({ Datacenter, UsedBy }: Invitation, node: string, nowMs: number): boolean =>
+  Datacenter === "" && UsedBy.some((use) => fold(use.Node) === fold(node) && nowMs < use.Time + NAME_HELD_MS);
 
 interface InvitationUseCommand extends Joiner {
   type: "invitation.use";

@@ -44,9 +44,18 @@ export function formatInvitation({
   return (authority ? WITH_AUTHORITY : PREFIX) + encodeBase64Url(concat([body, checksumOf(body)]));
 }
 
-/** Line breaks and spaces from copying are ignored. @throws OperationalError, which never shows the text. */
+/** True once the text holds a whole invitation. */
+export function isWholeInvitation(given: string): boolean {
+  try {
+    return Boolean(parseInvitation(given));
+  } catch {
+    return false;
+  }
+}
+
+/** Line breaks, spaces and a mail's quoting are ignored. @throws OperationalError, which never shows the text. */
 export function parseInvitation(given: string): InvitationText {
-  const word = given.replaceAll(/\s/g, "");
+  const word = given.replaceAll(/[\s>]/g, "");
   const hasAuthority = word.startsWith(WITH_AUTHORITY);
   const isKnown = hasAuthority || word.startsWith(PREFIX);
   if (/^pci\d+_/.test(word) && !isKnown)

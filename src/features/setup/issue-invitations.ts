@@ -16,6 +16,7 @@ import { checkHolder } from "../ca/signing-request.ts";
 import type { AgentAuthority } from "./agent-ca.ts";
 import type { Join, JoinTokens } from "./join-and-renew-calls.ts";
 import type { Admitted, InvitationRequest, Inviter } from "./endpoints.ts";
+import { freeName } from "./free-name.ts";
 import { digestOf, formatInvitation, SECRET_BYTES } from "./invitation-text.ts";
 import { newToken } from "./machine-tokens.ts";
 
@@ -128,8 +129,12 @@ export class ServerInviter implements Inviter {
       server.state.invitations().value.find((each) => each.SecretHash === secretHash) ?? null;
     // A stranger must cost neither a check of a signature nor an entry in the log.
     const keyHash = find() === null ? "" : digestOf(utf8((await subjectOf(csr)).publicKey));
+    const joiner = { node, keyHash, nowMs: Math.floor(platform.wall()) };
+    // Only a machine that nothing but its name keeps out may free that name.
+    const isNew = admission(find(), joiner, { invitations: [], hasNode: () => false }) === null;
+    if (isNew && find()?.Datacenter === "") await freeName(this.#agent, joiner);
     const { state } = server;
-    const [invitation, joiner] = [find(), { node, keyHash, nowMs: Math.floor(platform.wall()) }];
+    const invitation = find();
     const store = {
       invitations: state.invitations().value,
       hasNode: (name: string) => state.nodeNamed(name) !== null,
