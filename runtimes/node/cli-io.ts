@@ -42,8 +42,8 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     writeFile: writeWhole,
     makeDir: (path) => readable(path, async () => void (await mkdir(path, { recursive: true }))),
     storage: async (url) => (await import("./snapshot-storage.ts")).snapshotStorage(url),
-    archive: async (url, keyFile) =>
-      (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env),
+    archive: async (url, keyFile, keyLines) =>
+      (await import("./backup/open-archive.ts")).archiveAccess(url, keyFile, process.env, keyLines),
     spawn: spawnChild,
     programs: async () => (await import("./other-programs.ts")).otherPrograms,
     serve: async (port, handle) => (await import("./ui-command-server.ts")).serveLocally(port, handle),

@@ -34,6 +34,8 @@ const installer = (): Installer => ({
   read: (path) => naming(path, () => readFile(path, "utf8")),
   write: (path, text, mode) => naming(path, () => write(path, text, mode)),
   remove: (path) => naming(path, () => rm(path, { force: true })),
+  seed: (dataDir, seed) =>
+    naming(dataDir, async () => (await import("./storage/seed-server.ts")).seedServer(dataDir, seed)),
   async chainAt(address) {
     const anybody = { rejectUnauthorized: false, checkServerIdentity: () => undefined };
     const socket = (await dial(address, { timeoutMs: HANDSHAKE_MS }, anybody)) as TLSSocket;

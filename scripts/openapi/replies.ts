@@ -16,6 +16,8 @@ import type { CaConfiguration, CaRoots, LeafCertificate } from "../../src/types/
 import type { Intention } from "../../src/types/intention.ts";
 import type { AlertRetirement, AlertStatus, AlertTest } from "../../src/types/alerts.ts";
 import type { ShownInvitation } from "../../src/types/invitation.ts";
+import type { RecoveryFileFacts } from "../../src/client/doctor/facts.ts";
+import type { IssuedRecoveryFile } from "../../src/features/setup/rebuild/routes.ts";
 import type { LockOutReport } from "../../src/types/lock-out.ts";
 import type { Availability } from "../../src/types/availability.ts";
 import type { History, UndoPreview } from "../../src/types/journal.ts";
@@ -162,6 +164,9 @@ export interface Replies {
   "GET /v1/operator/invitations": ShownInvitation[];
   "DELETE /v1/operator/invitation/{invitation}": true;
   "PUT /v1/operator/lock-out": LockOutReport;
+  "GET /v1/operator/recovery-file": RecoveryFileFacts;
+  "PUT /v1/operator/recovery-file": IssuedRecoveryFile;
+  "PUT /v1/operator/recovery-file/saved": true;
   "GET /v1/operator/backup": Status<200 | 429, ResultOf<typeof backupStatus>>;
   "GET /v1/operator/migration": MigrationStatus;
   "PUT /v1/operator/migration/copy": MigrationOutcome;

@@ -53,8 +53,8 @@ export interface CliIo {
    * @throws Error naming the missing setting or package.
    */
   storage?(url: string): Promise<ClientStorage>;
-  /** Opens a backup archive. `keyFile` may be "". Absent if unsupported. @throws OperationalError */
-  archive?(url: string, keyFile: string): Promise<ArchiveAccess>;
+  /** Opens a backup archive, with the keys of a file, those given, or none. Absent if unsupported. @throws OperationalError */
+  archive?(url: string, keyFile: string, keyLines?: readonly string[]): Promise<ArchiveAccess>;
   /** Creates a directory and its parents. Absent if files need no directories. */
   makeDir?(path: string): Promise<void>;
   /** Names in a directory, sorted, without "." and "..". */
@@ -143,10 +143,20 @@ export interface Installer extends MachineInfo {
   /** Replaces a file atomically and durably. It then belongs to the directory's owner. */
   write(path: string, text: string, mode: number): Promise<void>;
   remove(path: string): Promise<void>;
+  /** Replaces the Raft data and the node ID in an unused data directory. Null only removes them. */
+  seed(dataDir: string, seed: ServerSeed | null): Promise<void>;
   /** Completes a TLS handshake and sends nothing. Returns the certificates that it saw, unverified, in DER. */
   chainAt(address: string): Promise<Uint8Array[]>;
   /** Calls agents as one with this configuration would. */
   peersOf(config: AgentConfig): Peers;
+}
+
+/** The data with which a rebuilt server starts. `name` and `term` are the snapshot's. */
+export interface ServerSeed {
+  readonly nodeId: string;
+  readonly term: number;
+  readonly name: string;
+  readonly snapshot: Uint8Array;
 }
 
 /** A package as npm can install it: by a git or HTTP URL, or from the bytes of a packed archive. */

@@ -71,9 +71,9 @@ export function registerNeeds(request: CatalogRegister, state: StateStore): Need
   const { node, service, checks } = request;
   const needs = [
     ...(service === null ? [] : serviceNeeds(state, node.Node, service)),
-    ...(changesNode(request, state.node(node.Node).value) ? nodeNeeds(state, node) : []),
+    ...(changesNode(request, state.nodeNamed(node.Node)) ? nodeNeeds(state, node) : []),
   ];
-  const hasNode = checks.length > 0 && state.node(node.Node).value !== null;
+  const hasNode = checks.length > 0 && state.nodeNamed(node.Node) !== null;
   for (const [at, check] of checks.entries()) {
     // Thousands of checks may have the same place.
     const last = checks[at - 1];

@@ -24,6 +24,7 @@ export const cliFeatures: CliFeatures = {
     ["try", async () => (await import("./setup/try/command.ts")).tryOut],
     ["init", async () => (await import("./setup/commands/init.ts")).init],
     ["invite", async () => (await import("./setup/commands/invite.ts")).inviteCommands],
+    ["recovery-file", async () => (await import("./setup/commands/recovery-file.ts")).recoveryFileCommands],
     [["lock-out", "authority"], async () => (await import("./setup/commands/lock-out.ts")).lockOutCommands],
   ],
   all: async () => (await import("./all.ts")).features,

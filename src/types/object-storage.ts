@@ -10,6 +10,8 @@ export interface Aead {
 export interface ArchiveKey {
   readonly id: string;
   readonly aead: Aead;
+  /** The secret as the key file has it. */
+  readonly line?: string;
 }
 
 /** Named byte strings. Writes are atomic. Every method rejects with a readable message. */

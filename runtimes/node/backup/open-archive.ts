@@ -25,9 +25,15 @@ const LIMITS = { timeoutMs: 50_000 };
 const PROOF_TIMEOUT_MS = 6 * 3_600_000;
 
 /** Opens an archive for a command. @throws OperationalError */
-export async function archiveAccess(url: string, keyFile: string, env: Env): Promise<ArchiveAccess> {
+export async function archiveAccess(
+  url: string,
+  keyFile: string,
+  env: Env,
+  keyLines: readonly string[] = [],
+): Promise<ArchiveAccess> {
+  const keys = keyLines.length === 0 ? readKeys(keyFile) : parseKeys(keyLines.join("\n"), "the backup key", cipher);
   const random = (length: number): Uint8Array => crypto.getRandomValues(new Uint8Array(length));
-  return { storage: await openObjects(url, env), keys: readKeys(keyFile), gzip, random };
+  return { storage: await openObjects(url, env), keys, gzip, random };
 }
 
 /**

@@ -64,9 +64,9 @@ function checked(args: Maintenance): Maintenance {
 function needOf({ node, id }: Maintenance, { server, lan }: Agent): Need {
   // ACL rules are case-sensitive but the pool's lookup is not, so check the name as the member spells it.
   if (id === "") return toWrite("node", lan.pool.members.find(({ name }) => fold(name) === fold(node))?.name ?? node);
-  const service = server.state.nodeServices(node).value?.Services.find(({ ID }) => ID === id);
+  const service = server.state.instance(node, id);
   // An instance that is not in the catalog yet could belong to any service.
-  return service === undefined ? { ...toWrite("service"), scope: "prefix" } : toWrite("service", service.Service);
+  return service?.ID !== id ? { ...toWrite("service"), scope: "prefix" } : toWrite("service", service.Service);
 }
 
 function peerOf({ lan, datacenter }: Agent, node: string): Peer {

@@ -19,6 +19,7 @@ import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
+import { recoveryFile } from "./recovery-file-check.ts";
 import { routes } from "./route-checks.ts";
 
 /** The output of `doctor -format=json`. */
@@ -55,6 +56,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   registrations: ofAgent(registrations),
   routes,
   backup: backups,
+  "recovery-file": ({ recovery }) => recoveryFile(recovery),
   clocks,
   "open-files": ofAgent(openFiles),
   "server-count": serverCount,

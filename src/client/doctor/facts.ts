@@ -137,6 +137,14 @@ export interface GroupFacts {
   Servers: { Name: string; Address: string; Voter: boolean; Healthy: boolean }[];
 }
 
+/** The reply of GET /v1/operator/recovery-file, which Consul does not have. */
+export interface RecoveryFileFacts {
+  /** When it was saved last, in epoch milliseconds. Null if never. */
+  SavedMs: number | null;
+  /** What has changed since, in words. */
+  Changed: string[];
+}
+
 /** What `doctor` reads of /v1/agent/members. */
 export interface MemberFacts {
   alive: { name: string; build: string }[];
@@ -164,4 +172,6 @@ export interface Facts {
   readonly usage?: QuotaReport | Unknown;
   readonly mesh?: XdsUnobeyedLists | Unknown;
   readonly routes?: RouteHealth | Unknown;
+  /** Only from an agent that `init` set up. */
+  readonly recovery?: RecoveryFileFacts | Unknown;
 }

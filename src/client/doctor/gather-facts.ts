@@ -7,7 +7,14 @@ import { parseJson } from "../json.ts";
 import { ClientError, type RequestOptions, type Transport } from "../transport.ts";
 import type { AgentMember } from "../types.ts";
 import { isCutOff } from "./first-causes.ts";
-import { type AgentFacts, type Facts, type GroupFacts, type MemberFacts, Unknown } from "./facts.ts";
+import {
+  type AgentFacts,
+  type Facts,
+  type GroupFacts,
+  type MemberFacts,
+  type RecoveryFileFacts,
+  Unknown,
+} from "./facts.ts";
 
 /** How long to wait for the facts: longer than an agent holds a request while there is no leader. */
 export const GATHER_MS = 20_000;
@@ -109,6 +116,14 @@ export async function gather(
   ]);
   if (silences.length === answers.length) return new Unknown(silences[0]!);
   const [agent, group, members, backup, mesh, routes] = answers;
+  if (!(agent instanceof Unknown) && agent.Managed) {
+    const route = "operator/recovery-file";
+    const read = async (): Promise<RecoveryFileFacts> =>
+      (await transport.read<RecoveryFileFacts>(route, options)).value;
+    // It needs the same right and the same leader, so it would only fail again, and slowly.
+    const recovery = group instanceof Unknown ? group : await ask(route, read, ({ Changed }) => Array.isArray(Changed));
+    return { agent, group, members, backup, mesh, routes, recovery };
+  }
   if (agent instanceof Unknown || !agent.OnWorkers) return { agent, group, members, backup, mesh, routes };
   const readUsage = async (): Promise<QuotaReport> =>
     (await transport.read<QuotaReport>("operator/quotas", options)).value;

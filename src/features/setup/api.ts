@@ -5,11 +5,12 @@ import { doctorRoutes, serverClock } from "./doctor/routes.ts";
 import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
 import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
 import { lockOutRoutes } from "./lock-out/routes.ts";
+import { recoveryEndpoints, recoveryRoutes } from "./rebuild/routes.ts";
 import { invitationRoutes } from "./routes.ts";
 
 /** See `Feature.rest`. */
 export const setupApi: Api = {
-  routes: [...invitationRoutes, ...lockOutRoutes, ...doctorRoutes, ...quotaRoutes],
+  routes: [...invitationRoutes, ...lockOutRoutes, ...recoveryRoutes, ...doctorRoutes, ...quotaRoutes],
   endpoints: [
     invitationCreate,
     invitationDelete,
@@ -19,6 +20,7 @@ export const setupApi: Api = {
     quotaUsage,
     rotationStep,
     rotationSurvey,
+    ...recoveryEndpoints,
   ],
   memberActions: [rotationNotice],
 };

@@ -2,6 +2,7 @@
 import type { Agent } from "../../agent/agent.ts";
 import type { Part } from "../../agent/agent-part.ts";
 import { ENROLL_PATH } from "../../rpc/tls-policy.ts";
+import { text } from "../../util/bytes.ts";
 import { AgentAuthority } from "./agent-ca.ts";
 import { callIn } from "./join-and-renew-calls.ts";
 import { inviters } from "./endpoints.ts";
@@ -15,6 +16,7 @@ import { catchUpIn } from "./lock-out/catch-up-calls.ts";
 import { rotators } from "./lock-out/endpoints.ts";
 import { Signer } from "./lock-out/signer.ts";
 import { step, survey } from "./lock-out/step.ts";
+import { recoveryIssuers } from "./rebuild/routes.ts";
 
 /** @throws OperationalError if the authority's file is missing or damaged. */
 export async function attachServer(agent: Agent): Promise<Part> {
@@ -39,5 +41,10 @@ export async function attachServer(agent: Agent): Promise<Part> {
   agent.serverRole.isFromInit = isFromInit;
   server.add(endingTokens(agent));
   if ((await platform.blobs.read(FILES.mayFound)) !== null) server.add(await founding(agent));
+  recoveryIssuers.set(agent, async () =>
+    (await import("./rebuild/issue-recovery-file.ts")).recoveryIssuer(agent, signer),
+  );
+  const recall = await platform.blobs.read(FILES.recall);
+  if (recall !== null) server.add((await import("./rebuild/recall-members.ts")).recalling(agent, text(recall)));
   return signer.own;
 }

@@ -19,6 +19,10 @@ export const FILES = {
   rotation: "rotation.json",
   /** Lets this server start a new group, once. */
   mayFound: "may-found",
+  /** On a rebuilt server: the keys of the archive. */
+  backupKey: "backup.key",
+  /** Makes a rebuilt server call the nodes of its catalog, at the gossip ports that it lists. */
+  recall: "recall-members.json",
   /** For the operator. The agent reads it only while it founds the datacenter. */
   managementToken: "management.token",
   /** Exists while `init` has not finished. It holds the machine's key, so that a repeat spends no second use. */

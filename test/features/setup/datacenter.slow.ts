@@ -90,7 +90,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
       const { code, out } = await machine.run(["doctor"], { env });
       // These depend on the machine that runs the test.
       const found = out.match(/(?<=^(?:WARNING|CRITICAL) )(?!disk|open-files)[\w-]+/gm);
-      assert.deepEqual([code, found], [2, ["backup"]], out);
+      assert.deepEqual([code, found], [2, ["backup", "recovery-file"]], out);
     }
   });
 

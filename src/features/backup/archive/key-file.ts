@@ -18,7 +18,7 @@ export function parseKeys(text: string, source: string, cipher: { key(bytes: Uin
     // A derived key is safe even if the same secret also encrypts gossip.
     const derive = (purpose: string): Uint8Array =>
       hmac(sha256, decodeBase64(line), utf8(`proconsul archive ${purpose}`));
-    keys.push({ id: hex(derive("id").subarray(0, 6)), aead: cipher.key(derive("key")) });
+    keys.push({ id: hex(derive("id").subarray(0, 6)), aead: cipher.key(derive("key")), line });
   }
   if (keys.length === 0) throw invalid("there is no key in it");
   return keys;

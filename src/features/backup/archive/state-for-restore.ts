@@ -9,7 +9,7 @@ import { ArchiveDamaged, asDamage } from "./format.ts";
 import { endOf, type Survey } from "./list-contents.ts";
 
 /** Clients may hold indexes of writes that the archive lacks. If one were used again, an old CAS could succeed. */
-const INDEX_MARGIN = 1_000_000;
+export const INDEX_MARGIN = 1_000_000;
 const FRAME_BYTES = 256 * 1024;
 
 /** The index at which a restored datacenter continues: well above every index in the archive. */
@@ -26,10 +26,12 @@ export async function indexAfterRestore(archive: Archive, found: Survey, restore
   return highest + INDEX_MARGIN;
 }
 
-/** Encodes a view as the `state.bin` of a snapshot file, with a higher index. */
-export function stateToRestore(view: StateSnapshot, index: number): Uint8Array {
-  // A restore ignores the log position.
-  const point: SnapshotPoint = { index, term: 1, configuration: { servers: [] }, configurationIndex: 1 };
+/** Encodes a view as the `state.bin` of a snapshot file, with a higher index. A restore ignores the log position. */
+export function stateToRestore(
+  view: StateSnapshot,
+  index: number,
+  point: SnapshotPoint = { index, term: 1, configuration: { servers: [] }, configurationIndex: 1 },
+): Uint8Array {
   const writer = new FrameWriter();
   const frames: Uint8Array[] = [];
   let batch: unknown[] = [point];

@@ -79,6 +79,11 @@ export class ContinuousBackup implements ServerPart {
     return new ContinuousBackup(options, await platform.openArchive(config, datacenter));
   }
 
+  /** The keys in use, as the key file has them. */
+  get keyLines(): string[] {
+    return this.#keys.flatMap(({ line }) => line ?? []);
+  }
+
   /** True while the archive is being read or written. */
   get isBusy(): boolean {
     const parts = this.#tenure?.parts;

@@ -8,6 +8,7 @@ import { buildConfig } from "../../../config/agent-config.ts";
 import { agentFlagSpecs, parseAgentFlags, portFlags } from "../../../config/agent-flags.ts";
 import type { AgentConfig } from "../../../config/config-types.ts";
 import { fileText } from "../../../config/file-text.ts";
+import { checkRebuildFlags, rebuildFlags } from "../rebuild/flags.ts";
 import { FILES, INVITATION_VARIABLE } from "../init-files.ts";
 import { isWholeInvitation, parseInvitation } from "../invitation-text.ts";
 
@@ -31,6 +32,11 @@ ACLs deny by default, gossip is encrypted, and agents use mutual TLS.
 Every other machine joins with an invitation from "proconsul invite create":
 
     $ proconsul init -join=-
+
+After the loss of every server, it brings the datacenter back from its backup
+and the file from "proconsul recovery-file save":
+
+    $ proconsul init -rebuild=dc1.recovery
 
 It starts no agent, and changes nothing on a machine that has data or keys.`,
   flags: [
@@ -59,12 +65,14 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
       type: "bool",
       usage: `Opens port ${GRPC_PORT} on loopback, for Envoy and gRPC clients. Invited machines inherit it.`,
     },
+    ...rebuildFlags,
   ],
   async run(call) {
     const { flags, io } = call;
     if (io.installer === undefined) throw new CliError("init needs Node, Bun or Deno");
     if (flags.has("join") && flags.has("datacenter"))
       throw new UsageError("-datacenter cannot be used with -join: the invitation names it");
+    checkRebuildFlags(call);
     const isReadReplica = flags.bool("read-replica");
     if (isReadReplica && !flags.has("join"))
       throw new UsageError("-read-replica needs -join: a read replica cannot found a datacenter");
@@ -83,8 +91,14 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     };
     const isFound = flags.string("advertise") === "" && config.bindAddress === "0.0.0.0";
     const advertise = isFound ? findingTemplate(config.advertiseAddress, host.interfaces ?? []) : undefined;
-    const { AGENT_FILE, initialize } = await import("../init/initialize.ts");
-    const machine = await initialize({ config, ports, advertise, configDir, invitation, isReadReplica }, host, io);
+    const { AGENT_FILE, checkUnused, initialize } = await import("../init/initialize.ts");
+    // A replay may take long, so a used machine is refused first.
+    if (flags.has("rebuild")) await checkUnused({ config, configDir }, host);
+    const rebuild = flags.has("rebuild")
+      ? await (await import("../rebuild/read-backup.ts")).readRebuild(call)
+      : undefined;
+    const request = { config, ports, advertise, configDir, invitation, rebuild, isReadReplica };
+    const machine = await initialize(request, host, io);
     const { isServer, datacenter, caFile } = machine;
     const role = machine.isReadReplica === true ? "read replica" : isServer ? "server" : "client agent";
     if (isReadReplica && machine.isReadReplica !== true)
@@ -93,7 +107,10 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
       call.warn("Sidecars also need connect { enabled = true } on all agents, and the servers do not have it.");
 
     const token = `${config.dataDir}/${FILES.managementToken}`;
-    if (invitation === null) {
+    if (rebuild !== undefined) {
+      call.print(`Rebuilt datacenter ${datacenter} on ${config.nodeName}. The old tokens work again.`);
+      call.print(`A new management token is in ${token}. Do not start an old server with its old data.`);
+    } else if (invitation === null) {
       call.print(`Wrote ${configDir}/${AGENT_FILE} and the keys of datacenter ${datacenter}.`);
       call.print(`The management token is in ${token}. Keep a copy elsewhere.`);
     } else call.print(`Joined ${datacenter} as ${role} ${config.nodeName}.`);
@@ -108,6 +125,10 @@ It starts no agent, and changes nothing on a machine that has data or keys.`,
     call.print(
       `Then let the command line reach it:\n  export CONSUL_HTTP_TOKEN_FILE=${forShell(token)} CONSUL_CACERT=${forShell(caFile)}${address}`,
     );
+    if (rebuild === undefined)
+      call.print(
+        "Then save the file that a rebuild needs, and move it elsewhere:\n  proconsul recovery-file save proconsul.recovery",
+      );
     return 0;
   },
 };

@@ -12,6 +12,7 @@ import { AgentAuthority, newAuthority, type SigningHost } from "../agent-ca.ts";
 import { requestFor, type Welcome } from "../join-and-renew-calls.ts";
 import { CA_DIR, CA_FILE, FILES, type KeptCertificate } from "../init-files.ts";
 import type { InvitationText } from "../invitation-text.ts";
+import type { Rebuild } from "../rebuild/rebuilt-store.ts";
 import { agentFile, type Machine } from "./write-init-hcl.ts";
 import { type JoinClock, pinnedAuthority, welcomeFor } from "./join-by-invitation.ts";
 
@@ -30,6 +31,8 @@ export interface InitRequest extends Pick<
   readonly configDir: string;
   /** Null founds a new datacenter. */
   readonly invitation: InvitationText | null;
+  /** Without an invitation: brings this datacenter back, instead of founding one. */
+  readonly rebuild?: Rebuild | undefined;
 }
 
 /** @throws OperationalError. After a refusal for existing data, nothing has changed. */
@@ -43,9 +46,11 @@ export async function initialize(
   checkHolder({ kind: "node", name: config.nodeName });
   const isRepeat = await checkUnused(request, host);
   const base = { ...request, caFile: `${configDir}/${CA_FILE}`, join: [], joinWan: [] };
-  const { datacenter, domain } = invitation ?? config;
+  const { datacenter, domain } = invitation ?? request.rebuild?.recovery ?? config;
   const first: Machine = { ...base, isServer: invitation === null, datacenter, primaryDatacenter: datacenter, domain };
   const asCaller = checked(first, host);
+  const rebuilt =
+    request.rebuild && (await import("../rebuild/rebuilt-files.ts")).rebuiltFiles(request.rebuild, asCaller, clock);
   const pinned = invitation && (await pinnedAuthority(invitation, host, clock));
 
   await host.makeDir(config.dataDir, 0o700);
@@ -55,9 +60,14 @@ export async function initialize(
   await host.write(inData(FILES.unfinished), key, SECRET);
   // An earlier attempt may have had another role.
   for (const name of Object.values(FILES)) if (name !== FILES.unfinished) await host.remove(inData(name));
+  if (isRepeat || rebuilt) await host.seed(config.dataDir, rebuilt?.seed ?? null);
 
   let welcome: Welcome;
-  if (invitation === null || pinned === null) {
+  if (rebuilt) {
+    ({ welcome } = rebuilt);
+    await host.write(first.caFile, (await AgentAuthority.open(rebuilt.authority, clock)).certificate, PUBLIC);
+    for (const [name, text] of rebuilt.files) await host.write(inData(name), text, SECRET);
+  } else if (invitation === null || pinned === null) {
     const authority = await AgentAuthority.open(await newAuthority(clock), clock);
     await host.write(first.caFile, authority.certificate, PUBLIC);
     await host.write(inData(FILES.managementToken), `${uuid(clock.random(16))}\n`, SECRET);
@@ -102,6 +112,7 @@ export async function initialize(
     encrypt: welcome.gossipKey,
     acl: { tokens },
     ...(server && { connect: { ca_secrets: server.caSecrets } }),
+    ...rebuilt?.settings,
   };
   await host.write(inData(FILES.settings), `${JSON.stringify(secrets, null, 2)}\n`, SECRET);
   if (server !== null) await host.write(inData(FILES.authority), server.authority, SECRET);
@@ -110,19 +121,29 @@ export async function initialize(
     const kept: KeptCertificate = { ...certificate, key, servers: invitation?.servers ?? [] };
     await host.write(inData(FILES.certificate), JSON.stringify(kept), SECRET);
   }
-  if (isFounder) await host.write(inData(FILES.mayFound), "", SECRET);
+  if (isFounder && !rebuilt) await host.write(inData(FILES.mayFound), "", SECRET);
   await host.write(`${configDir}/${AGENT_FILE}`, agentFile(machine), PUBLIC);
   await host.remove(inData(FILES.unfinished));
   return machine;
 }
 
 /** Returns true if an earlier `init` was interrupted. @throws OperationalError if there are data or keys. */
-async function checkUnused({ config: { dataDir }, configDir }: InitRequest, host: Installer): Promise<boolean> {
+export async function checkUnused(
+  { config: { dataDir }, configDir }: Pick<InitRequest, "config" | "configDir">,
+  host: Installer,
+): Promise<boolean> {
   const stored = await host.list(dataDir);
   const isRepeat = stored.includes(FILES.unfinished);
   const own: readonly string[] = isRepeat ? Object.values(FILES) : [];
+  // A rebuild writes these too. But once an agent has run, they are its data.
+  const isSeed = (name: string): boolean =>
+    isRepeat && !stored.includes(FILES.machineKey) && /^(?:raft$|node-id$|snapshots%2F)/.test(name);
   const isLeftOver = (name: string): boolean =>
-    own.includes(name) || name.endsWith(".tmp") || name === "lost+found" || `${dataDir}/${name}` === configDir;
+    own.includes(name) ||
+    isSeed(name) ||
+    name.endsWith(".tmp") ||
+    name === "lost+found" ||
+    `${dataDir}/${name}` === configDir;
   const present = [
     ...(await host.list(configDir)),
     ...(await host.list(`${configDir}/${CA_DIR}`)).map((name) => `${CA_DIR}/${name}`),

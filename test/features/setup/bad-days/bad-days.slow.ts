@@ -6,8 +6,9 @@ import { ALERT_DAYS } from "./alert-days.ts";
 import { live } from "./day.ts";
 import { DOCTOR_DAYS } from "./doctor-days.ts";
 import { MANUAL_DAYS } from "./manual-days.ts";
+import { REBUILD_DAYS } from "./rebuild-days.ts";
 
-const DAYS = [...MANUAL_DAYS, ...ALERT_DAYS, ...DOCTOR_DAYS];
+const DAYS = [...MANUAL_DAYS, ...ALERT_DAYS, ...DOCTOR_DAYS, ...REBUILD_DAYS];
 
 // A day mostly waits.
 describe("a bad day is told and mended", { concurrency: 3, skip: whyNoNetwork() ?? false }, () => {

@@ -1,0 +1,33 @@
+// The flags of `init -rebuild`.
+import { type Invocation, UsageError } from "../../../cli/command.ts";
+import type { FlagSpec } from "../../../config/flag-parser.ts";
+
+const text = (name: string, placeholder: string, usage: string): FlagSpec => ({
+  name,
+  type: "string",
+  placeholder,
+  usage,
+});
+
+/** The flags. */
+export const rebuildFlags: readonly FlagSpec[] = [
+  text(
+    "rebuild",
+    "path",
+    'Brings a lost datacenter back, with the file from "recovery-file save". "-" reads standard input.',
+  ),
+  text("from", "url", "With -rebuild: the archive, if it has moved. Backups then go there too."),
+  text("snapshot", "path", "With -rebuild: a snapshot file to use instead of the archive."),
+  text("at", "moment", "With -rebuild: an index, an age or a time in the archive. The default is its newest state."),
+  text("timeline", "id", 'With -rebuild: the timeline to read, if "backup list" shows several.'),
+  { name: "force", type: "bool", usage: "With -rebuild: goes on although a newer recovery file was saved." },
+];
+
+/** @throws UsageError if they do not fit the other flags. */
+export function checkRebuildFlags({ flags }: Invocation): void {
+  const given = rebuildFlags.find(({ name }) => flags.has(name));
+  if (given === undefined) return;
+  if (!flags.has("rebuild")) throw new UsageError(`-${given.name} needs -rebuild`);
+  if (flags.has("join")) throw new UsageError("-rebuild cannot be used with -join: it sets up the first server");
+  if (flags.has("datacenter")) throw new UsageError("-datacenter cannot be used with -rebuild: the file names it");
+}

@@ -1,0 +1,78 @@
+// The leader's side of the recovery file: it makes the file, and knows whether the saved one is up to date.
+import { ANONYMOUS_ACCESSOR_ID } from "../../../acl/builtin.ts";
+import type { Agent } from "../../../agent/agent.ts";
+import { splitHostPort } from "../../../agent/pool/member-address.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { joinHostPort } from "../../../util/ip-address.ts";
+import { continuousBackups } from "../../backup/status.ts";
+import { conflict } from "../lock-out/rotation.ts";
+import type { Signer } from "../lock-out/signer.ts";
+import { changesBetween, fingerprintOf, formatRecovery, type Recovery } from "./recovery-file.ts";
+import type { RecoveryIssuer } from "./routes.ts";
+import { markSaved, savedMark } from "./saved-mark.ts";
+
+const PORTS_MAX = 16;
+const WAN_SERVERS_MAX = 16;
+
+function recoveryOf(agent: Agent, signer: Signer): Recovery {
+  const { config, platform, server, encryption, lan, wan, tokens, datacenter } = agent;
+  const { backup } = config;
+  const { isPrimary, primary } = server.federation;
+  const ports = [lan.pool.self, ...lan.pool.members].map(({ address }) => Number(splitHostPort(address).port));
+  const others = (wan?.members ?? []).filter(({ Name }) => !Name.endsWith(`.${datacenter}`));
+  return {
+    datacenter,
+    primaryDatacenter: primary.Datacenter,
+    domain: config.domain,
+    savedMs: Math.floor(platform.wall()),
+    foundedMs: server.state.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime ?? 0,
+    authority: signer.authority.pem,
+    rotation: signer.rotationFor(true),
+    gossipKey: encryption.keys[0] ?? "",
+    caSecrets: config.connect.caSecrets,
+    hasMesh: config.connect.enabled,
+    backup: backup && {
+      settings: {
+        to: backup.to,
+        every: `${backup.everyMs}ms`,
+        snapshot_every: `${backup.snapshotEveryMs}ms`,
+        keep: `${backup.keepMs}ms`,
+        verify: backup.verifies ? "on" : "off",
+      },
+      keys: continuousBackups.get(agent)?.keyLines ?? [],
+    },
+    gossipPorts: [...new Set(ports)].slice(0, PORTS_MAX),
+    joinWan: others.slice(0, WAN_SERVERS_MAX).map(({ Addr, Port }) => joinHostPort(Addr, Port)),
+    replicationToken: isPrimary ? "" : tokens.replication,
+  };
+}
+
+/** The issuer of one server. It works only while that server leads. */
+export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
+  const { server, platform, resolver, log, datacenter } = agent;
+  return {
+    status() {
+      const mark = savedMark(server.state, datacenter);
+      if (mark === null) return { SavedMs: null, Changed: [] };
+      const Changed = changesBetween(mark.fingerprint, fingerprintOf(recoveryOf(agent, signer)));
+      return { SavedMs: mark.savedMs, Changed };
+    },
+    issue(asker) {
+      // With ACLs off, or by a default policy, anybody has the right.
+      const accessorID = agent.gate.peek(asker)?.accessorId ?? "";
+      if (resolver === null || accessorID === "" || accessorID === ANONYMOUS_ACCESSOR_ID)
+        throw new OperationalError("permission-denied", "Permission denied: the recovery file needs ACLs and a token");
+      signer.refuseWhileClosed("conflict");
+      const recovery = recoveryOf(agent, signer);
+      log.info("gave out the recovery file", { accessorID });
+      return { File: formatRecovery(recovery), Fingerprint: fingerprintOf(recovery) };
+    },
+    async confirm(fingerprint) {
+      const recovery = recoveryOf(agent, signer);
+      if (fingerprint !== fingerprintOf(recovery)) throw conflict("The keys have changed: save the file again");
+      const mark = { savedMs: recovery.savedMs, fingerprint };
+      await server.write(markSaved(server.state, datacenter, mark, platform), "recovery file saved");
+      return true;
+    },
+  };
+}

@@ -1,0 +1,90 @@
+// Reads the backup for `init -rebuild`, and checks that it belongs to the recovery file. It writes nothing.
+import { ANONYMOUS_ACCESSOR_ID } from "../../../acl/builtin.ts";
+import { CliError, type Invocation, UsageError } from "../../../cli/command.ts";
+import { localTime } from "../../../cli/moment.ts";
+import { asciiFileText } from "../../../config/file-text.ts";
+import { unpackSnapshotFile } from "../../../server/snapshots/pack-snapshot-file.ts";
+import { SnapshotDecoder } from "../../../server/snapshots/snapshot-store.ts";
+import { checkSnapshotRecord } from "../../../state/record-form.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { isConsulState } from "../../../util/snapshot-tar.ts";
+import { Archive } from "../../backup/archive/archive-and-encryption.ts";
+import { INDEX_MARGIN, indexAfterRestore, stateToRestore } from "../../backup/archive/state-for-restore.ts";
+import { confirmHash, replayAsked } from "../../backup/commands/replay.ts";
+import { changesBetween, fingerprintOf, parseRecovery, type Recovery } from "./recovery-file.ts";
+import type { Rebuild } from "./rebuilt-store.ts";
+import { savedMark } from "./saved-mark.ts";
+
+/** @throws CliError, OperationalError */
+export async function readRebuild(call: Invocation): Promise<Rebuild> {
+  const { flags, io } = call;
+  const path = flags.string("rebuild");
+  if (path === "") throw new UsageError('-rebuild is empty: name the file from "proconsul recovery-file save"');
+  const saved = parseRecovery(asciiFileText(path === "-" ? await io.stdin() : await io.readFile(path)));
+  const to = flags.string("from");
+  const recovery = to === "" ? saved : { ...saved, backup: movedBackup(saved, to) };
+  const { store, index } = await (flags.has("snapshot") ? fromSnapshot(call) : fromArchive(call, recovery));
+  check(call, saved, store);
+  return { recovery, fingerprint: fingerprintOf(saved), store, index };
+}
+
+function movedBackup({ backup }: Recovery, to: string): Recovery["backup"] {
+  const settings = backup?.settings ?? { every: "10s", snapshot_every: "1d", keep: "30d", verify: "on" };
+  return { settings: { ...settings, to }, keys: backup?.keys ?? [] };
+}
+
+function storeOf(state: Uint8Array): StateStore {
+  const decoder = new SnapshotDecoder(checkSnapshotRecord);
+  decoder.push(state);
+  return decoder.finish().store;
+}
+
+async function fromSnapshot({ flags, io }: Invocation): Promise<Pick<Rebuild, "store" | "index">> {
+  if (["from", "at", "timeline"].some((name) => flags.has(name)))
+    throw new UsageError("-snapshot cannot be used with -from, -at or -timeline, which are for an archive");
+  const { state } = await unpackSnapshotFile(await io.readFile(flags.string("snapshot")));
+  if (isConsulState(state))
+    throw new CliError('That is a snapshot of Consul. Run a plain "proconsul init", and then "snapshot restore"');
+  const store = storeOf(state);
+  return { store, index: store.lastIndex + INDEX_MARGIN };
+}
+
+async function fromArchive(
+  call: Invocation,
+  { backup, datacenter }: Recovery,
+): Promise<Pick<Rebuild, "store" | "index">> {
+  if (backup === null)
+    throw new UsageError("The recovery file names no continuous backup: pass -snapshot=FILE, or -from=URL");
+  if (call.io.archive === undefined) throw new CliError("This runtime cannot read an archive");
+  const archive = new Archive(await call.io.archive(backup.settings.to, "", backup.keys), datacenter);
+  const timeline = call.flags.string("timeline");
+  const opened = { archive, timeline, status: null, claim: undefined, unasked: "no server is left to ask" };
+  const replayed = await replayAsked(call, opened);
+  const view = replayed.store.snapshot();
+  await confirmHash(call, replayed);
+  // Comparing the hash may have taken the store past the moment.
+  const store = replayed.store.lastIndex === view.index ? replayed.store : storeOf(stateToRestore(view, view.index));
+  return { store, index: await indexAfterRestore(archive, replayed.survey, view.index) };
+}
+
+function check(call: Invocation, recovery: Recovery, store: StateStore): void {
+  const { datacenter, foundedMs, savedMs } = recovery;
+  const mark = savedMark(store, datacenter);
+  const changed = mark === null ? [] : changesBetween(mark.fingerprint, fingerprintOf(recovery));
+  const isSameKeys = mark !== null && changed.length === 0;
+  const isSameOrigin =
+    store.aclToken(ANONYMOUS_ACCESSOR_ID).value?.CreateTime === foundedMs &&
+    store.nodes().value.some(({ Datacenter }) => Datacenter === datacenter);
+  if (!isSameKeys && !isSameOrigin)
+    throw new CliError(
+      `The backup is not of the datacenter ${datacenter} that the recovery file was saved from. Nothing was changed.`,
+    );
+  if (mark === null || isSameKeys || mark.savedMs <= savedMs) return;
+  const outdated = `A newer recovery file was saved ${localTime(mark.savedMs)}. This one differs in ${changed.join(", ")}.`;
+  if (!call.flags.bool("force"))
+    throw new CliError(
+      `${outdated} Nothing was changed. Use the newer file. If it is lost, pass -force: agents may then need new ` +
+        "invitations, and a machine that was locked out may get in again.",
+    );
+  call.warn(outdated);
+}

@@ -1,0 +1,48 @@
+// What `init -rebuild` writes in place of new keys.
+import type { ServerSeed } from "../../../cli/io.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
+import type { SigningHost } from "../agent-ca.ts";
+import { FILES } from "../init-files.ts";
+import type { Welcome } from "../join-and-renew-calls.ts";
+import { type Rebuild, rebuiltStore } from "./rebuilt-store.ts";
+
+/** Everything that a rebuilt server gets. */
+export interface RebuiltFiles {
+  readonly welcome: Welcome;
+  readonly authority: string;
+  readonly seed: ServerSeed;
+  /** More secret settings. A URL may hold a password. */
+  readonly settings: object;
+  /** Secret files of the data directory. */
+  readonly files: readonly (readonly [name: string, text: string])[];
+}
+
+/** It writes nothing. @throws as `rebuiltStore` */
+export function rebuiltFiles(rebuild: Rebuild, config: AgentConfig, host: SigningHost): RebuiltFiles {
+  const { seed, tokens, management } = rebuiltStore(rebuild, config, host);
+  const { recovery } = rebuild;
+  const { datacenter, primaryDatacenter, gossipKey, authority, caSecrets, hasMesh, rotation, backup } = recovery;
+  const keys = backup?.keys ?? [];
+  const keyFile = keys.length > 0 && { key_file: `${config.dataDir}/${FILES.backupKey}` };
+  return {
+    welcome: {
+      datacenter,
+      primaryDatacenter,
+      members: recovery.joinWan,
+      gossipKey,
+      tokens: { ...tokens, ...(recovery.replicationToken !== "" && { replication: recovery.replicationToken }) },
+      server: { authority, caSecrets },
+      certificate: null,
+      hasMesh,
+      ...(rotation && { rotation }),
+    },
+    authority,
+    seed,
+    settings: backup === null ? {} : { backup: { ...backup.settings, ...keyFile } },
+    files: [
+      [FILES.managementToken, `${management}\n`],
+      [FILES.recall, JSON.stringify(recovery.gossipPorts)],
+      ...(keyFile ? [[FILES.backupKey, `${keys.join("\n")}\n`] as const] : []),
+    ],
+  };
+}

@@ -1,0 +1,84 @@
+// Turns a backup into the first snapshot of a new group. The agent starts from it, so it never has an empty store.
+import { tokenHash } from "../../../acl/hash.ts";
+import { managementToken } from "../../../acl/new-token.ts";
+import type { ServerSeed } from "../../../cli/io.ts";
+import { serverAddress } from "../../../agent/pool/member-address.ts";
+import type { AgentConfig } from "../../../config/config-types.ts";
+import { nameOf } from "../../../server/snapshots/snapshot-file-names.ts";
+import type { Command } from "../../../state/command.ts";
+import type { StateStore } from "../../../state/store.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { uuid } from "../../../util/bytes.ts";
+import { quote } from "../../../util/quote.ts";
+import { stateToRestore } from "../../backup/archive/state-for-restore.ts";
+import type { SigningHost } from "../agent-ca.ts";
+import { newToken } from "../machine-tokens.ts";
+import type { Recovery } from "./recovery-file.ts";
+import { markSaved } from "./saved-mark.ts";
+
+/** What a datacenter is rebuilt from. */
+export interface Rebuild {
+  readonly recovery: Recovery;
+  /** That of the file as it was saved, whatever flags have changed. */
+  readonly fingerprint: string;
+  readonly store: StateStore;
+  /** New writes get indexes above this. */
+  readonly index: number;
+}
+
+/** The new server's data, and the secrets of its new tokens. */
+export interface Rebuilt {
+  readonly seed: ServerSeed;
+  readonly tokens: Readonly<Record<"agent" | "dns", string>>;
+  readonly management: string;
+}
+
+/** It changes `store`. @throws OperationalError if the server's name belongs to another node. */
+export function rebuiltStore(
+  { recovery, fingerprint, store, index }: Rebuild,
+  config: AgentConfig,
+  host: SigningHost,
+): Rebuilt {
+  const { datacenter, primaryDatacenter, savedMs } = recovery;
+  const apply = (command: Command): void => {
+    const { result } = store.apply(store.lastIndex + 1, command);
+    if (!result.ok) throw new OperationalError("refused", `Cannot rebuild from this backup: ${result.error.message}`);
+  };
+  // Without a timeline, the leader starts one of its own, and leaves the old one alone.
+  store.restored(index, { ...store.lasting(), timeline: null, migration: null, writes: [] });
+  for (const { Node: node } of store.nodes().value)
+    if (store.instance(node, "consul") !== null)
+      apply({ type: "catalog.deregister", node, serviceId: "", checkId: "" });
+  if (store.nodeNamed(config.nodeName) !== null)
+    throw new OperationalError(
+      "conflict",
+      `The backup has a node ${quote(config.nodeName)} that was no server: choose another name with -node`,
+    );
+  // They may have been spent or deleted since.
+  for (const { ID: id } of store.invitations().value) apply({ type: "invitation.delete", id });
+
+  const holder = { node: config.nodeName, datacenter, origin: "init" };
+  const [agent, dns] = [newToken("agent", holder, host), newToken("dns", holder, host)];
+  const global = managementToken({
+    AccessorID: uuid(host.random(16)),
+    SecretID: uuid(host.random(16)),
+    Description: "Management token of a rebuild",
+    CreateTime: host.wall(),
+  });
+  // A secondary would drop a global token that the primary does not have.
+  const placed = { ...global, Local: datacenter !== primaryDatacenter };
+  const management = { ...placed, Hash: tokenHash(placed) };
+  for (const token of [agent, dns, management]) apply({ type: "acl.token-set", token, isNew: true });
+  apply(markSaved(store, datacenter, { savedMs, fingerprint }, host));
+
+  // A new ID gives the group a new cluster id, by which agents refuse an old server that returns.
+  const nodeId = uuid(host.random(16));
+  const configuration = { servers: [{ id: nodeId, address: serverAddress(config), voter: true }] };
+  const point = { index: store.lastIndex, term: 1, configuration, configurationIndex: store.lastIndex };
+  const snapshot = stateToRestore(store.snapshot(), store.lastIndex, point);
+  return {
+    seed: { nodeId, term: point.term, name: nameOf(point), snapshot },
+    tokens: { agent: agent.SecretID, dns: dns.SecretID },
+    management: management.SecretID,
+  };
+}

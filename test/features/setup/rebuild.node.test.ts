@@ -1,0 +1,53 @@
+// The recovery file, and what `init -rebuild` refuses. bad-days/rebuild-days.ts rebuilds with real processes.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Invocation } from "../../../src/cli/command.ts";
+import { readRebuild } from "../../../src/features/setup/rebuild/read-backup.ts";
+import { parseRecovery } from "../../../src/features/setup/rebuild/recovery-file.ts";
+import { utf8 } from "../../../src/util/bytes.ts";
+import { datacenter } from "./secured.ts";
+
+const ROUTE = "operator/recovery-file";
+
+test("the recovery file survives being saved as people do, and damage is noticed", async (t) => {
+  const { File } = await (await datacenter(t, "init")).ok(`PUT ${ROUTE}`);
+  const saved = [
+    `\ufeff${File.replaceAll("\n", "\r\n")}`,
+    `Title: dc1\nNotes: "${File.replaceAll("\n", " ")}"\nURL: none`,
+    File.replaceAll(/^/gm, ">  "),
+    File.replaceAll("-----", "\u2014\u2013"),
+  ];
+  for (const text of saved) assert.deepEqual(parseRecovery(text), parseRecovery(File));
+  assert.throws(() => parseRecovery(File.split("\n").toSpliced(5, 1).join("\n")), /incomplete/);
+  assert.throws(() => parseRecovery("a note"), /This is not a file from/);
+});
+
+test("only a real token that writes ACLs gets the recovery file", async (t) => {
+  const dc = await datacenter(t, "init");
+  const { ID } = await dc.ok("PUT acl/policy", { Name: "reads", Rules: 'acl = "read"\noperator = "write"' });
+  const { SecretID } = await dc.ok("PUT acl/token", { Policies: [{ ID }] });
+  await dc.ok("PUT acl/token/00000000-0000-0000-0000-000000000002", { Policies: [{ Name: "global-management" }] });
+  for (const token of [SecretID, ""]) assert.equal((await dc.ask(`PUT ${ROUTE}`, token)).status, 403);
+});
+
+test("the file counts as saved once that is confirmed, also after a restore", async (t) => {
+  const dc = await datacenter(t, "init");
+  const snapshot = await dc.save();
+  const { Fingerprint } = await dc.ok(`PUT ${ROUTE}`);
+  assert.equal((await dc.ask(`PUT ${ROUTE}/saved`, dc.owner, { Fingerprint: "0" })).status, 409);
+  assert.equal((await dc.ok(`GET ${ROUTE}`)).SavedMs, null);
+  for (const _ of [1, 2]) await dc.ok(`PUT ${ROUTE}/saved`, { Fingerprint });
+  await dc.ok("PUT snapshot", snapshot);
+  const { SavedMs, Changed } = await dc.ok(`GET ${ROUTE}`);
+  assert.deepEqual([typeof SavedMs, Changed], ["number", []]);
+});
+
+test("a rebuild refuses the backup of another datacenter of the same name", async (t) => {
+  const [own, other] = [await datacenter(t, "init"), await datacenter(t, "init")];
+  const files = { rebuild: utf8((await own.ok(`PUT ${ROUTE}`)).File), snapshot: await other.save() };
+  const flags = { has: (name: string) => name in files, string: (name: string) => (name in files ? name : "") };
+  const call = { flags, io: { readFile: async (name: string) => files[name] } } as unknown as Invocation;
+  await assert.rejects(readRebuild(call), /The backup is not of the datacenter/);
+  files.snapshot = await own.save();
+  assert.ok((await readRebuild(call)).index > 1_000_000);
+});
