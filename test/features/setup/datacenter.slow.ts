@@ -81,7 +81,7 @@ test("servers and client agents on Node, Bun and Deno join by invitation, and DN
     }
   });
 
-  await t.test("`doctor` reports only the missing backup on a newly set up datacenter", async () => {
+  await t.test("`doctor` reports only the missing backup and recovery file on a newly set up datacenter", async () => {
     const env = { CONSUL_HTTP_TOKEN: token };
     await s1.until("one server may fail", async () => {
       return (await s1.api("GET", "operator/autopilot/health", token)).json?.FailureTolerance === 1;

@@ -31,6 +31,7 @@ function recoveryOf(agent: Agent, signer: Signer): Recovery {
     gossipKey: encryption.keys[0] ?? "",
     caSecrets: config.connect.caSecrets,
     hasMesh: config.connect.enabled,
+    grpcPort: config.ports.grpc,
     backup: backup && {
       settings: {
         to: backup.to,

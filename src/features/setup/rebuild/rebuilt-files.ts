@@ -34,6 +34,7 @@ export function rebuiltFiles(rebuild: Rebuild, config: AgentConfig, host: Signin
       server: { authority, caSecrets },
       certificate: null,
       hasMesh,
+      ...(recovery.grpcPort > 0 && { grpcPort: recovery.grpcPort }),
       ...(rotation && { rotation }),
     },
     authority,

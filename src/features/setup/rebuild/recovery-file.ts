@@ -21,6 +21,8 @@ export interface Recovery {
   readonly gossipKey: string;
   readonly caSecrets: readonly string[];
   readonly hasMesh: boolean;
+  /** Not above 0 if it is closed. */
+  readonly grpcPort: number;
   /** The `backup` block, with the lines of its key file. */
   readonly backup: { readonly settings: BackupSettings; readonly keys: readonly string[] } | null;
   /** The catalog has the members' addresses, but not their ports. */
@@ -50,6 +52,7 @@ const form = record<Recovery>({
   gossipKey: string,
   caSecrets: list(string),
   hasMesh: flag,
+  grpcPort: number,
   backup: nullable(
     record({
       settings: record({ to: string, every: string, snapshot_every: string, keep: string, verify: string }),
