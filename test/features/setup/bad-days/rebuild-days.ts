@@ -32,6 +32,8 @@ export const REBUILD_DAYS: readonly Day[] = [
       await site.untilServing();
       await site.type(site.at("c1"), `proconsul recovery-file save ${file}`);
       assert.equal(statSync(file).mode & 0o777, 0o600);
+      // The first request makes the CA.
+      assert.ok(await rootOf(site, "s1"));
       await old.until("the archive is up to date", async () => {
         return (await old.api("GET", "operator/backup", site.token)).json?.LagMs === 0;
       });
@@ -116,7 +118,7 @@ export const REBUILD_DAYS: readonly Day[] = [
       await site.type(site.at("c1"), "proconsul leave");
       await site.lose("c1");
       await site.type(server, "proconsul force-leave -prune c1");
-      await server.until("c1 is no member", async () => !/c1/.test(await site.type(server, "proconsul members")));
+      await server.until("c1 is no member", async () => !/^c1 /m.test(await site.type(server, "proconsul members")));
       await site.type(server, `proconsul snapshot restore ${site.shared}/snap`);
       assert.match(await site.type(server, "proconsul catalog nodes"), /^c1 /m);
       // It joined less than an hour ago.
