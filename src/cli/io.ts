@@ -53,7 +53,7 @@ export interface CliIo {
    * @throws Error naming the missing setting or package.
    */
   storage?(url: string): Promise<ClientStorage>;
-  /** Opens a backup archive, with the keys of a file, those given, or none. Absent if unsupported. @throws OperationalError */
+  /** Opens a backup archive, with the keys of a file or those given. Absent if unsupported. @throws OperationalError */
   archive?(url: string, keyFile: string, keyLines?: readonly string[]): Promise<ArchiveAccess>;
   /** Creates a directory and its parents. Absent if files need no directories. */
   makeDir?(path: string): Promise<void>;

@@ -137,7 +137,7 @@ export async function checkUnused(
   const own: readonly string[] = isRepeat ? Object.values(FILES) : [];
   // A rebuild writes these too. But once an agent has run, they are its data.
   const isSeed = (name: string): boolean =>
-    isRepeat && !stored.includes(FILES.machineKey) && /^(?:raft$|node-id$|snapshots%2F)/.test(name);
+    isRepeat && !stored.includes(FILES.machineKey) && /^(?:raft$|node-id$|cluster-id$|snapshots%2F)/.test(name);
   const isLeftOver = (name: string): boolean =>
     own.includes(name) ||
     isSeed(name) ||
