@@ -71,8 +71,10 @@ export function onAlive(core: GossipCore, update: Alive): void {
   // The same incarnation from a different address is not a duplicate.
   if (known !== undefined && incarnation === known.incarnation && !(isMoved && isReachable(known)))
     return core.drop("stale");
-  if (known === undefined || !sameRecord(known.record, record)) {
-    const veto = vetoOf(record, core.admission);
+  // Gossip reaches the dead, so a server of a replaced cluster needs no join. "" checks that, and names no joiner.
+  const isNew = known === undefined || !isReachable(known);
+  if (isNew || !sameRecord(known.record, record)) {
+    const veto = vetoOf(record, core.admission, [], isNew ? "" : null);
     if (veto !== null) return core.drop(veto.reason);
   }
   if (known !== undefined && isMoved && !isNameFree(core, known)) {

@@ -130,7 +130,7 @@ export function mergeState(
 function isNews(core: GossipCore, { member, state }: MemberRow): boolean {
   if ((state !== "alive" && state !== "suspect") || member.name === core.name) return false;
   const known = core.table.get(member.name);
-  return known === undefined || !sameRecord(known.record, member);
+  return known === undefined || isMissed(core, member.name) || !sameRecord(known.record, member);
 }
 
 function mergeRow(core: GossipCore, { member, incarnation, state, leaving, time }: MemberRow): void {
