@@ -64,7 +64,7 @@ export const REBUILD_DAYS: readonly Day[] = [
       assert.ok(readdirSync(`${site.shared}/archive/dc1`).includes(Timeline));
 
       site.start(old);
-      await old.until("the old server is refused", async () => /different cluster/.test(old.log));
+      await old.until("the old server is refused", () => /'s1' is in a different cluster/.test(site.at("c1").log));
       await site.untilWhole();
       await site.untilServing();
       assert.equal((await site.at("c1").api("GET", "status/leader", site.token)).json, `${next.host}:8300`);
