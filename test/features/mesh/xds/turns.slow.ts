@@ -87,7 +87,8 @@ async function inShortTurns(server: TestAgent, writtenMax: number, method: strin
     return () => reply !== undefined;
   });
   assert.ok(most.written <= writtenMax && most.encoded <= TURN_MAX.encoded, `${path}: ${JSON.stringify(most)}`);
-  return reply!.json();
+  // A configuration nests more deeply than a request may.
+  return JSON.parse(reply!.text);
 }
 
 for (const [name, scene] of Object.entries(LARGE_SCENES))
