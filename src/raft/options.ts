@@ -1,6 +1,5 @@
 // Raft's boot options: defaults, validation, and reconciling the stored log with a snapshot.
 import { OperationalError } from "../types/error.ts";
-import { JOIN_AS_NEW } from "../types/join-as-new.ts";
 import { assert } from "../util/assert.ts";
 import type { Entry, HardState, RaftLimits, RaftOptions, SnapshotPoint } from "./types.ts";
 
@@ -51,7 +50,7 @@ export function reconcileLog(
   if ((stored.hardState?.term ?? 0) < snapshot.term) {
     throw new OperationalError(
       "storage-failed",
-      `The Raft log is missing for the snapshot at index ${snapshot.index}. Nothing was changed on disk. Put the log back, or restore a backup. If there are other servers, ${JOIN_AS_NEW}`,
+      `The Raft log is missing for the snapshot at index ${snapshot.index}. Nothing was changed on disk. Put the log back, or restore a backup. If there are other servers, create an empty file join-as-new in the data directory, and start again`,
     );
   }
   return { base: { index: snapshot.index, term: snapshot.term }, entries: [], reset: true };

@@ -1,5 +1,5 @@
-// Lets a server join as a new one, if the operator has asked for that with a file. What it holds of its group moves to a
-// folder. Its keys, tokens and registrations stay, and so do the members that it knows, by which it finds the group again.
+// Lets a server join as a new one, if the operator has asked for that with a file. What it holds of its group moves to
+// a folder. Its keys, tokens and registrations stay, and so do the members by which it finds the group again.
 import { join } from "node:path";
 import { JOIN_AS_NEW_FILE } from "../../../src/types/join-as-new.ts";
 import { type FileSystem, nodeFileSystem, storageError } from "./file-system.ts";

@@ -85,7 +85,7 @@ for (const seed of [1, 2, 3, 4, 5]) {
       assert.equal(cluster.leader, survivor);
       for (const node of gone) {
         assert.match(JSON.stringify(node.logs.filter(({ level }) => level === "error")), /server stopped/);
-        await assert.rejects(node.restart(), /was left out of its group.*touch join-as-new/s);
+        await assert.rejects(node.restart(), /was left out of its group.*file join-as-new/s);
       }
       // The recovery survives a restart.
       await survivor.crash();

@@ -44,7 +44,7 @@ test(
         server.log = "";
         server.start();
         await eventually(`${server.name} refuses to start`, async () => !server.isRunning, 30_000);
-        assert.match(server.log, /touch join-as-new/);
+        assert.match(server.log, /file join-as-new/);
       }
       assert.equal((await survivor.send("PUT", "/v1/kv/after", "again")).text, "true");
       assert.equal(await valueOf(survivor, "after"), "again");

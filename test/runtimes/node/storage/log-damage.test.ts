@@ -199,7 +199,7 @@ test("damaged Raft log: a corrupt record before valid ones is not mistaken for a
         assert.equal(error.offset, i === 0 ? 0 : start);
         assert.match(
           error.message,
-          new RegExp(`${path}, offset ${error.offset}: .*Nothing was changed.*restore a snapshot`),
+          new RegExp(`${path}, offset ${error.offset}: .*Nothing was changed.*join-as-new.*restore a backup`),
         );
       }
     }
