@@ -18,7 +18,7 @@ import { dependsOnRuntime, filesOfTests, isPortable, root, startsPrograms, suite
 const MOSTLY_WAITS = /^test\/runtimes\/.*\.test\.ts$|\/(?:cloudflare\/acl|acl-all-runtimes|shop)\.slow\.ts$/;
 /** These start first, so that no processor sits idle at the end. */
 const LONGEST =
-  /\/(?:conformance|leaves|sleep|checkers|readme)\.node\.test\.ts$|\/(?:package|git-install|fresh-clone|shop|sim\/runs)\.slow\.ts$/;
+  /\/(?:conformance|leaves|sleep|checkers|readme)\.node\.test\.ts$|\/(?:package|git-install|fresh-clone|shop|bad-days|sim\/runs)\.slow\.ts$/;
 /** These allow no failed request, which servers cannot promise while other tests starve them. They run last, alone. */
 const NEEDS_QUIET = /\/(?:replacement|rollout|auto-certificates)\.slow\.ts$/;
 /** These share a process only with each other. The tests of a live migration replace its gzip streams. */

@@ -1,7 +1,7 @@
 // The table of bad days, each on its own datacenter of real processes. day.ts says what a day asserts. To run one:
-//   node --test --test-name-pattern="a part of its title" test/features/setup/bad-days/bad-days.slow.ts
+//   node --test --test-name-pattern="a part of its title" test/system/bad-days/bad-days.slow.ts
 import { describe, test } from "node:test";
-import { whyNoNetwork } from "../../../system/clusters/network.ts";
+import { whyNoNetwork } from "../clusters/network.ts";
 import { ALERT_DAYS } from "./alert-days.ts";
 import { live } from "./day.ts";
 import { DOCTOR_DAYS } from "./doctor-days.ts";
@@ -9,6 +9,9 @@ import { MANUAL_DAYS } from "./manual-days.ts";
 import { REBUILD_DAYS } from "./rebuild-days.ts";
 
 const DAYS = [...MANUAL_DAYS, ...ALERT_DAYS, ...DOCTOR_DAYS, ...REBUILD_DAYS];
+
+// Each running agent has one.
+process.setMaxListeners(50);
 
 // A day mostly waits.
 describe("a bad day is told and mended", { concurrency: 3, skip: whyNoNetwork() ?? false }, () => {

@@ -2,8 +2,8 @@
 // typed as printed. Then all must be well, also after a restart and a reload.
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
-import { eventually } from "../../../support/eventually.ts";
-import type { Machine } from "../machines.ts";
+import { eventually } from "../../support/eventually.ts";
+import type { Machine } from "../../features/setup/machines.ts";
 import { type Layout, Site } from "./site.ts";
 
 /** The alerts `leader` and `storage` take a minute. */

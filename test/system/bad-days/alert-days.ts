@@ -1,7 +1,7 @@
 // The days on which only a message can tell that something is wrong.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { eventually } from "../../../support/eventually.ts";
+import { eventually } from "../../support/eventually.ts";
 import type { Day } from "./day.ts";
 import type { Site } from "./site.ts";
 
