@@ -141,6 +141,8 @@ export class Machine {
       interfaces: null,
       absolute: (path) => path,
       makeDir: async () => {},
+      // No simulated machine is rebuilt, so an interrupted `init` has left no Raft data.
+      seed: async () => {},
       async list(path) {
         if (path === DATA_DIR) return blobs.list("");
         return [...files.keys()]
