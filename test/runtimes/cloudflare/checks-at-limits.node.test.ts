@@ -33,9 +33,11 @@ const shown = (look: Look, id: string): string => `${look.agent[id]?.Status}: ${
 const opened = ({ deliveries }: Look): string[] =>
   deliveries.flatMap(({ body }) => (body.includes("alert.opened") ? JSON.parse(body).data.name : [])).sort();
 
-/** Allows one more row, in which the object saves its count of what it has used. */
-function assertRows({ usage: { rowsWritten } }: Look, rows: number): void {
-  assert.ok(rowsWritten === rows || rowsWritten === rows + 1, `${rowsWritten} rows`);
+/** Allows the rows in which the object saves its count of what it has used: one for each 400th of the free caps. */
+function assertRows({ usage: { requests, rowsWritten, rowsRead } }: Look, rows: number): void {
+  const share = requests / 100_000 + rowsWritten / 100_000 + rowsRead / 5_000_000;
+  const saves = Math.max(1, Math.ceil(400 * share));
+  assert.ok(rowsWritten >= rows && rowsWritten <= rows + saves, `${rowsWritten} rows`);
 }
 
 /** Asserts that these checks passed all the time between two looks, and ran at least so often. */
