@@ -2,13 +2,8 @@
 //   node --test --test-name-pattern="a part of its title" test/system/bad-days/bad-days.slow.ts
 import { describe, test } from "node:test";
 import { whyNoNetwork } from "../clusters/network.ts";
-import { ALERT_DAYS } from "./alert-days.ts";
 import { live } from "./day.ts";
-import { DOCTOR_DAYS } from "./doctor-days.ts";
-import { MANUAL_DAYS } from "./manual-days.ts";
-import { REBUILD_DAYS } from "./rebuild-days.ts";
-
-const DAYS = [...MANUAL_DAYS, ...ALERT_DAYS, ...DOCTOR_DAYS, ...REBUILD_DAYS];
+import { DAYS } from "./days.ts";
 
 // Each running agent has one.
 process.setMaxListeners(50);

@@ -13,6 +13,8 @@ const OF_THE_HOST = ["open-files", "disk"];
 
 export interface Day extends Layout {
   readonly title: string;
+  /** The rows of troubleshooting.md, each by its first phrase in backticks, and the headings of recovery.md. */
+  readonly covers?: readonly string[];
   readonly happen: (site: Site) => unknown;
   /** Matches one of `Receiver.lines`. Null if there must be no message until the remedy. */
   readonly message: RegExp | null;

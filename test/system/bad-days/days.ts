@@ -1,0 +1,8 @@
+// The table of bad days.
+import { ALERT_DAYS } from "./alert-days.ts";
+import type { Day } from "./day.ts";
+import { DOCTOR_DAYS } from "./doctor-days.ts";
+import { MANUAL_DAYS } from "./manual-days.ts";
+import { REBUILD_DAYS } from "./rebuild-days.ts";
+
+export const DAYS: readonly Day[] = [...MANUAL_DAYS, ...ALERT_DAYS, ...DOCTOR_DAYS, ...REBUILD_DAYS];
