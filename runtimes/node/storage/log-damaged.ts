@@ -5,7 +5,7 @@ import { JOIN_AS_NEW } from "../../../src/types/join-as-new.ts";
 const REMEDY =
   "Nothing was changed on disk. Acknowledged writes may be lost, so this server must not use the remaining log. " +
   `If there are other servers, let it join as a new one: ${JOIN_AS_NEW}. ` +
-  "If it is the only server, restore a backup.";
+  'If it is the only server, restore a backup. For a server from "proconsul init", do that with "init -rebuild".';
 
 /** Thrown by `load` for anything that a crash or a power cut does not explain. */
 export class LogDamaged extends OperationalError {

@@ -125,7 +125,7 @@ function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentF
     return critical("certificates", `${Node} does not trust the certificate of ${who} (${detail}).`, Remedy);
   }
   if (fault === "foreign") {
-    const Remedy = "Stop that program and start the server, or correct the address in retry_join.";
+    const Remedy = `Stop that program and start the server, or correct retry_join or datacenter on ${Node} and restart it.`;
     return critical("peer-ports", `Another program or datacenter answers in the place of ${who} (${detail}).`, Remedy);
   }
   const ports = some(failed.map(({ Address }) => Address));
