@@ -135,6 +135,10 @@ export class Machine {
     await this.exitCode();
   }
 
+  get pid(): number {
+    return this.#agent!.pid!;
+  }
+
   signal(name: NodeJS.Signals): void {
     this.#agent!.kill(name);
   }

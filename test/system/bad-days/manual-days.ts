@@ -1,27 +1,16 @@
 // The days of recovery.md and troubleshooting.md that no other file has.
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { spawn } from "node:child_process";
+import { fileURLToPath } from "node:url";
 import type { Machine } from "../../features/setup/machines.ts";
 import type { Day } from "./day.ts";
+import { byHand, configure, damageLog, refuses, typeAdvice, untilLeader } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const THREE = ["s1", "s2", "s3"];
-
-/** Starts an agent that must refuse to run. */
-async function refuses(site: Site, machine: Machine, message: RegExp): Promise<void> {
-  site.start(machine);
-  await machine.until(`it says ${message}`, () => message.test(machine.log));
-  assert.notEqual(await machine.exitCode(), 0);
-}
-
-/** Does what the agent's last error advises. */
-function typeAdvice(site: Site, machine: Machine): Promise<string> {
-  const [, file] = /create an empty file (\S+) in its data directory/.exec(machine.log) ?? assert.fail(machine.log);
-  return site.type(machine, `touch ${machine.dataDir}/${file}`);
-}
 
 /** A day on which s1, which has no `retry_join`, cannot start. `doctor` at another server names it. */
 const firstServerStops = (title: string, harm: (s1: Machine, site: Site) => unknown, message: RegExp): Day => ({
@@ -38,14 +27,7 @@ const firstServerStops = (title: string, harm: (s1: Machine, site: Site) => unkn
   typeAt: () => "s1",
 });
 
-function damageLog({ dataDir }: Machine): void {
-  const path = join(
-    dataDir,
-    "raft",
-    readdirSync(join(dataDir, "raft")).find((name) => name.endsWith(".log"))!,
-  );
-  writeFileSync(path, readFileSync(path).fill(0xff, 600, 640));
-}
+const CONSUL_SNAPSHOT = fileURLToPath(new URL("../../features/migration/consul/recorded/1.7.3.snap", import.meta.url));
 
 export const MANUAL_DAYS: readonly Day[] = [
   {
@@ -63,10 +45,12 @@ export const MANUAL_DAYS: readonly Day[] = [
       ({ dataDir }) => writeFileSync(join(dataDir, "server_metadata.json"), '{"last_seen_unix":1}'),
       /refusing to rejoin/,
     ),
+    covers: ["refusing to rejoin"],
     serverHcl: () => 'server_rejoin_age_max = "168h"',
   },
   {
     title: "servers that a recovery has left out return",
+    covers: ["This server was left out of its group", "A lost quorum"],
     machines: THREE,
     async happen(site) {
       const [s1, s2, s3] = THREE.map((name) => site.at(name));
@@ -86,6 +70,7 @@ export const MANUAL_DAYS: readonly Day[] = [
   },
   {
     title: "a server has lost its log, and kept its ID",
+    covers: ["a server has lost its data"],
     machines: THREE,
     async happen(site) {
       await site.at("s3").kill();
@@ -102,6 +87,7 @@ export const MANUAL_DAYS: readonly Day[] = [
   },
   {
     title: "a follower's disk fills up",
+    covers: ["A full disk"],
     machines: THREE,
     smallDisks: true,
     async happen(site) {
@@ -118,6 +104,7 @@ export const MANUAL_DAYS: readonly Day[] = [
   },
   {
     title: "another program has taken a client agent's port",
+    covers: ["the port is in use"],
     machines: ["s1", "c1"],
     async happen(site) {
       const c1 = site.at("c1");
@@ -140,9 +127,52 @@ export const MANUAL_DAYS: readonly Day[] = [
   },
   {
     title: "keys are deleted by mistake, and a snapshot is restored",
+    covers: ["Back up", "Restore", "Restore a snapshot of Consul", "Save a snapshot for Consul"],
     machines: ["s1", "c1"],
     happen: (site) => site.type(site.at("c1"), "proconsul snapshot save a.snap; proconsul kv delete -recurse app/"),
     message: null,
-    mend: (site) => site.type(site.at("c1"), "proconsul snapshot restore a.snap"),
+    mend: (site) => site.type(site.at("c1"), "proconsul snapshot inspect a.snap; proconsul snapshot restore a.snap"),
+    spare: 1,
+    // The round trip with a running Consul is in features/migration/consul/round-trip.slow.ts.
+    async after(site) {
+      const next = await byHand(site, "next");
+      const type = (line: string): Promise<string> => site.type(next, line);
+      configure(next, "server = true\nbootstrap = true");
+      await site.restart(next);
+      await untilLeader(next);
+      await type(`cp ${CONSUL_SNAPSHOT} consul.snap; proconsul snapshot restore consul.snap`);
+      const keys = await type("proconsul kv export");
+      assert.notDeepEqual(JSON.parse(keys), []);
+      await type("proconsul snapshot save -format=consul -base=consul.snap back.snap");
+      await type("proconsul kv delete -recurse /; proconsul snapshot restore back.snap");
+      assert.equal(await type("proconsul kv export"), keys);
+      await next.kill();
+    },
+  },
+  {
+    title: "the quorum is lost, the survivor restarts, and peers.json recovers it",
+    covers: ["After a restart", "With peers.json"],
+    machines: THREE,
+    happen: (site) => Promise.all(["s2", "s3"].map((name) => site.lose(name))),
+    message: /^opened leader:/,
+    async mend(site) {
+      const s1 = site.at("s1");
+      await site.restart(s1);
+      assert.match(await site.type(s1, "proconsul members 2>&1 || true"), /initial_management/);
+      configure(s1, `acl { tokens { initial_management = "${site.token}" } }`);
+      await site.restart(s1);
+      const stale = await s1.api("GET", "kv/app/colour?stale", site.token);
+      assert.match(`${stale.status} ${stale.text}`, /^500 No cluster leader/);
+      assert.match(await site.type(s1, "proconsul members; proconsul operator raft list-peers -stale"), /s1/);
+      await s1.stop();
+      const id = readFileSync(join(s1.dataDir, "node-id"), "utf8").trim();
+      const file = join(s1.dataDir, "raft", "peers.json");
+      writeFileSync(file, JSON.stringify([{ id, address: `${s1.host}:8300` }]));
+      await site.restart(s1);
+      await site.untilServing();
+      await s1.until("it deletes the file", () => !existsSync(file));
+      for (const Node of ["s2", "s3"]) await s1.api("PUT", "catalog/deregister", site.token, { Node });
+    },
+    leaves: ["failure-tolerance"],
   },
 ];
