@@ -22,5 +22,17 @@ export async function eventually<T>(
 /** Creates a temporary folder. The test must remove it. */
 export function temporaryDir(): { path: string; remove(): void } {
   const path = mkdtempSync(join(tmpdir(), "proconsul-test-"));
-  return { path, remove: () => rmSync(path, { recursive: true, force: true }) };
+  return { path, remove: () => removeDir(path) };
+}
+
+/**
+ * Removes a scratch folder, in which a process may still write. It does not throw, because a hook that throws keeps the
+ * test's later hooks from stopping their processes.
+ */
+export function removeDir(path: string): void {
+  try {
+    rmSync(path, { recursive: true, force: true, maxRetries: 3 });
+  } catch (error) {
+    console.warn(`${path} is left behind: ${(error as Error).message}`);
+  }
 }

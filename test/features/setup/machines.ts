@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import type { TestContext } from "node:test";
 import { toolFile } from "../../support/built.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, removeDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { childEnvironment, type RuntimeName, runtimeCommand } from "../../system/conformance/agent-process.ts";
 
@@ -45,6 +45,9 @@ export class Machine {
   /** Replaces the runtime and the tool, such as with older ones. */
   command: string[] | null = null;
   #agent: ChildProcess | null = null;
+  /** Its agents and commands that have not ended. */
+  readonly #running = new Set<ChildProcess>();
+  #isDiscarded = false;
 
   private constructor(name: string, runtime: RuntimeName) {
     this.name = name;
@@ -55,11 +58,15 @@ export class Machine {
     const machine = new Machine(name, runtime);
     const free = await freePorts(PORTS.length);
     machine.ports = Object.fromEntries(PORTS.map((each, at) => [each, free[at]!]));
-    t.after(async () => {
-      await machine.kill();
-      rmSync(machine.dir, { recursive: true, force: true });
-    });
+    t.after(() => machine.#discard());
     return machine;
+  }
+
+  /** A test that has failed may still be running, so nothing may start after this. */
+  async #discard(): Promise<void> {
+    this.#isDiscarded = true;
+    await Promise.all([...this.#running].map((child) => child.kill("SIGKILL") && once(child, "exit")));
+    removeDir(this.dir);
   }
 
   /** The flags that let many machines share this host. */
@@ -77,7 +84,10 @@ export class Machine {
     const more = { CONSUL_HTTP_ADDR: `${this.host}:${this.ports.http}`, AHEAD_MS: String(this.aheadMs), ...env };
     const command = this.command ?? [...runtimeCommand(this.runtime), ...clock, toolFile()];
     const [program, ...first] = [...this.wrapper, ...command];
-    return spawn(program!, [...first, ...words], { cwd: this.dir, env: childEnvironment(more) });
+    assert.ok(!this.#isDiscarded, `the test of ${this.name} has ended`);
+    const child = spawn(program!, [...first, ...words], { cwd: this.dir, env: childEnvironment(more) });
+    this.#running.add(child);
+    return child.once("exit", () => this.#running.delete(child));
   }
 
   async run(

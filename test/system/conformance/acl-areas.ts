@@ -17,9 +17,8 @@ export function testAclArea(name: string, runtime: RuntimeName): void {
     const outcomes = await replayArea(area, toolCommand(runtime));
     const accepted = acceptedDifferences();
     assert.equal(outcomes.length, area.golden.size);
-    assert.deepEqual(
-      outcomes.filter(({ id, differences }) => differences.length > 0 !== accepted.has(`${name}: ${id}`)),
-      [],
-    );
+    const wrong = outcomes.filter(({ id, differences }) => differences.length > 0 !== accepted.has(`${name}: ${id}`));
+    const lines = wrong.map(({ id, differences }) => `${id}: ${differences.join("; ") || "it no longer differs"}`);
+    assert.ok(wrong.length === 0, lines.join("\n"));
   });
 }

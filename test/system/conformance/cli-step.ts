@@ -55,17 +55,19 @@ function run(words: readonly string[], step: Step, agent: AgentProcess): Promise
 
 /** Normalises the parts of a command's output that vary between runs, in addition to ids, times and ports. */
 function commandText(text: string, agent: AgentProcess, normaliser: Normaliser): string {
+  // These come first, because a random hash or fraction can hold what looks like a port, an id or a duration.
+  const plain = text
+    .replaceAll(/^(\s*"?Hash"?: +)"?[\w+/=]{20,}"?/gm, "$1<hash>")
+    .replaceAll(/\b(?!0001)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)? [+-]\d{4} [A-Z]+/g, "<time>");
   return normaliser
-    .text(text)
-    .replaceAll(/\b(?!0001)\d{4}-\d\d-\d\d \d\d:\d\d:\d\d(?:\.\d+)? [+-]\d{4} [A-Z]+/g, "<time>")
+    .text(plain)
     .replaceAll(agent.dir, "<dir>")
     .replaceAll(agent.base, "<base>")
     .replaceAll(/\b[\da-f]{8}\b/g, "<id>")
     .replaceAll(/index=\d+/g, "index=<int>")
     .replaceAll(/^(\w*Index +)\d+$/gm, "$1<int>")
     .replaceAll(/[\d.]+ ?(?:ms|µs)\b/g, "<ms>")
-    .replaceAll(/^(\s*(?:"(?:Create|Modify)Index"|(?:Create|Modify) Index): +)\d+/gm, "$1<int>")
-    .replaceAll(/^(\s*"?Hash"?: +)"?[\w+/=]{20,}"?/gm, "$1<hash>");
+    .replaceAll(/^(\s*(?:"(?:Create|Modify)Index"|(?:Create|Modify) Index): +)\d+/gm, "$1<int>");
 }
 
 /** Splits text into lines, and reduces each gap between columns to two spaces. */
