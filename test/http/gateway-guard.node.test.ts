@@ -111,6 +111,7 @@ test("every RPC endpoint maps to an existing HTTP route or is marked agent-only"
     "ca.introduce",
     "datacenter.list",
     "doctor.clock",
+    "doctor.settings",
     "federation.get",
     "federation.identify",
     "federation.status",

@@ -12,6 +12,7 @@ import {
   registrations,
   workerSecrets,
 } from "./agent-checks.ts";
+import { alerts } from "./alerts-check.ts";
 import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
@@ -55,6 +56,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "dns-token": ofAgent(dnsToken),
   registrations: ofAgent(registrations),
   routes,
+  alerts,
   backup: backups,
   "recovery-file": ({ recovery }) => recoveryFile(recovery),
   clocks,

@@ -23,6 +23,22 @@ export interface ServerClock {
   Error: string;
 }
 
+/** The settings that every server needs, because any may lead. */
+export interface SharedSettings {
+  /** A digest differs if the receiver's URL, format, severity or services do. */
+  Receivers: { Name: string; Digest: string }[];
+}
+
+/** What a server said of them. */
+export interface ServerSettings {
+  Node: string;
+  ReadReplica: boolean;
+  /** Null if the server did not say. */
+  Settings: SharedSettings | null;
+  /** Why not, or "". */
+  Error: string;
+}
+
 /** Why a port did not take a call. `expired` and `authority` are about the other side's certificate. */
 export type Fault =
   | "refused"
@@ -111,6 +127,8 @@ export interface AgentFacts {
   /** Absent before version 0.3.0, and before the first lock-out. */
   LockOut?: LockOutFacts;
   Clocks: ServerClock[];
+  /** Older agents do not say. */
+  Servers?: ServerSettings[];
   /** Absent from older agents, and without gossip. */
   Reach?: Reach;
   /** False on a server that has not caught up since its start, and has no `initial_management`. */

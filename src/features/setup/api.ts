@@ -2,6 +2,7 @@
 import type { Api } from "../../http/feature.ts";
 import { quotaRoutes, quotaUsage } from "./doctor/quotas.ts";
 import { doctorRoutes, serverClock } from "./doctor/routes.ts";
+import { serverSettings } from "./doctor/server-settings.ts";
 import { invitationCreate, invitationDelete, invitationList, invitationUse } from "./endpoints.ts";
 import { rotationNotice, rotationStep, rotationSurvey } from "./lock-out/endpoints.ts";
 import { lockOutRoutes } from "./lock-out/routes.ts";
@@ -17,6 +18,7 @@ export const setupApi: Api = {
     invitationList,
     invitationUse,
     serverClock,
+    serverSettings,
     quotaUsage,
     rotationStep,
     rotationSurvey,

@@ -16,6 +16,7 @@ import { aclNotFound } from "../../../acl/permission-denied.ts";
 import { CA_FILE, FILES } from "../init-files.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
 import { reachOf } from "./probe-servers.ts";
+import { settingsOf } from "./server-settings.ts";
 import { followers } from "../lock-out/endpoints.ts";
 import { loadIfItFits } from "../../../agent/actions/unloaded-removal.ts";
 
@@ -101,11 +102,12 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, usage, Reach] = await Promise.all([
+    const [own, dns, Unsynced, Clocks, Servers, usage, Reach] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
       agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
       clocksOf(agent, asker),
+      settingsOf(agent, asker),
       host?.usage?.(config.dataDir),
       reachOf(agent),
     ]);
@@ -136,6 +138,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       })),
       ...(LockOut && { LockOut }),
       Clocks,
+      Servers,
       ...(Reach && { Reach }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       KeepsTokens: config.acl.enableTokenPersistence,

@@ -1,0 +1,54 @@
+// Asks every server for the settings that all must share, because any of them may lead.
+import { sha256 } from "@noble/hashes/sha2.js";
+import { toRead } from "../../../acl/rights.ts";
+import type { AgentAction } from "../../../agent/actions/action.ts";
+import type { Agent } from "../../../agent/agent.ts";
+import { isReadReplica } from "../../../agent/pool/member-tags.ts";
+import type { ServerSettings, SharedSettings } from "../../../client/doctor/facts.ts";
+import type { ReceiverConfig } from "../../../config/alerts.ts";
+import { callAction } from "../../../rpc/forward-request.ts";
+import { newRequest } from "../../../rpc/request.ts";
+import { OperationalError } from "../../../types/error.ts";
+import { hex, utf8 } from "../../../util/bytes.ts";
+import { receiversInUse } from "../../alerts/index.ts";
+
+/** It is short, and leaves out the URL's password, so that it cannot confirm a guess of a secret. */
+function digestOf({ format, severity, services, url }: ReceiverConfig): string {
+  const parts = [format, severity, services.toSorted(), url.replace(/\/\/[^/?#]*@/, "//")];
+  return hex(sha256(utf8(JSON.stringify(parts)))).slice(0, 4);
+}
+
+const ownSettings = (agent: Agent): SharedSettings => ({
+  Receivers: (receiversInUse.get(agent) ?? []).map((each) => ({ Name: each.name, Digest: digestOf(each) })),
+});
+
+/** One server's settings. */
+export const serverSettings: AgentAction<null, SharedSettings> = {
+  kind: "action",
+  at: "server",
+  isWrite: false,
+  isClosedAtGateway: true,
+  timeoutMs: 3000,
+  name: "doctor.settings",
+  needs: () => [toRead("operator")],
+  run: ownSettings,
+};
+
+/** The settings of the servers that the agent believes to be alive. */
+export function settingsOf(agent: Agent, asker: string): Promise<ServerSettings[]> {
+  const { config, lan, network } = agent;
+  const request = newRequest(serverSettings, null, { asker, datacenter: "" });
+  const ask = async (peer: Agent["lan"]["servers"][number]): Promise<ServerSettings> => {
+    const member = lan.pool.members.find(({ tags }) => tags.id === peer.id);
+    const server = { Node: member?.name ?? peer.address, ReadReplica: isReadReplica(member?.tags ?? {}), Error: "" };
+    if (peer.id === config.nodeId) return { ...server, Settings: ownSettings(agent) };
+    try {
+      const Settings = await callAction({ client: network.client, peer, leaderOnly: false, holdMs: 0 }, request);
+      return { ...server, Settings };
+    } catch (error) {
+      if (!(error instanceof OperationalError)) throw error;
+      return { ...server, Settings: null, Error: error.message };
+    }
+  };
+  return Promise.all(lan.servers.map(ask));
+}
