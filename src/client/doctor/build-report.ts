@@ -20,6 +20,7 @@ import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
+import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
 import { routes } from "./route-checks.ts";
 
@@ -61,6 +62,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "recovery-file": ({ recovery }) => recoveryFile(recovery),
   clocks,
   "open-files": ofAgent(openFiles),
+  "read-replicas": readReplicas,
   "server-count": serverCount,
   versions,
   "mesh-rules": meshRules,
@@ -93,13 +95,12 @@ export function judge(facts: Facts): Report {
     const verdict = isEffect ? [new Unknown(FOLDED)] : check(facts);
     if (verdict === null) continue;
     if (verdict.length === 0) report.Passed.push(Check);
+    const reasons = new Set<string>();
     for (const each of verdict)
       if (each instanceof Unknown)
-        report.Unchecked.push({
-          Check,
-          Reason: isFolded && !each.why.startsWith("The agent has no") ? FOLDED : each.why,
-        });
+        reasons.add(isFolded && !each.why.startsWith("The agent has no") ? FOLDED : each.why);
       else report.Findings.push({ Check, ...each });
+    for (const Reason of reasons) report.Unchecked.push({ Check, Reason });
   }
   report.Findings.sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical"));
   return facts.usage === undefined || facts.usage instanceof Unknown

@@ -167,6 +167,7 @@ export interface RecoveryFileFacts {
 export interface MemberFacts {
   alive: { name: string; build: string }[];
   readReplicas?: string[];
+  failedReadReplicas?: string[];
   /** ACLs hid some. */
   isPartial: boolean;
 }

@@ -73,7 +73,7 @@ export function firstCauses(facts: Facts): Cause[] {
 const uncheckedToken = critical(
   "quorum",
   "The agent reaches no leader, so it cannot check the token.",
-  'Ask again as root on its machine. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
+  'Ask again as root on its machine, to learn the cause, such as a wrong clock. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
   "proconsul doctor -data-dir=<data directory>",
 );
 

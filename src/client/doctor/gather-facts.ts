@@ -19,6 +19,7 @@ import {
 /** How long to wait for the facts: longer than an agent holds a request while there is no leader. */
 export const GATHER_MS = 20_000;
 const ALIVE = 1;
+const FAILED = 4;
 const REASON_CHARS_MAX = 300;
 
 /** These routes answer 429, with the same body, if something is unhealthy. */
@@ -85,11 +86,11 @@ export async function gather(
   const readMembers = async (): Promise<MemberFacts> => {
     const { value, filteredByAcls } = await transport.read<AgentMember[]>("agent/members", options);
     const alive = value.filter(({ Status }) => Status === ALIVE);
+    const replicas = value.filter(({ Tags }) => Tags.read_replica === "1" || Tags.nonvoter === "1");
     return {
       alive: alive.map(({ Name, Tags }) => ({ name: Name, build: buildOf(Tags) })),
-      readReplicas: value
-        .filter(({ Tags }) => Tags.read_replica === "1" || Tags.nonvoter === "1")
-        .map(({ Name }) => Name),
+      readReplicas: replicas.map(({ Name }) => Name),
+      failedReadReplicas: replicas.filter(({ Status }) => Status === FAILED).map(({ Name }) => Name),
       isPartial: filteredByAcls,
     };
   };

@@ -1,0 +1,23 @@
+// The check of read replicas. They have no vote, so the checks of the group do not miss them.
+import { type Facts, Unknown } from "./facts.ts";
+import { forShell, RESTART, some, type Verdict } from "./finding.ts";
+import { isLeaderless } from "./first-causes.ts";
+
+/** Null unless one has failed. To an agent that is cut off, all seem so. */
+export function readReplicas(facts: Facts): Verdict | null {
+  const { failedReadReplicas: failed = [] } = facts.members instanceof Unknown ? {} : facts.members;
+  const [first] = failed;
+  if (first === undefined || isLeaderless(facts)) return null;
+  return [
+    {
+      Severity: "warning",
+      Problem: `A read replica does not answer: ${some(failed)}.`,
+      Remedy: "Run this there. If it runs already, run doctor there first.",
+      Commands: [RESTART],
+      Otherwise: {
+        Remedy: "If it is gone for good, remove it.",
+        Commands: [`proconsul force-leave -prune ${forShell(first)}`],
+      },
+    },
+  ];
+}
