@@ -1,5 +1,5 @@
 // The state of continuous backups.
-import { backupFindings } from "../../src/client/doctor/datacenter-checks.ts";
+import { backupFindings } from "../../src/client/doctor/backup-check.ts";
 import { readBackup } from "../../src/client/doctor/gather-facts.ts";
 import type { BackupStatus } from "../../src/types/backup.ts";
 import { agent, api, inTime, statusOf } from "../data/agent.ts";

@@ -13,7 +13,8 @@ import {
   workerSecrets,
 } from "./agent-checks.ts";
 import { alerts } from "./alerts-check.ts";
-import { backups, clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
+import { backups } from "./backup-check.ts";
+import { clocks, failureTolerance, serverCount, versions } from "./datacenter-checks.ts";
 import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
 import type { Finding, Verdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";

@@ -1,14 +1,12 @@
 // The checks of the datacenter. Any of its agents gives the same results.
-import type { BackupStatus } from "../../types/backup.ts";
-import { type AgentFacts, type Facts, type GroupFacts, Unknown } from "./facts.ts";
-import { DAY_MS, type Finding, forShell, RESTART, SET_CLOCK, some, type Verdict } from "./finding.ts";
+import { type Facts, type GroupFacts, Unknown } from "./facts.ts";
+import { type Finding, forShell, RESTART, SET_CLOCK, some, type Verdict } from "./finding.ts";
 
 const SKEW_MS = 2000;
 /** Half of what agents with a gossip key accept. */
 const CRITICAL_SKEW_MS = 30_000;
 /** How `rpc/sealed-peers.ts` words its refusal of a call whose time is too far off. */
 const REFUSED_FOR_SKEW = /clocks differ/;
-const PROOF_AGE_MS = 2 * DAY_MS;
 const SERVERS_MIN = 3;
 
 type Voters = GroupFacts["Servers"];
@@ -115,56 +113,6 @@ export function clocks({ agent, group }: Facts): Verdict {
     return [...verdict, new Unknown("The servers answered too slowly to compare their clocks")];
   const problem = `The clock of ${ahead.Node} is ${Math.round(skewMs / 1000)} s ahead of that of ${behind.Node}.`;
   return [...verdict, skewed(skewMs >= CRITICAL_SKEW_MS ? "critical" : "warning", problem)];
-}
-
-/** Whether there is a backup that is known to restore. */
-export const backups = ({ agent, backup }: Facts): Verdict =>
-  backup instanceof Unknown ? [backup] : backupFindings(backup, agent instanceof Unknown ? null : agent);
-
-/** The same for a known state. The page's view of backups takes its remedies from here. */
-export function backupFindings(
-  backup: BackupStatus | null,
-  known: Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> | null,
-): Finding[] {
-  if (backup === null) {
-    const Problem = "There is no continuous backup.";
-    if (known?.OnWorkers) {
-      const Remedy = "Give the Worker an archive, as the manual's page on backups describes, and deploy it.";
-      return [{ Severity: "warning", Problem, Remedy, Commands: ["npx wrangler deploy"] }];
-    }
-    const Remedy =
-      'Create one key, and keep a copy elsewhere. Put it on every server, for the agent\'s user alone to read. Set backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" } there, and restart them one at a time.';
-    return [
-      {
-        Severity: "warning",
-        Problem,
-        Remedy,
-        Commands: ["(umask 077; set -C; proconsul keygen > backup.key)", RESTART],
-      },
-    ];
-  }
-  if (!backup.Healthy)
-    return [
-      {
-        Severity: "critical",
-        Problem: `The backup to ${backup.To} is failing: ${backup.Reason}.`,
-        Remedy: "Make sure that every server can write to the storage. Then check the archive.",
-        Commands: ["proconsul backup verify"],
-      },
-    ];
-  const { ProvenAgeMs: ageMs } = backup;
-  if (ageMs !== null && ageMs <= Math.max(PROOF_AGE_MS, 2 * (known?.SnapshotEveryMs ?? 0))) return [];
-  return [
-    {
-      Severity: "warning",
-      Problem:
-        ageMs === null
-          ? `No snapshot in ${backup.To} has been proven to restore.`
-          : `The newest proven snapshot in ${backup.To} is ${Math.floor(ageMs / DAY_MS)} days old.`,
-      Remedy: "Prove it, with -key-file if the archive has a key.",
-      Commands: ["proconsul backup verify -unproven"],
-    },
-  ];
 }
 
 /** Whether all live agents run one version. */

@@ -27,6 +27,7 @@ export interface ServerClock {
 export interface SharedSettings {
   /** A digest differs if the receiver's URL, format, severity or services do. */
   Receivers: { Name: string; Digest: string }[];
+  HasBackup: boolean;
 }
 
 /** What a server said of them. */
@@ -147,6 +148,10 @@ export interface AgentFacts {
   Disk: { Bytes: Fill; Inodes: Fill } | null;
   /** This agent's `backup.snapshot_every`, or 0. */
   SnapshotEveryMs: number;
+  /** Its `backup.key_file`, if it has one. */
+  BackupKeyFile?: string;
+  /** Its `backup.to` has parts that the API does not show. */
+  BackupUrlHasSecrets?: boolean;
 }
 
 /** What `doctor` reads of /v1/operator/autopilot/health. */

@@ -4,6 +4,7 @@ import { type AgentAction, LOCAL_READ } from "../../../agent/actions/action.ts";
 import type { Agent } from "../../../agent/agent.ts";
 import { tokenFor } from "../../../agent/local/catalog-diff.ts";
 import type { AgentFacts, ServerClock, TokenState } from "../../../client/doctor/facts.ts";
+import { shownUrl } from "../../../config/backup.ts";
 import { exposureOf } from "../../../config/exposed-ports.ts";
 import { idleSettingWarnings } from "../../../config/idle-settings.ts";
 import type { RouteRow } from "../../../http/route-table.ts";
@@ -156,6 +157,8 @@ const agentFacts: AgentAction<null, AgentFacts> = {
           }
         : null,
       SnapshotEveryMs: config.backup?.snapshotEveryMs ?? 0,
+      ...(config.backup?.keyFile && { BackupKeyFile: config.backup.keyFile }),
+      ...(config.backup && shownUrl(config.backup.to) !== config.backup.to && { BackupUrlHasSecrets: true }),
     };
   },
 };

@@ -1,0 +1,82 @@
+// The check of continuous backups.
+import type { BackupStatus } from "../../types/backup.ts";
+import { type AgentFacts, type Facts, Unknown } from "./facts.ts";
+import { DAY_MS, type Finding, forShell, RESTART, some, type Verdict } from "./finding.ts";
+
+const PROOF_AGE_MS = 2 * DAY_MS;
+/** How `features/backup/server/compare-server-settings.ts` words a server whose settings are not the leader's. */
+const DIFFERS = /has no backup block|the same backup\.key_file|(?:cannot use|does not find) the leader's backup/;
+const WHERE = "with the same access to the storage as the servers have";
+
+type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs" | "BackupKeyFile" | "BackupUrlHasSecrets" | "Servers">;
+
+/** Whether there is a backup that is known to restore. */
+export const backups = ({ agent, backup }: Facts): Verdict =>
+  backup instanceof Unknown ? [backup] : backupFindings(backup, agent instanceof Unknown ? null : agent);
+
+/** The same for a known state. The page's view of backups takes its remedies from here. */
+export function backupFindings(backup: BackupStatus | null, known: Known | null): Finding[] {
+  if (backup === null) {
+    const Problem = "There is no continuous backup.";
+    if (known?.OnWorkers) {
+      const Remedy = "Give the Worker an archive, as the manual's page on backups describes, and deploy it.";
+      return [{ Severity: "warning", Problem, Remedy, Commands: ["npx wrangler deploy"] }];
+    }
+    const holders = (known?.Servers ?? []).filter(({ Settings }) => Settings?.HasBackup).map(({ Node }) => Node);
+    if (holders.length > 0)
+      return [
+        {
+          Severity: "critical",
+          Problem: `Backups have stopped, because the leader has no backup block. These servers have one: ${some(holders)}.`,
+          Remedy: copyFrom(holders[0]!),
+          Commands: [RESTART],
+        },
+      ];
+    const Remedy =
+      'Create one key, and keep a copy elsewhere. Put it on every server, for the agent\'s user alone to read. Set backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" } there, and restart them one at a time.';
+    return [
+      {
+        Severity: "warning",
+        Problem,
+        Remedy,
+        Commands: ["(umask 077; set -C; proconsul keygen > backup.key)", RESTART],
+      },
+    ];
+  }
+  if (!backup.Healthy)
+    return [
+      {
+        Severity: "critical",
+        Problem: `The backup to ${backup.To} is failing: ${backup.Reason}.`,
+        ...(DIFFERS.test(backup.Reason)
+          ? { Remedy: `${copyFrom("the leader")} All must reach the same storage.`, Commands: [RESTART] }
+          : {
+              Remedy: `Make sure that every server can write to the storage. Then check the archive, ${WHERE}.`,
+              Commands: [verify(backup, known, "")],
+            }),
+      },
+    ];
+  const { ProvenAgeMs: ageMs } = backup;
+  if (ageMs !== null && ageMs <= Math.max(PROOF_AGE_MS, 2 * (known?.SnapshotEveryMs ?? 0))) return [];
+  return [
+    {
+      Severity: "warning",
+      Problem:
+        ageMs === null
+          ? `No snapshot in ${backup.To} has been proven to restore.`
+          : `The newest proven snapshot in ${backup.To} is ${Math.floor(ageMs / DAY_MS)} days old.`,
+      Remedy: `Prove it, ${WHERE}.`,
+      Commands: [verify(backup, known, " -unproven")],
+    },
+  ];
+}
+
+const copyFrom = (source: string): string =>
+  `Copy the backup block of ${source}, and its key file, to each server that lacks them or has others. Only the agent's user may read the key. Then restart those servers one at a time.`;
+
+/** The command asks the agent for the archive's URL, but gets neither a password nor the key. */
+function verify({ KeyID, Datacenter }: BackupStatus, known: Known | null, flags: string): string {
+  const file = known?.BackupKeyFile ? forShell(known.BackupKeyFile) : "<key file>";
+  const url = known?.BackupUrlHasSecrets ? ` -datacenter=${forShell(Datacenter)} '<backup.to>'` : "";
+  return `proconsul backup verify${flags}${KeyID === "" ? "" : ` -key-file=${file}`}${url}`;
+}
