@@ -149,6 +149,7 @@ const OPERANDS: Record<string, readonly [min: number, max: number]> = {
   "lock-out": [1, 1],
   "migrate check": [0, 1],
   "new worker": [1, 1],
+  "recovery-file backup": [1, 1],
   "recovery-file save": [1, 1],
   "operator primary move": [1, 1],
   rtt: [1, 2],

@@ -8,7 +8,7 @@ const PROOF_AGE_MS = 2 * DAY_MS;
 const DIFFERS = /has no backup block|the same backup\.key_file|(?:cannot use|does not find) the leader's backup/;
 const WHERE = "with the same access to the storage as the servers have";
 
-type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs" | "BackupKeyFile" | "BackupUrlHasSecrets" | "Servers">;
+type Known = Pick<AgentFacts, "OnWorkers" | "SnapshotEveryMs"> & Partial<AgentFacts>;
 
 /** Whether there is a backup that is known to restore. */
 export const backups = ({ agent, backup }: Facts): Verdict =>
@@ -34,12 +34,19 @@ export function backupFindings(backup: BackupStatus | null, known: Known | null)
       ];
     const Remedy =
       'Create one key, and keep a copy elsewhere. Put it on every server, for the agent\'s user alone to read. Set backup { to = "s3://<bucket>/<path>", key_file = "<path>/backup.key" } there, and restart them one at a time.';
+    const Commands = ["(umask 077; set -C; proconsul keygen > backup.key)", RESTART];
+    if (!known?.Servers?.some(({ Settings }) => Settings?.HadBackup))
+      return [{ Severity: "warning", Problem, Remedy, Commands }];
     return [
       {
         Severity: "warning",
-        Problem,
-        Remedy,
-        Commands: ["(umask 077; set -C; proconsul keygen > backup.key)", RESTART],
+        Problem: `${Problem} This data has had one, but no running server has its backup block.`,
+        Remedy: `Go on with that archive and its key. ${copyFrom("a former server")}${known.Managed ? " The first command gets both from the recovery file instead." : ""}`,
+        Commands: [
+          ...(known.Managed ? ["proconsul recovery-file backup -key-file=backup.key <recovery file>"] : []),
+          RESTART,
+        ],
+        Otherwise: { Remedy: `Only if they are lost, start a new archive at another URL. ${Remedy}`, Commands },
       },
     ];
   }

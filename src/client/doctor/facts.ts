@@ -28,6 +28,8 @@ export interface SharedSettings {
   /** A digest differs if the receiver's URL, format, severity or services do. */
   Receivers: { Name: string; Digest: string }[];
   HasBackup: boolean;
+  /** Its data has been written to an archive at some time. */
+  HadBackup: boolean;
 }
 
 /** What a server said of them. */
@@ -166,6 +168,8 @@ export interface RecoveryFileFacts {
   SavedMs: number | null;
   /** What has changed since, in words. */
   Changed: string[];
+  /** The saved file has a backup or a key that the leader lacks, so a new file could not open that archive. */
+  LosesBackup?: boolean;
 }
 
 /** What `doctor` reads of /v1/agent/members. */

@@ -1,12 +1,26 @@
 // The check that a datacenter from `init` could be rebuilt.
 import { type RecoveryFileFacts, Unknown } from "./facts.ts";
-import type { Verdict } from "./finding.ts";
+import { RESTART, type Verdict } from "./finding.ts";
 
 /** Null unless `init` set the agent up. */
 export function recoveryFile(facts: RecoveryFileFacts | Unknown | undefined): Verdict | null {
   if (facts === undefined) return null;
   if (facts instanceof Unknown) return [facts];
   if (facts.SavedMs !== null && facts.Changed.length === 0) return [];
+  if (facts.LosesBackup === true)
+    return [
+      {
+        Severity: "warning",
+        Problem: "The saved recovery file has a backup's URL or key that the leader lacks.",
+        Remedy:
+          "Keep that file: it may be the only way into the archive. Give the servers its backup block and key, and restart them one at a time. This gets both from the file.",
+        Commands: ["proconsul recovery-file backup -key-file=backup.key <recovery file>", RESTART],
+        Otherwise: {
+          Remedy: "If you have left that archive or key on purpose, save a new file beside the old one.",
+          Commands: ["proconsul recovery-file save -force proconsul-new.recovery"],
+        },
+      },
+    ];
   const Problem =
     facts.SavedMs === null
       ? "No recovery file has been saved. If every server is lost, a backup alone cannot bring the datacenter back."

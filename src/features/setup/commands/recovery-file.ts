@@ -1,7 +1,8 @@
-// `recovery-file save`: saves the keys that `init -rebuild` needs. Not in Consul.
-import type { Command } from "../../../cli/command.ts";
+// `recovery-file`: saves the keys that `init -rebuild` needs, and reads the backup's from there. Not in Consul.
+import { CliError, type Command, UsageError } from "../../../cli/command.ts";
 import { attempt } from "../../../cli/error-text.ts";
-import { utf8 } from "../../../util/bytes.ts";
+import { text, utf8 } from "../../../util/bytes.ts";
+import { parseRecovery } from "../rebuild/recovery-file.ts";
 import type { IssuedRecoveryFile } from "../rebuild/routes.ts";
 
 const save: Command = {
@@ -16,13 +17,19 @@ it and a backup, "init -rebuild" brings the datacenter back on a new machine.
 The file grants everything, so keep it secret, and away from the servers. The
 token needs acl:write. "doctor" says when to save it again.`,
   http: true,
-  flags: [],
+  flags: [{ name: "force", type: "bool", usage: "Saves it even if it lacks the backup or key that the last one has." }],
   async run(call) {
     const path = call.operand("FILE");
     const { transport } = await call.client();
-    const { File, Fingerprint } = await attempt("Failed to make the recovery file", () =>
+    const { File, Fingerprint, LosesBackup } = await attempt("Failed to make the recovery file", () =>
       transport.write<IssuedRecoveryFile>("PUT", "operator/recovery-file", {}, {}),
     );
+    if (LosesBackup && !call.flags.bool("force"))
+      throw new CliError(
+        "Nothing was saved. The last recovery file has a backup's URL or key that the leader lacks, so a new one " +
+          'could not open that archive. "proconsul recovery-file backup" gets them from it, for the servers. ' +
+          "Or keep that file, and save under another name with -force.",
+      );
     await call.writeFile(path, utf8(File), 0o600);
     await attempt(`Wrote ${path}, but failed to tell the servers`, () =>
       transport.write("PUT", "operator/recovery-file/saved", {}, {}, { Fingerprint }),
@@ -32,8 +39,37 @@ token needs acl:write. "doctor" says when to save it again.`,
   },
 };
 
+const backup: Command = {
+  name: "recovery-file backup",
+  synopsis: "Gets the backup block and its key from a recovery file",
+  operands: "[options] FILE",
+  help: `Prints the backup block, and writes its keys to the key file. It needs no agent.
+Put both on each server, and make key_file the key's full path there.
+
+    $ proconsul recovery-file backup -key-file=backup.key dc1.recovery`,
+  flags: [{ name: "key-file", type: "string", placeholder: "path", usage: "Where to write the archive's keys." }],
+  async run(call) {
+    const [path, keyFile] = [call.operand("FILE"), call.flags.string("key-file")];
+    const { backup: saved } = parseRecovery(text(await call.readFile(path)));
+    if (saved === null) throw new CliError(`${path} was saved without a backup: try an earlier recovery file`);
+    const settings = Object.entries<string>(saved.settings);
+    if (saved.keys.length > 0) {
+      if (keyFile === "") throw new UsageError("The archive has a key: say with -key-file where to write it");
+      const keys = `${saved.keys.join("\n")}\n`;
+      const present = await call.io.readFile(keyFile).then(text, () => keys);
+      if (present !== keys) throw new CliError(`${keyFile} exists, and may hold another key: choose another -key-file`);
+      await call.writeFile(keyFile, utf8(keys), 0o600);
+      settings.push(["key_file", keyFile]);
+      call.warn(`Wrote ${keyFile}. Put it on each server, and make key_file its full path there.`);
+    }
+    call.print(["backup {", ...settings.map(([key, value]) => `  ${key} = ${JSON.stringify(value)}`), "}"].join("\n"));
+    return 0;
+  },
+};
+
 /** The commands. */
 export const recoveryFileCommands: readonly Command[] = [
   { name: "recovery-file", synopsis: "Prepares a secure datacenter for the loss of every server" },
+  backup,
   save,
 ];

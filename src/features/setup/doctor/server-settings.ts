@@ -21,6 +21,7 @@ function digestOf({ format, severity, services, url }: ReceiverConfig): string {
 const ownSettings = (agent: Agent): SharedSettings => ({
   Receivers: (receiversInUse.get(agent) ?? []).map((each) => ({ Name: each.name, Digest: digestOf(each) })),
   HasBackup: agent.config.backup !== null,
+  HadBackup: agent.server.state.timeline !== null,
 });
 
 /** One server's settings. */

@@ -7,7 +7,7 @@ import { joinHostPort } from "../../../util/ip-address.ts";
 import { continuousBackups } from "../../backup/status.ts";
 import { conflict } from "../lock-out/rotation.ts";
 import type { Signer } from "../lock-out/signer.ts";
-import { changesBetween, fingerprintOf, formatRecovery, type Recovery } from "./recovery-file.ts";
+import { changesBetween, fingerprintOf, formatRecovery, losesBackup, type Recovery } from "./recovery-file.ts";
 import type { RecoveryIssuer } from "./routes.ts";
 import { markSaved, savedMark } from "./saved-mark.ts";
 
@@ -55,8 +55,9 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
     status() {
       const mark = savedMark(server.state, datacenter);
       if (mark === null) return { SavedMs: null, Changed: [] };
-      const Changed = changesBetween(mark.fingerprint, fingerprintOf(recoveryOf(agent, signer)));
-      return { SavedMs: mark.savedMs, Changed };
+      const recovery = recoveryOf(agent, signer);
+      const Changed = changesBetween(mark.fingerprint, fingerprintOf(recovery));
+      return { SavedMs: mark.savedMs, Changed, LosesBackup: losesBackup(mark.fingerprint, recovery) };
     },
     issue(asker) {
       // With ACLs off, or by a default policy, anybody has the right.
@@ -66,7 +67,9 @@ export function recoveryIssuer(agent: Agent, signer: Signer): RecoveryIssuer {
       signer.refuseWhileClosed("conflict");
       const recovery = recoveryOf(agent, signer);
       log.info("gave out the recovery file", { accessorID });
-      return { File: formatRecovery(recovery), Fingerprint: fingerprintOf(recovery) };
+      const mark = savedMark(server.state, datacenter);
+      const LosesBackup = mark !== null && losesBackup(mark.fingerprint, recovery);
+      return { File: formatRecovery(recovery), Fingerprint: fingerprintOf(recovery), LosesBackup };
     },
     async confirm(fingerprint) {
       const recovery = recoveryOf(agent, signer);

@@ -120,3 +120,14 @@ export function changesBetween(a: string, b: string): string[] {
   // A new secret changes every digest.
   return changed.length === Object.keys(ESSENTIALS).length ? ["the CA's secret"] : changed;
 }
+
+/** True if the file with that fingerprint has a backup, or a key, that `recovery` lacks. */
+export function losesBackup(saved: string, recovery: Recovery): boolean {
+  const differs = (part: string, backup: Recovery["backup"]): boolean =>
+    changesBetween(saved, fingerprintOf({ ...recovery, backup })).includes(part);
+  const { backup } = recovery;
+  if (backup === null) return differs("the backup's URL", null);
+  // After a change of keys, the old one is further down in the key file.
+  const choices = [[], ...backup.keys.map((key) => [key])];
+  return choices.every((keys) => differs("the backup's key", { ...backup, keys }));
+}

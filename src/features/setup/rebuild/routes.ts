@@ -10,6 +10,8 @@ import { object, string } from "../../../util/decode-json.ts";
 export interface IssuedRecoveryFile {
   File: string;
   Fingerprint: string;
+  /** The file that was saved last has a backup or a key that this one lacks. */
+  LosesBackup: boolean;
 }
 
 /** The leader's side of the file. */
