@@ -17,7 +17,7 @@ const INVITATIONS_MAX = 256;
 /** An expired invitation stays this long, so that its uses can be looked up. */
 const KEPT_MS = 30 * 24 * 3_600_000;
 /** A machine that has joined holds its name this long, so that it can start and enter the catalog. */
-const NAME_HELD_MS = 3_600_000;
+export const NAME_HELD_MS: number = 3_600_000;
 
 /** Stores an invitation, and deletes those that expired long ago. */
 export const invitationCreateCommand: CommandDescriptor<

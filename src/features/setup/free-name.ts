@@ -3,9 +3,10 @@
 import type { Agent } from "../../agent/agent.ts";
 import { forShell } from "../../client/doctor/finding.ts";
 import { SERF_HEALTH } from "../../server/leader/member-to-catalog.ts";
-import { holdsName, type Joiner } from "../../state/invitation.ts";
+import { holdsName, type Joiner, NAME_HELD_MS } from "../../state/invitation.ts";
 import { fold } from "../../state/row-key.ts";
 import { OperationalError } from "../../types/error.ts";
+import type { Invitation } from "../../types/invitation.ts";
 import { quote } from "../../util/quote.ts";
 
 const CALL_MS = 3000;
@@ -28,14 +29,27 @@ export async function freeName({ server, lan, timers }: Agent, { node, nowMs }: 
   if (holder?.status === "alive") throw taken(`A running agent at ${holder.address} has it`);
   if (known !== null && !isAgent())
     throw taken(`No agent registered that node. To remove it, PUT {"Node":${quote(node)}} to /v1/catalog/deregister`);
+  const holding = server.state.invitations().value.filter((each) => holdsName(each, node, nowMs));
   const commands = [
     ...(holder === undefined ? [] : [`proconsul force-leave -prune ${forShell(holder.name)}`]),
-    ...server.state
-      .invitations()
-      .value.flatMap((each) => (holdsName(each, node, nowMs) ? [`proconsul invite delete ${each.ID}`] : [])),
+    ...holding.map(({ ID }) => `proconsul invite delete ${ID}`),
   ];
-  if (commands.length > 0)
-    throw taken(`If that machine is gone, run this at a server, and join again:\n  ${commands.join("\n  ")}`);
+  if (commands.length > 0) {
+    const held = holding.map((each) => describeHold(each, node, nowMs)).join("");
+    throw taken(`${held}If that machine is gone, run this at a server, and join again:\n  ${commands.join("\n  ")}`);
+  }
   if (known !== null)
     await server.write({ type: "catalog.deregister", node, serviceId: "", checkId: "" }, "node replaced");
+}
+
+/** Every server must refuse the same joins, so the leader cannot end a hold early. Only the deletion can. */
+function describeHold({ UsedBy, Uses, ExpirationTime }: Invitation, node: string, nowMs: number): string {
+  const usedMs = Math.max(...UsedBy.filter((use) => fold(use.Node) === fold(node)).map(({ Time }) => Time));
+  const minutes = Math.ceil((usedMs + NAME_HELD_MS - nowMs) / 60_000);
+  const left = nowMs < ExpirationTime ? Uses - UsedBy.length : 0;
+  const cost =
+    left > 0
+      ? `Deleting it withdraws it for everyone, with ${left} of ${Uses} uses left: wait instead, or hand out a new one afterwards.`
+      : "It admits nobody else, so deleting it does no harm.";
+  return `An invitation holds the name for ${minutes} more min, for the machine that joined with it. ${cost} Other machines that have joined stay. `;
 }
