@@ -71,6 +71,8 @@ const CHECKS: Readonly<Record<string, Check>> = {
 
 /** These are about the agent alone. The others need a leader. */
 const OWN_CHECKS = ["ports", "disk", "heap", "certificates", "open-files"];
+/** These fail under another datacenter's name, and their remedies would only entrench it. */
+const NAMED_CHECKS = ["agent-token", "dns-token", "registrations", "backup", "recovery-file"];
 const FOLDED = "The finding above must be mended first";
 
 /** Runs every check. */
@@ -91,7 +93,9 @@ export function judge(facts: Facts): Report {
     if (isCause(Check)) continue;
     // A server that cannot be called is unhealthy, and by a wrong clock no expiry can be judged.
     const isEffect =
-      (Check === "failure-tolerance" && causes.length > 0) || (Check === "certificates" && isLost && isCause("clocks"));
+      (isCause("datacenter-name") && NAMED_CHECKS.includes(Check)) ||
+      (Check === "failure-tolerance" && causes.length > 0) ||
+      (Check === "certificates" && isLost && isCause("clocks"));
     const isFolded = isLost && (facts.agent instanceof Unknown || !OWN_CHECKS.includes(Check));
     const verdict = isEffect ? [new Unknown(FOLDED)] : check(facts);
     if (verdict === null) continue;

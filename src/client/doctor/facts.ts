@@ -104,6 +104,8 @@ export interface Fill {
 export interface AgentFacts {
   Node: string;
   Datacenter: string;
+  /** The datacenter for which `init` set the machine up, if that is known. */
+  SetUpFor?: string;
   /** As in certificates' names, without a final dot. */
   Domain: string;
   Server: boolean;

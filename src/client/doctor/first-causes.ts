@@ -1,6 +1,7 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
+import { renamedDatacenter } from "./renamed-datacenter.ts";
 
 /** A finding, and the check under which it is listed. */
 export type Cause = Finding & { Check: string };
@@ -46,6 +47,8 @@ function faultOf(server: ServerProbe, agent: AgentFacts): Fault | "blocked" | ""
 /** The causes, the first one first. Empty if the agent has a leader, and every server is well or merely down. */
 export function firstCauses(facts: Facts): Cause[] {
   const { agent } = facts;
+  const renamed = agent instanceof Unknown ? null : renamedDatacenter(agent);
+  if (renamed !== null) return [{ Check: "datacenter-name", ...renamed }];
   const isLost = isLeaderless(facts);
   if (agent instanceof Unknown && UNRESOLVED.test(agent.why)) return [uncheckedToken];
   if (agent instanceof Unknown || agent.Reach === undefined) {

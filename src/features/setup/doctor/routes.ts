@@ -15,6 +15,7 @@ import { isSameSecret } from "../../../agent/acl/secret-cache.ts";
 import { noToken } from "../../../endpoint/endpoint.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
 import { CA_FILE, FILES } from "../init-files.ts";
+import { firstDatacenter } from "./first-datacenter.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
 import { reachOf } from "./probe-servers.ts";
 import { settingsOf } from "./server-settings.ts";
@@ -112,6 +113,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       host?.usage?.(config.dataDir),
       reachOf(agent),
     ]);
+    const SetUpFor = await firstDatacenter(agent);
     const { caFile } = config.tls.internalRpc;
     const isBehind = agent.role.server?.reads.catchUp.isDone === false;
     const [heap, disk] = [host?.heap?.(), usage?.disk];
@@ -121,6 +123,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     return {
       Node: config.nodeName,
       Datacenter: config.datacenter,
+      ...(SetUpFor !== undefined && { SetUpFor }),
       Domain: config.domain.replace(/\.$/, ""),
       Server: config.server,
       TimeMs: platform.wall(),

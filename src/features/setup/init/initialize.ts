@@ -109,6 +109,8 @@ export async function initialize(
     ...welcome.tokens,
   };
   const secrets = {
+    // init.hcl overrides it. It lets `doctor` notice a changed name.
+    datacenter: welcome.datacenter,
     encrypt: welcome.gossipKey,
     acl: { tokens },
     ...(server && { connect: { ca_secrets: server.caSecrets } }),
