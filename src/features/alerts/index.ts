@@ -1,9 +1,10 @@
 // Tells receivers when a service, a node or the datacenter is in trouble, and when that is over. See DESIGN.md.
 import type { Agent } from "../../agent/agent.ts";
-import { type AlertsConfig, type ReceiverConfig, withSecrets } from "../../config/alerts.ts";
+import { type AlertsConfig, withSecrets } from "../../config/alerts.ts";
 import type { AgentConfig } from "../../config/config-types.ts";
 import type { Feature, FeaturePart } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
+import { receiversInUse } from "../setup/doctor/receivers-in-use.ts";
 import type { Alerting } from "./server/alerting.ts";
 
 const loadServer = lazy(() => import("./server/alerting.ts"));
@@ -11,9 +12,6 @@ const loadClient = lazy(() => import("./client-certificate.ts"));
 
 /** By agent. Only a server that has had receivers or a heartbeat has one. */
 export const alertings: WeakMap<object, Promise<Alerting>> = new WeakMap();
-
-/** By server, with their files read. */
-export const receiversInUse: WeakMap<object, readonly ReceiverConfig[]> = new WeakMap();
 
 /** The feature. */
 export const alerts: Feature = {

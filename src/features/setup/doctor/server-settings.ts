@@ -10,7 +10,7 @@ import { callAction } from "../../../rpc/forward-request.ts";
 import { newRequest } from "../../../rpc/request.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { hex, utf8 } from "../../../util/bytes.ts";
-import { receiversInUse } from "../../alerts/index.ts";
+import { receiversInUse } from "./receivers-in-use.ts";
 
 /** It is short, and leaves out the URL's password, so that it cannot confirm a guess of a secret. */
 function digestOf({ format, severity, services, url }: ReceiverConfig): string {
