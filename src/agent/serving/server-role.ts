@@ -115,6 +115,7 @@ export class ServerRole implements Role {
       ...shared,
       server,
       members: () => lan.pool.members.map(catalogMember),
+      isLeftOut: (id) => server.group.recovery.isDropped(id),
       passed: () => void forming.raiseLevelIfAlone().catch(() => {}),
     });
     this.failover = failoverOf({ router: this.wan.router, route: () => agent.route, timers, logger });

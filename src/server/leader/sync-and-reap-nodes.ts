@@ -20,6 +20,8 @@ export interface MemberReconcilerOptions extends Pick<ServerOptions, "meter" | "
   readonly platform: Pick<Platform, "now">;
   readonly timers: Timers;
   members(): readonly Member[];
+  /** True if a recovery of the quorum has left this server out. */
+  isLeftOut(id: string): boolean;
   /** A pass over all members has ended. */
   passed(): void;
 }
@@ -85,12 +87,18 @@ export class MemberReconciler implements ServerPart {
     for (const member of absent) {
       const absentMs = now - (this.#absentSinceMs.get(member.name) as number);
       if (absentMs >= config.gossipLan.reconnectTimeoutMs) this.reconcile({ ...member, status: "left" });
-      else if (absentMs >= RECONCILE_MS) this.reconcile(member);
+      else if (absentMs >= RECONCILE_MS || this.#isGone(member)) this.reconcile(member);
     }
+  }
+
+  /** A server that a recovery has left out can never return, so nobody waits for it. */
+  #isGone({ status, id, name }: Member): boolean {
+    return status === "failed" && this.#options.isLeftOut(id) && this.#server.state.instance(name, "consul") !== null;
   }
 
   reconcile(member: Member): void {
     if (this.#server.state.isFrozen) return;
+    if (this.#isGone(member)) return this.reconcile({ ...member, status: "left" });
     // A write in progress is not in the catalog yet, so the member is compared again after it.
     if (this.#writing.has(member.name)) return void this.#writing.set(member.name, member);
     const { platform } = this.#options;
