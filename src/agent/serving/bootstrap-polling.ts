@@ -276,6 +276,11 @@ export class BootstrapDirectory {
     );
   }
 
+  /** True while the group counts on a log that this server no longer has. */
+  get hasLostLog(): boolean {
+    return this.#saidLost && this.#options.server.isVirgin;
+  }
+
   /** Logs an error if this server lost its data. A server is never promoted to voter with an empty log. */
   #sayIfLost({ state, configuration, address }: Hello): void {
     const { server, self, log } = this.#options;

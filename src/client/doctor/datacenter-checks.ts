@@ -48,21 +48,26 @@ function addServers(
   };
 }
 
+const answers = ({ agent }: Facts, name: string): boolean =>
+  !(agent instanceof Unknown) &&
+  (agent.Reach?.Servers ?? []).some(({ Name, Ports }) => Name === name && Ports.every(({ Fault }) => Fault === ""));
+
 /** Whether the datacenter survives the loss of a server. */
 export const failureTolerance = (facts: Facts): Verdict =>
   ofVoters(facts, (voters, tolerance) => {
     if (tolerance > 0) return [];
     const sick = voters.filter(({ Healthy }) => !Healthy).map(({ Name, Address }) => Name || Address);
-    if (sick.length > 0 && voters.length >= SERVERS_MIN)
-      return [
-        {
-          Severity: "critical",
-          Problem: `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`,
-          Remedy:
-            "Run this on each of those. If one runs already, run doctor there first. If one is gone for good, replace it.",
-          Commands: [RESTART],
-        },
-      ];
+    if (sick.length > 0 && voters.length >= SERVERS_MIN) {
+      const Problem = `One more failed server stops the datacenter. Not healthy: ${some(sick)}.`;
+      // A restart mends neither a lost log nor a full disk, and only that server knows of them.
+      if (sick.every((name) => answers(facts, name))) {
+        const Remedy = "Each of those runs, and knows more. Run this there.";
+        return [{ Severity: "critical", Problem, Remedy, Commands: ["proconsul doctor"] }];
+      }
+      const Remedy =
+        "Run this on each of those. If one runs already, run doctor there first. If one is gone for good, replace it.";
+      return [{ Severity: "critical", Problem, Remedy, Commands: [RESTART] }];
+    }
     const has = voters.length === 1 ? "only one voting server" : `only ${voters.length} voting servers`;
     const Problem = `The datacenter has ${has}, so one failure stops it.`;
     return [{ Severity: "warning", Problem, ...addServers(facts, voters, Math.max(1, SERVERS_MIN - voters.length)) }];

@@ -138,6 +138,8 @@ export interface AgentFacts {
   Reach?: Reach;
   /** False on a server that has not caught up since its start, and has no `initial_management`. */
   ChecksTokens?: boolean;
+  /** Set on a voter that has lost its log and kept its ID. */
+  LostLog?: boolean;
   /** `acl.enable_token_persistence`. Older agents do not say. */
   KeepsTokens?: boolean;
   /** The folder of init.hcl, if there is one. */

@@ -1,4 +1,5 @@
 // Why an agent has no leader, or cannot work with a server. Checks that fail with such a cause are folded into it.
+import { JOIN_AS_NEW_FILE } from "../../types/join-as-new.ts";
 import { type AgentFacts, type Facts, type Fault, type ServerProbe, Unknown } from "./facts.ts";
 import { configFile, createToken, type Finding, forShell, RESTART, SET_CLOCK, some, writeSecret } from "./finding.ts";
 import { renamedDatacenter } from "./renamed-datacenter.ts";
@@ -69,6 +70,7 @@ export function firstCauses(facts: Facts): Cause[] {
     // If no server accepts this agent, the fault is likely to be here.
     return servers.length === 0 ? [] : [causeOf(fault, servers, agent, isLost && withFault("").length === 0)];
   });
+  if (agent.LostLog === true) causes.push(lostLog(agent));
   const lacksQuorum = Voters > 0 && 2 * down.filter(({ Voter }) => Voter).length >= Voters;
   return isLost && (causes.length === 0 || lacksQuorum) ? [...causes, quorum(agent, down)] : causes;
 }
@@ -79,6 +81,19 @@ const uncheckedToken = critical(
   'Ask again as root on its machine, to learn the cause, such as a wrong clock. If "init" did not set it up, use the token in its acl.tokens.agent_recovery instead.',
   "proconsul doctor -data-dir=<data directory>",
 );
+
+function lostLog({ Node, DataDir }: AgentFacts): Cause {
+  const Problem = `${Node} has lost its Raft log and kept its ID, so it gets no data and cannot vote.`;
+  const Remedy = "Let it join as a new server. It then copies the data from the leader of the others.";
+  const ask = DataDir === "" ? [] : [`touch ${forShell(`${DataDir}/${JOIN_AS_NEW_FILE}`)}`];
+  return critical(
+    "lost-log",
+    Problem,
+    DataDir === "" ? `${Remedy} Remove its node_id first.` : Remedy,
+    ...ask,
+    RESTART,
+  );
+}
 
 function causeOf(fault: Fault | "blocked", servers: ServerProbe[], agent: AgentFacts, isOwn: boolean): Cause {
   const { Node, DataDir } = agent;

@@ -59,8 +59,11 @@ export const MANUAL_DAYS: readonly Day[] = [
         return (await s2.run(["operator", "raft", "recover"], { env: { CONSUL_HTTP_TOKEN: site.token } })).code === 0;
       });
       for (const machine of [s1, s3]) await refuses(site, machine, /This server was left out of its group/);
+      await s2.until("they have left the catalog", async () => {
+        return (await s2.api("GET", "catalog/service/consul", site.token)).json?.length === 1;
+      });
     },
-    message: /^opened \S+: .*s[13]/,
+    message: null,
     async mend(site) {
       for (const machine of [site.at("s1"), site.at("s3")]) {
         await typeAdvice(site, machine);
@@ -78,12 +81,12 @@ export const MANUAL_DAYS: readonly Day[] = [
       await site.restart(site.at("s3"));
     },
     message: /^opened \S+: .*s3/,
-    async mend(site) {
-      const s3 = site.at("s3");
-      const advice = /remove it with \\?"(proconsul [^"\\]+)/;
-      await s3.until("it advises its removal", () => advice.test(s3.log));
-      await site.type(site.at("s1"), advice.exec(s3.log)![1]);
-    },
+    doctor: ["s3", /CRITICAL lost-log: s3 has lost its Raft log/],
+    mend: async (site) =>
+      assert.match(
+        await site.type(site.at("s1"), "proconsul doctor || true"),
+        /Not healthy: s3\.\n.*\n +\$ proconsul doctor\n/,
+      ),
   },
   {
     title: "a follower's disk fills up",

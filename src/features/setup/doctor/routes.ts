@@ -145,6 +145,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Servers,
       ...(Reach && { Reach }),
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
+      ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
       KeepsTokens: config.acl.enableTokenPersistence,
       ...(config.tls.isManaged &&
         caFile.endsWith(`/${CA_FILE}`) && { ConfigDir: caFile.slice(0, -CA_FILE.length - 1) }),
