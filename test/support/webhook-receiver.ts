@@ -1,4 +1,4 @@
-// A receiver of alerts on loopback. The `standardwebhooks` package verifies its requests.
+// A receiver of alerts on a real socket. The `standardwebhooks` package verifies its requests.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
@@ -29,24 +29,31 @@ export function verified({ headers, body }: Arrival, secret = SECRET): Message {
 }
 
 export class WebhookReceiver {
+  /** The requests that it has not refused. */
   readonly arrivals: Arrival[] = [];
+  /** It refuses its next requests with these statuses. */
+  readonly statuses: number[] = [];
   /** While this is false, requests get no reply. */
   answers = true;
   url = "";
 
-  static async start(t: TestContext): Promise<WebhookReceiver> {
-    const receiver = new WebhookReceiver();
+  static start(t: TestContext): Promise<WebhookReceiver> {
+    return new WebhookReceiver().listen(t, "127.0.0.1");
+  }
+
+  async listen(t: TestContext, address: string): Promise<this> {
     const server = createServer((request, response) => {
       const arrived = (body: string): void => {
-        receiver.arrivals.push({ headers: request.headers as Arrival["headers"], body });
-        if (receiver.answers) response.end();
+        response.statusCode = this.statuses.shift() ?? 200;
+        if (response.statusCode === 200) this.arrivals.push({ headers: request.headers as Arrival["headers"], body });
+        if (this.answers) response.end();
       };
       text(request).then(arrived, () => {});
     });
-    await once(server.listen(0, "127.0.0.1"), "listening");
+    await once(server.listen(0, address), "listening");
     t.after(() => server.close().closeAllConnections());
-    receiver.url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-    return receiver;
+    this.url = `http://${address}:${(server.address() as AddressInfo).port}/`;
+    return this;
   }
 
   /** Its entry in `alerts.receivers`. */

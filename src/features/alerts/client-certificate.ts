@@ -3,6 +3,7 @@ import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";
 import type { Platform } from "../../platform.ts";
+import { showTag } from "./client-trouble.ts";
 
 /** Its value is the expiry, in epoch milliseconds. It exists only while that is near. */
 export const EXPIRY_TAG = "cert_ends";
@@ -21,17 +22,12 @@ export function nearExpiryMs(platform: Platform): number {
 }
 
 /** The part that keeps the tag true. */
-export function announceExpiry({ platform, timers, lan, moreTags }: Agent): FeaturePart {
+export function announceExpiry(agent: Agent): FeaturePart {
+  const { platform, timers } = agent;
   let timer: Timer | null = null;
   const check = (): void => {
     timer = timers.after(CHECK_MS, check);
-    const value = String(nearExpiryMs(platform));
-    const { [EXPIRY_TAG]: shown = "0", ...others } = lan.pool.self.tags;
-    if (value === shown) return;
-    if (value === "0") moreTags.delete(EXPIRY_TAG);
-    else moreTags.set(EXPIRY_TAG, value);
-    // The next check tries again.
-    lan.pool.setTags(value === "0" ? others : { ...others, [EXPIRY_TAG]: value }).catch(() => {});
+    showTag(agent, EXPIRY_TAG, String(nearExpiryMs(platform) || ""));
   };
   return { start: () => void (timer = timers.after(CHECK_MS, check)), stop: () => timers.cancel(timer) };
 }

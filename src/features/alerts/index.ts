@@ -8,7 +8,7 @@ import { receiversInUse } from "../setup/doctor/receivers-in-use.ts";
 import type { Alerting } from "./server/alerting.ts";
 
 const loadServer = lazy(() => import("./server/alerting.ts"));
-const loadClient = lazy(() => import("./client-certificate.ts"));
+const loadClient = lazy(() => Promise.all([import("./client-certificate.ts"), import("./client-trouble.ts")]));
 
 /** By agent. Only a server that has had receivers or a heartbeat has one. */
 export const alertings: WeakMap<object, Promise<Alerting>> = new WeakMap();
@@ -22,9 +22,18 @@ export const alerts: Feature = {
   ],
   attach(agent) {
     if (agent.config.server) return attachServer(agent);
-    return agent.platform.tls === undefined ? null : loadClient().then(({ announceExpiry }) => announceExpiry(agent));
+    return agent.platform.tls === undefined ? null : attachClient(agent);
   },
 };
+
+async function attachClient(agent: Agent): Promise<FeaturePart> {
+  const [{ announceExpiry }, { announceTrouble }] = await loadClient();
+  const parts = [announceExpiry(agent), announceTrouble(agent)];
+  return {
+    start: () => parts.forEach((part) => void part.start?.()),
+    stop: () => parts.forEach((part) => void part.stop?.()),
+  };
+}
 
 async function attachServer(agent: Agent): Promise<FeaturePart> {
   const settingsOf = ({ alerts: block }: AgentConfig): AlertsConfig | null =>

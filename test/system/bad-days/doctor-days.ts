@@ -6,19 +6,20 @@ import type { Site } from "./site.ts";
 
 const SERVERS = ["s1", "s2", "s3"];
 const DAY_MS = 86_400_000;
-/** For a day whose messages depend on how long it lasts. */
-const ANY = /(?:)/;
+const C1_IS_SILENT = /^opened c1: c1 does not answer/;
 
 const isolate = (site: Site, name: string): void => site.network.isolate(site.placeOf(name));
 
 const wrongClock = (title: string, aheadMs: number): Day => ({
   title,
   machines: ["s1", "c1"],
-  happen(site) {
+  async happen(site) {
+    // An agent that stops in order leaves, and is not missed.
+    await site.at("c1").kill();
     site.at("c1").aheadMs = aheadMs;
-    return site.restart(site.at("c1"));
+    await site.restart(site.at("c1"));
   },
-  message: ANY,
+  message: C1_IS_SILENT,
   doctor: ["c1", /CRITICAL clocks: c1 cannot work with .* their clocks differ/],
 });
 
@@ -34,7 +35,7 @@ function deletedToken(kind: "agent" | "DNS"): Day {
       );
       await site.at("s1").api("DELETE", `acl/token/${token.AccessorID}`, site.token);
     },
-    message: ANY,
+    message: new RegExp(`^opened client-agent: The ${kind} token of c1 no longer resolves`),
     doctor: ["c1", new RegExp(`The ${kind} token no longer resolves`)],
     fill: (_site, _word, output) => (secret = /SecretID: +(\S+)/.exec(output)?.[1] ?? secret),
   };
@@ -58,15 +59,13 @@ export const DOCTOR_DAYS: readonly Day[] = [
       await Promise.all(["s2", "s3"].map((name) => site.lose(name)));
       await site.restart(site.at("s1"));
     },
-    message: ANY,
+    message: /^opened leader: .*s1/,
     doctor: ["s1", /CRITICAL quorum: .*No answer comes from/],
     async mend(site) {
       const s1 = site.at("s1");
       const report = await site.type(s1, `proconsul doctor -data-dir=${s1.dataDir} || true`);
       for (const [, command] of report.split("\n\n")[1]!.matchAll(/^ +\$ (.*)$/gm))
         await site.type(s1, command!.replace("<management token>", site.token));
-      // The lost machines would stay in the catalog, as failed, for three days.
-      for (const Node of ["s2", "s3"]) await s1.api("PUT", "catalog/deregister", site.token, { Node });
     },
     leaves: ["failure-tolerance"],
   },
@@ -77,7 +76,7 @@ export const DOCTOR_DAYS: readonly Day[] = [
       isolate(site, "c1");
       return site.restart(site.at("c1"));
     },
-    message: ANY,
+    message: C1_IS_SILENT,
     doctor: ["c1", /CRITICAL quorum: c1 reaches no leader\. No answer comes from/],
     mend: (site) => site.network.heal(),
   },
@@ -93,7 +92,7 @@ export const DOCTOR_DAYS: readonly Day[] = [
     title: "the server port is blocked",
     machines: ["s1", "c1"],
     happen: (site) => site.type(site.at("c1"), "ip rule add ipproto tcp dport 8300 unreachable"),
-    message: ANY,
+    message: /^opened client-agent: No server answers the calls of c1/,
     doctor: ["c1", /CRITICAL peer-ports: A port of s1 is blocked.*:8300/],
     mend: (site) => site.type(site.at("c1"), "ip rule del ipproto tcp dport 8300 unreachable"),
   },
@@ -102,11 +101,11 @@ export const DOCTOR_DAYS: readonly Day[] = [
     machines: ["s1", "c1"],
     async happen(site) {
       const c1 = site.at("c1");
-      await c1.stop();
+      await c1.kill();
       writeFileSync(join(c1.dataDir, "serf%2Flocal.keyring"), JSON.stringify([btoa("k".repeat(32))]));
       await site.restart(c1);
     },
-    message: ANY,
+    message: C1_IS_SILENT,
     doctor: ["c1", /CRITICAL gossip-key: c1 and .* share no gossip key/],
     async mend(site) {
       const listed = await site.type(site.at("s1"), "proconsul keyring -list -local-only || true");

@@ -6,7 +6,8 @@ import type { Site } from "./site.ts";
 
 const KEY = btoa("a backup key of thirty-two bytes");
 
-function backupHcl({ shared }: Site): string {
+/** A `backup` block whose archive and key outlive the machines. */
+export function backupHcl({ shared }: Site): string {
   writeFileSync(`${shared}/backup.key`, KEY);
   return `backup {\n to = "file://${shared}/archive"\n every = "100ms"\n key_file = "${shared}/backup.key"\n}\n`;
 }

@@ -61,7 +61,7 @@ export class Site {
 
   static async create(t: TestContext, layout: Layout): Promise<Site> {
     const site = new Site(t, layout);
-    site.receiver = await Receiver.listen(t, site.network.ownAddress);
+    site.receiver = await new Receiver().listen(t, site.network.ownAddress);
     await site.#serveSystemCommands();
     if (layout.smallDisks) await site.#holdMounts();
     const [first, ...others] = layout.machines;

@@ -4,6 +4,7 @@ import { count, someOf } from "../../../causes/words.ts";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { EXPIRY_TAG, nearExpiryMs } from "../client-certificate.ts";
+import { type Trouble, TROUBLE_TAG } from "../client-trouble.ts";
 import type { Ending } from "../logic/record.ts";
 import type { AlertHost } from "./host.ts";
 
@@ -11,6 +12,12 @@ import type { AlertHost } from "./host.ts";
 export const REPORT_PATH = "/rpc/1/alert-report";
 const CALL_MS = 5000;
 const REPORTS_MS = 60_000;
+const TAGS_MS = 10_000;
+const TROUBLES: Readonly<Record<Trouble, (names: string) => string>> = {
+  servers: (names) => `No server answers the calls of ${names}.`,
+  "agent-token": (names) => `The agent token of ${names} no longer resolves.`,
+  "dns-token": (names) => `The DNS token of ${names} no longer resolves.`,
+};
 
 interface ServerReport {
   /** When its certificate expires, if that is soon. Otherwise 0. */
@@ -51,6 +58,16 @@ function certificateTrouble(agents: readonly (readonly [name: string, expiresAtM
   return `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
 }
 
+/** Sentences about the client agents that announce trouble, or "". One that has failed has its node's alert. */
+function clientTrouble({ lan }: Agent): string {
+  const members = (lan.gossip === null ? [] : lan.pool.members).filter(({ status }) => status === "alive");
+  const sentences = Object.entries(TROUBLES).flatMap(([trouble, sentence]) => {
+    const names = members.filter(({ tags }) => tags[TROUBLE_TAG] === trouble).map(({ name }) => name);
+    return names.length === 0 ? [] : [sentence(someOf(names.sort()))];
+  });
+  return sentences.length === 0 ? "" : `${sentences.join(" ")} Run "proconsul doctor" there.`;
+}
+
 /** This server's answer to the leader. */
 export const encodedReport = (host: AlertHost): Uint8Array => encode(reportOf(host));
 
@@ -60,6 +77,7 @@ export class ServerWatch {
   askAtMs: number = -Infinity;
   readonly #host: AlertHost;
   readonly #reports = new Map<string, ServerReport>();
+  #tagsAtMs = -Infinity;
 
   constructor(host: AlertHost) {
     this.#host = host;
@@ -69,6 +87,10 @@ export class ServerWatch {
   poll(hadThree: boolean, report: (name: string, text: string) => void): void {
     const { agent } = this.#host;
     report("failure-tolerance", toleranceTrouble(agent, hadThree));
+    if (agent.timers.now >= this.#tagsAtMs) {
+      this.#tagsAtMs = agent.timers.now + TAGS_MS;
+      report("client-agent", clientTrouble(agent));
+    }
     if (agent.timers.now < this.askAtMs) return;
     this.askAtMs = agent.timers.now + REPORTS_MS;
     // An agent fails once its certificate has expired, and that must not close the alert.
@@ -136,6 +158,7 @@ export function ownEnding({ server, config }: Agent, name: string, after: string
     backup: "The backup is up to date again",
     certificate: "The servers' certificates are up to date again",
     "client-certificate": "No client agent's certificate is about to expire any more",
+    "client-agent": "No running client agent reports trouble any more",
     leader: `The server ${config.nodeName} has found a leader again`,
     storage: `The trouble with the storage of ${config.nodeName} is over`,
   };
