@@ -40,6 +40,8 @@ export type Purpose =
   | { type: "digest"; address: string; digest: Digest }
   /** Checks that something answers at a failed member's address. */
   | { type: "reconnect"; address: string }
+  /** Tells the claimant of a failed member's name of the death. The reply carries its refutation. */
+  | { type: "claimant" }
   /** A leaf's call to its anchor. */
   | { type: "anchor"; anchoring: Anchoring }
   /** A leaf's first call to a candidate anchor. */

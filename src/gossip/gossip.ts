@@ -273,6 +273,8 @@ export class Gossip {
       case "reconnect":
         if (answer?.type === "holder") exchangeAll(core, purpose.address);
         return;
+      case "claimant":
+        return;
       case "anchor":
         return onAnchorAnswer(core, purpose.anchoring, answer?.type === "ack" ? answer.sequence : null);
       case "re-anchor":

@@ -77,7 +77,8 @@ export function onAlive(core: GossipCore, update: Alive): void {
     const veto = vetoOf(record, core.admission, [], isNew ? "" : null);
     if (veto !== null) return core.drop(veto.reason);
   }
-  if (known !== undefined && isMoved && !isNameFree(core, known)) {
+  if (known !== undefined && isMoved && !isNameFree(core, known, record)) {
+    if (isSameMember(core, known.record, record) && !isLeaf(record)) known.claimedAt = record.address;
     core.drop("conflict");
     return reportConflict(core, known, record.address);
   }
@@ -86,6 +87,7 @@ export function onAlive(core: GossipCore, update: Alive): void {
   const wasReachable = isReachable(member);
   const isChanged = wasReachable && !sameRecord(member.record, record);
   core.table.setRecord(member, record);
+  if (isMoved) member.claimedAt = null;
   member.incarnation = incarnation;
   core.table.setState(member, "alive", core.now);
   settleAnchor(core, member);
@@ -102,11 +104,19 @@ export function onAlive(core: GossipCore, update: Alive): void {
   }
 }
 
-/** True if another address may take the name: the member has left, or has been dead long enough. */
-function isNameFree(core: GossipCore, member: Member): boolean {
+function isSameMember({ options: { identityTag } }: GossipCore, a: MemberRecord, b: MemberRecord): boolean {
+  return identityTag !== undefined && (a.tags[identityTag] ?? "") !== "" && a.tags[identityTag] === b.tags[identityTag];
+}
+
+/**
+ * True if `claim` may take the name: the member has left, has been dead long enough, or is dead and has moved. A copy of
+ * a member has its identity too, so nothing displaces one that runs.
+ */
+function isNameFree(core: GossipCore, member: Member, claim: MemberRecord): boolean {
   // A leaf does not probe, so it trusts its anchor's view.
   if (core.anchoring !== null) return true;
   if (isReachable(member)) return false;
+  if (isSameMember(core, member.record, claim)) return true;
   return member.state === "left" || core.now - member.changedMs >= core.timings.deadNodeReclaimMs;
 }
 
@@ -258,6 +268,16 @@ export function onDead(core: GossipCore, update: Dead): void {
     for (const leaf of core.table.leaves) if (leaf.record.anchor === name) suspectLeaf(core, leaf);
   }
   if (left && member.prune) forget(core, member);
+  if (!left) callClaimant(core, member, update);
+}
+
+/** The claim itself is not believed now, because its sender may have stopped since. */
+function callClaimant(core: GossipCore, member: Member, death: Dead): void {
+  const address = member.claimedAt;
+  member.claimedAt = null;
+  if (address === null || core.leaving !== null) return;
+  const message = { type: "ping", from: core.name, target: death.name, updates: [death], received: 0 } as const;
+  core.call(address, message, core.timings.pushPullTimeoutMs, { type: "claimant" }, []);
 }
 
 /** Removes a member from the table. */

@@ -353,6 +353,8 @@ export interface GossipOptions {
   reconnectTimeoutTag: string | null;
   /** The tag, if any, that is "1" at members that understand `digest`. No other member is sent one. */
   digestTag: string | null;
+  /** The tag, if any, by which a member is recognised at a new address. It need not wait for `deadNodeReclaimMs`. */
+  identityTag?: string;
   /** Enables network coordinates. */
   coordinates: boolean;
 }

@@ -52,6 +52,7 @@ export function poolSettings(config: AgentConfig, kind: PoolKind): PoolSettings 
       anchorTag: kind === "lan" ? SERVER_TAG : null,
       reconnectTimeoutTag: kind === "lan" ? RECONNECT_TIMEOUT_TAG : null,
       digestTag: DIGEST_TAG,
+      identityTag: "id",
       coordinates: !config.disableCoordinates,
     },
     defaultPort: isReachable ? pool.port : SERF_PORT,
