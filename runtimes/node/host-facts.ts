@@ -7,6 +7,7 @@ import {
   freemem,
   hostname,
   loadavg,
+  networkInterfaces,
   platform,
   release,
   totalmem,
@@ -88,6 +89,13 @@ export function hostFacts(): Record<string, unknown> {
     Errors: null,
     Load: loadavg(),
   };
+}
+
+/** The addresses that the machine has now, or null if the system does not tell. */
+export function ownAddresses(): string[] | null {
+  return ifAvailable(() =>
+    Object.values(networkInterfaces()).flatMap((all = []) => all.map(({ address }) => address.split("%")[0] as string)),
+  );
 }
 
 function memory(): Record<string, number> {

@@ -27,7 +27,7 @@ import type {
   TcpProbe,
 } from "../../src/platform.ts";
 import { readableError } from "./file-error.ts";
-import { hostFacts, runtimeFacts } from "./host-facts.ts";
+import { hostFacts, ownAddresses, runtimeFacts } from "./host-facts.ts";
 import { checkLookup } from "./checks/check-lookup.ts";
 import { checkTlsOptions } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
@@ -98,6 +98,7 @@ export class NodePlatform implements Platform {
     heap: heapUse,
     engine: engineFacts,
     usage: hostUsage,
+    addresses: ownAddresses,
     forwardingAddresses,
   };
   readonly readFile: NonNullable<Platform["readFile"]> = (path) => readFile(path).catch(() => null);

@@ -15,6 +15,8 @@ export interface HostFacts {
   readonly engine?: EngineFacts | undefined;
   /** Reads the machine's resource usage. The disk is the one that holds `directory`. */
   usage?(directory: string): Promise<HostUsage>;
+  /** The IP addresses of the machine's interfaces, or null if they cannot be read. */
+  addresses?(): readonly string[] | null;
   /** Where connections seem to come from if a host publishes a port of this container or virtual machine. */
   forwardingAddresses?(): readonly string[];
 }

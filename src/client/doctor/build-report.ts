@@ -1,4 +1,5 @@
 // From facts to a report. It is a pure function, which the command `doctor` and the web page share.
+import { withAddressCause } from "./address-causes.ts";
 import {
   agentToken,
   certificates,
@@ -78,7 +79,7 @@ const FOLDED = "The finding above must be mended first";
 /** Runs every check. */
 export function judge(facts: Facts): Report {
   const report: Report = { Findings: [], Unchecked: [], Passed: [] };
-  const causes = firstCauses(facts);
+  const causes = withAddressCause(facts, firstCauses(facts));
   const isLost = causes.length > 0 && isLeaderless(facts);
   const isCause = (check: string): boolean => causes.some(({ Check }) => Check === check);
   report.Findings.push(...causes);

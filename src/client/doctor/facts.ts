@@ -81,6 +81,17 @@ export interface Reach {
   Servers: ServerProbe[];
 }
 
+/** An address of the agent that its machine does not have. */
+export interface LostAddress {
+  Address: string;
+  /** The settings name it. Otherwise a restart finds another. */
+  Given: boolean;
+  /** The machine once had it. Otherwise it could be behind NAT, but other agents have failed to reach it. */
+  Had: boolean;
+  /** What the machine has of that family, without loopback and link-local addresses. At most 16. */
+  Present: string[];
+}
+
 /** The last lock-out that an agent knows of. */
 export interface LockOutFacts {
   Finished: boolean;
@@ -136,6 +147,9 @@ export interface AgentFacts {
   Servers?: ServerSettings[];
   /** Absent from older agents, and without gossip. */
   Reach?: Reach;
+  LostAddress?: LostAddress;
+  /** The agent's address, if it is new and no leader has heard of it. Of client agents, only those from `init` know. */
+  MovedTo?: string;
   /** False on a server that has not caught up since its start, and has no `initial_management`. */
   ChecksTokens?: boolean;
   /** Set on a voter that has lost its log and kept its ID. */

@@ -172,7 +172,9 @@ function quorum(agent: AgentFacts, down: readonly ServerProbe[]): Cause {
   }
   if (silent.length > 0) {
     problems.push(`No answer comes from ${names(silent)}.`);
-    remedies.push(`Check this machine's network and the way to ${addresses}. Start those machines if they are off.`);
+    remedies.push(
+      `Check this machine's network and the way to ${addresses}. Start those machines if they are off. If they have new addresses, put one in retry_join, and restart.`,
+    );
   }
   const Remedy = `${remedies.join(" ")} Nothing is lost if a majority of the servers returns.`;
   const cause = critical("quorum", problems.join(" "), Remedy, ...(off.length > 0 ? [START] : []));

@@ -18,13 +18,20 @@ export interface Renewing extends Part {
 /**
  * The part that presents `first`, and replaces it with the result of `next` whenever it is due. An agent starts even if
  * that fails, because it may be up before its servers.
+ * @param isOutdated `first` is due whatever its age
  */
-export function renewing(agent: Agent, first: HeldCertificate, next: () => Promise<HeldCertificate>): Renewing {
+export function renewing(
+  agent: Agent,
+  first: HeldCertificate,
+  next: () => Promise<HeldCertificate>,
+  isOutdated = false,
+): Renewing {
   const { platform, timers, log, random } = agent;
   const stopping = new AbortController();
   let held = first;
   let isPresented = false;
-  let failures = 0;
+  // An outdated certificate starts with the shortest pause.
+  let failures = isOutdated ? 1 : 0;
   const use = (certificate: HeldCertificate): void => {
     platform.tls?.setCertificate(certificate.chain, certificate.key);
     held = certificate;
@@ -34,7 +41,7 @@ export function renewing(agent: Agent, first: HeldCertificate, next: () => Promi
     try {
       // The clock was wrong at the start, and has been set since.
       if (!isPresented && isValid(held, platform.wall())) use(held);
-      if (!isDue(held, platform.wall())) {
+      if (!isDue(held, platform.wall()) && !(isOutdated && held === first)) {
         failures = 0;
         return;
       }

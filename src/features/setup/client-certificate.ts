@@ -11,6 +11,7 @@ import { isValid, type SignedCertificate } from "./agent-ca.ts";
 import { askToRenew, requestFor } from "./join-and-renew-calls.ts";
 import { FILES, type KeptCertificate, parseOwn, readOwn } from "./init-files.ts";
 import { renewing } from "./certificate-renewal.ts";
+import { lacksOwnAddress } from "./own-address.ts";
 import { RotationKeeper } from "./lock-out/keeper.ts";
 import { proofOf } from "./lock-out/rotation.ts";
 
@@ -68,7 +69,7 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
     },
   });
   agent.add(keeper);
-  const part = renewing(agent, kept, async () => {
+  const renew = async (): Promise<KeptCertificate> => {
     const { key, csr } = await newRequest();
     const proofs = encryption.keys.map((each) => proofOf(each, csr));
     const renewal = { token: tokens.agent, node: config.nodeName, csr, proofs };
@@ -84,7 +85,9 @@ export async function keepCertificate(agent: Agent): Promise<Part> {
     kept = { ...(await askInTurn(await candidates(), ask)), key, servers: servers() };
     await save();
     return kept;
-  });
+  };
+  // HTTPS clients look for the agent's address in it.
+  const part = renewing(agent, kept, renew, lacksOwnAddress(agent, kept.chain));
   return {
     ...part,
     // After a restart with an expired certificate, the saved servers are the only ones that the agent knows.

@@ -2,6 +2,7 @@
 // See DESIGN.md.
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
+import { noteAddress } from "./own-address.ts";
 
 const loadServer = lazy(() => import("./attach-server.ts"));
 const loadClient = lazy(() => import("./client-certificate.ts"));
@@ -16,6 +17,7 @@ export const setup: Feature = {
   ],
   async attach(agent) {
     const { tls, server } = agent.config;
+    await noteAddress(agent);
     if (!tls.isManaged) return null;
     return server ? (await loadServer()).attachServer(agent) : (await loadClient()).keepCertificate(agent);
   },

@@ -16,6 +16,7 @@ import { noToken } from "../../../endpoint/endpoint.ts";
 import { aclNotFound } from "../../../acl/permission-denied.ts";
 import { CA_FILE, FILES } from "../init-files.ts";
 import { firstDatacenter } from "./first-datacenter.ts";
+import { addressFacts } from "./address-facts.ts";
 import { KEY_PREFIX, operatorKey } from "./operator-key.ts";
 import { reachOf } from "./probe-servers.ts";
 import { settingsOf } from "./server-settings.ts";
@@ -104,7 +105,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
     const { host } = platform;
     const isWorker = platform.tables !== undefined;
     const servesDns = config.addresses.dns.length + config.addresses.dnsTls.length > 0;
-    const [own, dns, Unsynced, Clocks, Servers, usage, Reach] = await Promise.all([
+    const [own, dns, Unsynced, Clocks, Servers, usage, Reach, addresses] = await Promise.all([
       stateOf(agent, tokens.agent, [toWrite("node", config.nodeName)]),
       stateOf(agent, tokens.dns, servesDns ? DNS_NEEDS : []),
       agent.local.onDemand?.oversized ? null : unsyncedOf(agent),
@@ -112,6 +113,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       settingsOf(agent, asker),
       host?.usage?.(config.dataDir),
       reachOf(agent),
+      addressFacts(agent),
     ]);
     const SetUpFor = await firstDatacenter(agent);
     const { caFile } = config.tls.internalRpc;
@@ -144,6 +146,7 @@ const agentFacts: AgentAction<null, AgentFacts> = {
       Clocks,
       Servers,
       ...(Reach && { Reach }),
+      ...addresses,
       ChecksTokens: !config.acl.enabled || !isBehind || config.acl.tokens.initialManagement !== "",
       ...(config.server && agent.serverRole.forming.directory.hasLostLog && { LostLog: true }),
       KeepsTokens: config.acl.enableTokenPersistence,
