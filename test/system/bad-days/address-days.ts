@@ -1,0 +1,173 @@
+// The days on which machines get new addresses.
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Machine } from "../../features/setup/machines.ts";
+import type { Day } from "./day.ts";
+import type { Site } from "./site.ts";
+
+const THREE = ["s1", "s2", "s3"];
+const gone = (name: string): RegExp =>
+  new RegExp(`CRITICAL address: ${name} uses the address \\S+ which this machine no longer has`);
+
+const doctor = (site: Site, machine: Machine): Promise<string> =>
+  site.type(machine, `proconsul doctor -data-dir=${machine.dataDir} 2>&1 || true`);
+
+/** Waits until DNS, Raft's configuration and a client agent's certificate have every machine's present address. */
+async function untilFollowed(site: Site): Promise<void> {
+  const s1 = site.at("s1");
+  for (const machine of site.machines.values()) {
+    const { name, host, dataDir } = machine;
+    const dig = `dig +short @127.0.0.1 -p8600 ${name}.node.consul || true`;
+    await s1.until(`DNS gives ${host}`, async () => (await site.type(s1, dig)) === `${host}\n`);
+    await machine.until(
+      `${name} is known at ${host}`,
+      async () => {
+        if (name.startsWith("s"))
+          return (await s1.api("GET", "operator/raft/configuration", site.token)).text.includes(`"${host}:8300"`);
+        const { chain } = JSON.parse(readFileSync(join(dataDir, "agent-certificate.json"), "utf8"));
+        return new X509Certificate(chain).checkIP(host);
+      },
+      120_000,
+    );
+  }
+}
+
+export const ADDRESS_DAYS: readonly Day[] = [
+  {
+    title: "a client agent gets a new address",
+    machines: ["s1", "c1"],
+    happen: (site) => site.move("c1"),
+    message: /^opened \S+: .*c1/,
+    doctor: ["c1", gone("c1")],
+    after: untilFollowed,
+  },
+  {
+    title: "a follower gets a new address",
+    machines: THREE,
+    happen: (site) => site.move("s3"),
+    message: /^opened \S+: .*s3/,
+    doctor: ["s3", gone("s3")],
+    after: untilFollowed,
+  },
+  {
+    title: "the only server gets a new address",
+    machines: ["s1", "c1"],
+    happen: (site) => site.move("s1"),
+    message: null,
+    doctor: ["s1", gone("s1")],
+    after: untilFollowed,
+  },
+  {
+    title: "a given address is gone, and the only machine restarts",
+    machines: ["s1"],
+    initFlags: ({ host }) => `-advertise=${host}`,
+    happen(site) {
+      site.move("s1");
+      return site.restart(site.at("s1"));
+    },
+    message: null,
+    doctor: ["s1", gone("s1")],
+    after: untilFollowed,
+  },
+  {
+    title: "a bound address is gone",
+    covers: ["this machine has no such address"],
+    machines: ["s1", "c1"],
+    initFlags: ({ host, name }) => (name === "c1" ? `-bind=${host}` : ""),
+    happen: (site) => site.move("c1"),
+    message: /^opened \S+: .*c1/,
+    doctor: ["c1", gone("c1")],
+    async mend(site) {
+      const c1 = site.at("c1");
+      await c1.kill();
+      site.start(c1);
+      assert.notEqual(await c1.exitCode(), 0);
+      await c1.until("it says what to do", () => /no such address; .* replace the old one/.test(c1.log));
+    },
+    after: untilFollowed,
+  },
+  {
+    title: "an address behind NAT works, and then does not",
+    machines: ["s1", "c1"],
+    async happen(site) {
+      const c1 = site.at("c1");
+      const own = c1.host;
+      // The machine takes packets for it, though no interface has it.
+      const outer = own.replace(/\d+$/, "200");
+      await site.type(
+        c1,
+        `ip route add local ${outer} dev lo; echo 'advertise_addr = "${outer}"' > ${c1.configDir}/nat.hcl`,
+      );
+      c1.host = outer;
+      await site.restart(c1);
+      await site.untilWhole();
+      const report = await doctor(site, c1);
+      assert.match(report, /Passed: [1-9]/);
+      assert.doesNotMatch(report, /CRITICAL address/);
+      await site.type(c1, `ip route del local ${outer} dev lo`);
+      c1.host = own;
+    },
+    message: null,
+    doctor: ["c1", /CRITICAL address: c1 .* other agents cannot reach/],
+    after: untilFollowed,
+  },
+  {
+    title: "all addresses change",
+    machines: [...THREE, "c1"],
+    async happen(site) {
+      const all = [...site.machines.values()];
+      await Promise.all(all.map((machine) => machine.kill()));
+      for (const { name } of all) site.move(name);
+      await Promise.all(all.map((machine) => site.restart(machine)));
+    },
+    message: /^opened leader:/,
+    doctor: ["s2", /CRITICAL address: s2 has the new address .* If all addresses have changed/],
+    fill: (site) => site.at("s1").host,
+    async mend(site) {
+      const others = [site.at("c1"), site.at("s3")];
+      const reports = await Promise.all(others.map((machine) => doctor(site, machine)));
+      for (const [at, report] of reports.entries()) {
+        assert.match(report, /^CRITICAL address: .* If all addresses have changed/);
+        for (const [, command] of report.split("\n\n")[0]!.matchAll(/^ +\$ (.*)$/gm))
+          await site.type(others[at]!, command!.replace("<server address>", site.at("s1").host));
+      }
+    },
+    after: untilFollowed,
+  },
+  {
+    title: "a stale copy of a server starts at another address",
+    covers: ["minority in name conflict resolution"],
+    machines: THREE,
+    spare: 1,
+    async happen(site) {
+      const s3 = site.at("s3");
+      const copy = await site.add("s3");
+      site.machines.set("s3", s3);
+      s3.signal("SIGSTOP");
+      await site
+        .type(copy, `cp -a ${s3.dataDir} ${copy.dataDir}; cp -a ${s3.configDir}/. ${copy.configDir}`)
+        .finally(() => s3.signal("SIGCONT"));
+      await site.type(copy, `sed -i 's|${s3.dir}|${copy.dir}|' ${copy.configDir}/init.hcl`);
+      await site.type(s3, "proconsul kv put after/copy 1");
+      await site.untilWhole();
+      site.start(copy);
+      await copy.until("the copy gives up", () => /minority in name conflict/.test(copy.log));
+      assert.notEqual(await copy.exitCode(), 0);
+      await site.untilWhole();
+      assert.doesNotMatch(s3.log, /minority in name conflict/);
+
+      // While the original is off, the copy cannot be told from a server that has moved.
+      await s3.kill();
+      site.machines.set("s3", copy);
+      await site.restart(copy);
+      await untilFollowed(site);
+      await copy.kill();
+      site.machines.set("s3", s3);
+    },
+    message: /^opened \S+: .*s3/,
+    mend: (site) => site.restart(site.at("s3")),
+    after: untilFollowed,
+  },
+];
