@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import { eventually } from "../../support/eventually.ts";
 import type { Day } from "./day.ts";
+import { untilSays } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 async function put(site: Site, path: string, body: object): Promise<void> {
@@ -52,11 +53,13 @@ export const ALERT_DAYS: readonly Day[] = [
   },
   {
     title: "the only server's disk is full, and nobody writes",
+    covers: ["The disk is full"],
     machines: ["s1"],
     smallDisks: true,
     happen: (site) => site.type(site.at("s1"), `cat /dev/zero > ${site.at("s1").dataDir}/filler || true`),
     message: /^opened storage: The disk of s1 is full/,
     async mend(site) {
+      await untilSays(site, site.at("s1"), "head -c 400000 /dev/zero | proconsul kv put big -", "The disk is full");
       await site.type(site.at("s1"), `rm ${site.at("s1").dataDir}/filler`);
       await eventually("its end", () => site.receiver.open.length === 0, 60_000);
     },

@@ -4,7 +4,8 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { DAYS } from "./days.ts";
 
-const CHECKED_SECTIONS = ["The agent does not start, or stops", "Agents do not join"];
+/** Only a Worker says this. test/runtimes/cloudflare/memory.slow.ts fills one up, and mends it. */
+const OF_A_WORKER = ["The datacenter's memory is full"];
 
 const page = (name: string): string =>
   readFileSync(new URL(`../../../docs/operating/${name}`, import.meta.url), "utf8");
@@ -19,7 +20,7 @@ const headings = all(page("recovery.md"), /^##+ (.*)$/gm);
 const covered = DAYS.flatMap(({ covers = [] }) => covers);
 
 test("every row of troubleshooting.md and every section of recovery.md has a bad day", () => {
-  const rows = rowsOf(sections.filter((section) => CHECKED_SECTIONS.some((title) => section.startsWith(title))));
+  const rows = rowsOf(sections).filter((row) => !OF_A_WORKER.includes(row));
   assert.ok(rows.length > 0 && headings.length > 0);
   assert.deepEqual(
     [...rows, ...headings].filter((each) => !covered.includes(each)),

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Machine } from "../../features/setup/machines.ts";
 import type { Day } from "./day.ts";
-import { neighbour, reloadWith, restartWith, untilLogs, untilSays, untilWorks } from "./refusals.ts";
+import { neighbour, reloadWith, restartWith, says, untilSays, untilWorks } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const PUT_FAR = "proconsul kv put -datacenter=dc2 far 1";
@@ -83,7 +83,8 @@ async function primaryHasMoved(site: Site): Promise<void> {
   const follows = `acl { enable_token_replication = true, tokens { replication = "${site.token}" } }`;
   await restartWith(site, s1, follows);
   await untilWorks(site, s1, move);
-  await untilLogs(s1, OUT_OF_DATE);
+  await site.restart(s1);
+  await says(s1, new RegExp(OUT_OF_DATE));
   await restartWith(site, s1, `${follows}\nprimary_datacenter = "dc2"`);
   await untilWorks(site, s1, WRITE_ENTRY);
   assert.ok(!s1.log.includes(OUT_OF_DATE));

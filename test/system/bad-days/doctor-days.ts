@@ -2,6 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Day } from "./day.ts";
+import { untilSays } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const SERVERS = ["s1", "s2", "s3"];
@@ -44,11 +45,15 @@ function deletedToken(kind: "agent" | "DNS"): Day {
 export const DOCTOR_DAYS: readonly Day[] = [
   {
     title: "the quorum is lost, and the servers return",
+    covers: ["No cluster leader"],
     machines: SERVERS,
     happen: (site) => Promise.all(["s2", "s3"].map((name) => site.at(name).kill())),
     message: /^opened leader:/,
     doctor: ["s1", /CRITICAL quorum: .*No agent listens on s2, s3/],
-    mend: (site) => site.start(site.at("s3")),
+    async mend(site) {
+      await untilSays(site, site.at("s1"), "proconsul kv put a 1", "No cluster leader");
+      site.start(site.at("s3"));
+    },
     typeAt: () => "s2",
   },
   {
@@ -71,6 +76,7 @@ export const DOCTOR_DAYS: readonly Day[] = [
   },
   {
     title: "a client agent is cut off, and restarts",
+    covers: ["No known Consul servers"],
     machines: ["s1", "c1"],
     happen(site) {
       isolate(site, "c1");
@@ -78,7 +84,10 @@ export const DOCTOR_DAYS: readonly Day[] = [
     },
     message: C1_IS_SILENT,
     doctor: ["c1", /CRITICAL quorum: c1 reaches no leader\. No answer comes from/],
-    mend: (site) => site.network.heal(),
+    async mend(site) {
+      await untilSays(site, site.at("c1"), "proconsul kv put a 1", "No known Consul servers");
+      site.network.heal();
+    },
   },
   {
     title: "doctor is asked at a server that is cut off",

@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
 import type { Day } from "./day.ts";
-import { neighbour, reloadWith, restartWith, untilLogs, untilSays, untilWorks } from "./refusals.ts";
+import { neighbour, reloadWith, restartWith, says, untilSays, untilWorks } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const CONSUL_SNAPSHOT = fileURLToPath(new URL("../../features/migration/consul/recorded/1.7.3.snap", import.meta.url));
@@ -49,7 +49,7 @@ async function scriptCheck(site: Site): Promise<void> {
   const settings = (token: string): string =>
     `enable_local_script_checks = true\ncheck { name = "script", args = ["true"], interval = "1s", token = "${token}" }`;
   await restartWith(site, s1, settings(""));
-  await untilLogs(s1, "blocked by ACLs");
+  await says(s1, /blocked by ACLs/);
   const created = await site.type(s1, "proconsul acl token create -node-identity s1:dc1 -format=json");
   await reloadWith(site, s1, settings(JSON.parse(created).SecretID));
   await untilSays(site, s1, `${CURL} localhost:8500/v1/health/state/passing`, '"script"');
@@ -74,9 +74,13 @@ async function wrongTokens(site: Site): Promise<void> {
 
 async function warnings(site: Site): Promise<void> {
   const s1 = site.at("s1");
-  await restartWith(site, s1, 'raft_prevote_disabled = true\nenable_syslog = true\nsyslog_address = "udp://127.0.0.1:514"');
-  await untilLogs(s1, "these configuration keys have no effect");
-  await untilLogs(s1, "cannot write to syslog");
+  await restartWith(
+    site,
+    s1,
+    'raft_prevote_disabled = true\nenable_syslog = true\nsyslog_address = "udp://127.0.0.1:514"',
+  );
+  await says(s1, /these configuration keys have no effect/);
+  await says(s1, /cannot write to syslog/);
   let received = "";
   const syslog = createSocket("udp4", (line) => (received += line)).unref();
   await once(syslog.bind(0, site.network.ownAddress), "listening");
@@ -92,7 +96,7 @@ async function consulSnapshot(site: Site): Promise<void> {
   await untilWorks(site, s1, "proconsul snapshot save own.snap");
   await untilSays(site, s1, `proconsul migrate check -file=${CONSUL_SNAPSHOT}`, "Connect CA");
   await site.type(s1, `proconsul snapshot restore ${CONSUL_SNAPSHOT}; proconsul snapshot restore own.snap`);
-  await untilLogs(s1, "left out of the restored Consul snapshot");
+  await says(s1, /left out of the restored Consul snapshot/);
 }
 
 /** Two servers that were set up by hand turn ACLs on, the follower first. */
@@ -104,7 +108,7 @@ async function aclsTurnedOn(site: Site): Promise<void> {
   await restartWith(site, leader, leading);
   await untilSays(site, leader, "proconsul acl bootstrap", "ACL support disabled");
   await restartWith(site, follower, `${server(follower)}read_replica = true\nretry_join = ["${leader.host}"]\n${acl}`);
-  await untilLogs(follower, "ACLs ARE NOT ACTIVE");
+  await says(follower, /ACLs ARE NOT ACTIVE/);
   await restartWith(site, leader, leading + acl);
   await untilWorks(site, follower, "env -u CONSUL_HTTP_TOKEN curl -sSf -X PUT localhost:8500/v1/acl/bootstrap");
   await Promise.all([leader.kill(), follower.kill()]);

@@ -56,3 +56,66 @@ test("alerts harm no 0.2.0 server, and begin when the last one is upgraded", asy
   assert.deepEqual([type, data.name], ["alert.opened", "web"]);
   assert.equal((await read(last, "/v1/alerts")).State, "on");
 });
+
+test("a server of fbef0ca0 applies the alert of a removed service and a retirement, and can lead after them", async (t) => {
+  const hook = await WebhookReceiver.start(t);
+  const dir = temporaryDir();
+  t.after(dir.remove);
+  const file = join(dir.path, "alerts.json");
+  const receivers = [hook.settings({ services: ["web", "db", "cart"] })];
+  writeFileSync(file, JSON.stringify({ alerts: { after: "0s", clear_after: "0s", receivers } }));
+  const options = { tool: releasedTool("fbef0ca0"), words: [`-config-file=${file}`] };
+  const group = await GroupProcesses.start(["node", "node", "node"], options);
+  t.after(() => group.stop());
+  await group.settled();
+  const [first, second, old] = group.servers as [ServerProcess, ServerProcess, ServerProcess];
+  for (const server of [first, second]) {
+    await server.signal("SIGKILL");
+    server.tool = toolFile();
+    server.start();
+    await group.settled();
+  }
+  const makeLeader = async (server: ServerProcess): Promise<void> => {
+    const { NodeID } = (await read(server, "/v1/agent/self")).Config;
+    const leads = async () => {
+      if ((await group.leader()) !== server)
+        await server.send("POST", `/v1/operator/raft/transfer-leader?id=${NodeID}`);
+      return (await group.leader()) === server && /"State": ?"on"/.test((await server.send("GET", "/v1/alerts")).text);
+    };
+    await eventually("the server to lead, with alerts", leads, WAIT_MS);
+  };
+  const put = (path: string, body = "") =>
+    eventually(path, async () => (await first.send("PUT", `/v1/${path}`, body)).status < 300, WAIT_MS);
+  const told = (wanted: RegExp) =>
+    eventually(`${wanted}`, () => hook.arrivals.some(({ body }) => wanted.test(body)), WAIT_MS);
+
+  await makeLeader(first);
+  for (const name of ["web", "db"]) {
+    await put("catalog/register", instanceWith("passing", "", name));
+    await put("catalog/deregister", JSON.stringify({ Node: "box", ServiceID: name }));
+    await told(new RegExp(`alert.opened.*${name} has no instance left`));
+  }
+  await put("alerts/retire/db");
+  await told(/alert.closed.*"name":"db"/);
+
+  // The older version does not know such an alert, so it ends it.
+  await makeLeader(old);
+  await told(/alert.closed.*"name":"web"/);
+  await put("catalog/register", instanceWith("critical", "", "cart"));
+  await told(/alert.opened.*"name":"cart"/);
+  // It reads all of that from its own log too.
+  assert.doesNotMatch(old.log, /newer version|this is a bug/);
+  await old.signal("SIGKILL");
+  old.start();
+  await group.settled();
+  await makeLeader(second);
+  await put("catalog/register", instanceWith("passing", "", "cart"));
+  await told(/alert.closed.*"name":"cart"/);
+  await put("kv/last", "yes");
+  for (const server of group.servers) {
+    const hasIt = async () => (await server.send("GET", "/v1/kv/last?raw&stale")).text === "yes";
+    await eventually("the last write", hasIt, WAIT_MS);
+    assert.equal((await read(server, "/v1/agent/self")).Stats.consul.level, "3");
+    assert.doesNotMatch(server.log, /newer version|this is a bug|differs/);
+  }
+});

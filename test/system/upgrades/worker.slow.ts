@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { Leaf, until } from "../../runtimes/cloudflare/leaf-process.ts";
 import { bundle, LocalWorker, type LocalWorkerOptions } from "../../runtimes/cloudflare/local-worker.ts";
+import { instanceWith, WebhookReceiver } from "../../support/webhook-receiver.ts";
 import { GroupProcesses } from "../clusters/group.ts";
 import { releasedWorker } from "./released-worker.ts";
 import { releasedTool } from "./released.ts";
@@ -63,6 +64,44 @@ test("a Worker of fbef0ca0 keeps all its data at level 3 through an upgrade and 
     if (round === 0) assert.equal(await (await worker.put("/v1/kv/other?dc=dc2", "new")).text(), "true");
   }
   assert.equal(await worker.text("/v1/kv/other?raw&dc=dc2"), "new");
+});
+
+test("a Worker of fbef0ca0 opens an object that remembers removed services, and leaves that memory intact", async (t) => {
+  const hook = await WebhookReceiver.start(t);
+  const dir = mkdtempSync(join(tmpdir(), "proconsul-upgrade-"));
+  t.after(() => rmSync(dir, { recursive: true, force: true }));
+  const alerts = { after: "0s", clear_after: "0s", receivers: [hook.settings({ services: ["web", "db", "cart"] })] };
+  const options = { bindings: { CONFIG: JSON.stringify({ alerts }) }, dir };
+  const [own, released] = [await bundle(), releasedWorker("fbef0ca0")];
+  let worker = await started(t, { ...options, code: released });
+  const deploy = async (code: typeof own): Promise<void> => {
+    await worker.stop();
+    worker = await started(t, { ...options, code });
+  };
+  const put = async (path: string, body: string | object = ""): Promise<void> =>
+    assert.ok((await worker.put(`/v1/${path}`, body)).ok, path);
+  const remove = (ServiceID: string): Promise<void> => put("catalog/deregister", { Node: "box", ServiceID });
+  const isTold = (wanted: RegExp): boolean => hook.arrivals.some(({ body }) => wanted.test(body));
+  const told = (wanted: RegExp) => until(`${wanted}`, async () => isTold(wanted), 60_000);
+  for (const name of ["web", "db"]) await put("catalog/register", instanceWith("passing", "", name));
+  await put("catalog/register", instanceWith("critical", "", "cart"));
+  await told(/alert.opened.*"name":"cart"/);
+
+  await deploy(own);
+  await remove("web");
+  await told(/alert.opened.*web has no instance left/);
+  await put("alerts/retire/db");
+
+  await deploy(released);
+  await put("catalog/register", instanceWith("passing", "", "cart"));
+  await told(/alert.closed.*"name":"cart"/);
+
+  // Only that table knows of the retirement.
+  await deploy(own);
+  await remove("db");
+  await remove("cart");
+  await told(/alert.opened.*cart has no instance left/);
+  assert.equal(isTold(/"name":"db"/), false);
 });
 
 for (const [what, isReleased] of [
