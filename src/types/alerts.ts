@@ -76,6 +76,8 @@ export interface AlertRetirement {
   Service: string;
   /** How many instances it still has. */
   Instances: number;
+  /** False if it has no instance and nobody misses it, as with a mistyped name. */
+  Known: boolean;
 }
 
 /** The reply of PUT /v1/alerts/test/:receiver, which needs `operator = "write"`. An unknown receiver is a 404. */

@@ -67,7 +67,7 @@ const alertsRetire: AgentAction<string, AlertRetirement> = {
   async run(agent, service) {
     const alerting = await alertings.get(agent);
     if (alerting === undefined) throw new OperationalError("not-found", OFF.Reason);
-    return { Service: service, Instances: await alerting.retire(String(service)) };
+    return alerting.retire(String(service));
   },
 };
 

@@ -75,9 +75,11 @@ again. It needs write permission for the service.`,
   async run(call) {
     const name = call.operand("SERVICE");
     const { operator } = await call.client();
-    const { Instances } = await attempt("Failed to retire the service", () => operator.retireService(name));
+    const { Instances, Known } = await attempt("Failed to retire the service", () => operator.retireService(name));
     const rest = Instances === 0 ? "" : ` It still has ${count(Instances, "instance")}: deregister within a day.`;
-    call.print(`${printableLine(name)} is retired.${rest}`);
+    const unknown =
+      'has no instance and no alert, so there is nothing to retire. "proconsul alerts list" has the names.';
+    call.print(`${printableLine(name)} ${Known ? `is retired.${rest}` : unknown}`);
     return 0;
   },
 };

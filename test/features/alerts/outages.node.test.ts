@@ -30,6 +30,51 @@ for (const [how, crash] of Object.entries(CRASHES))
       for (const name of ["hook", "named", "starred"]) assert.deepEqual(got.events(name), ["opened web outage"], name);
     }));
 
+const LOOPS = ["critical 10, passing 2, gone 12", "critical 12, passing 2, gone 10", "passing 2, critical 18, gone 4"];
+async function repeat(agent, loop: string): Promise<void> {
+  for (let round = 0; round < 8; round++)
+    for (const [state, seconds] of loop.split(", ").map((step) => step.split(" "))) {
+      await (state === "gone" ? drop(agent, `web-${round}`) : setInstance(agent, `web-${round}`, state));
+      await agent.advance(1000 * Number(seconds));
+    }
+}
+for (const loop of LOOPS)
+  test(`the seconds without an instance and with a failing one add up: ${loop}`, () =>
+    withAlerts(ALL, async (agent, got) => {
+      await repeat(agent, loop);
+      for (const name of ["hook", "named", "starred"]) assert.deepEqual(got.events(name), ["opened web outage"], name);
+    }));
+
+test("a job that mostly serves between its restarts is not missed when it ends", () =>
+  withAlerts({ receivers: [HOOK] }, async (agent, got) => {
+    await repeat(agent, "critical 3, passing 20, gone 4");
+    await agent.advance(120_000);
+    assert.deepEqual(got.all, []);
+  }));
+
+for (const atOnce of [1, 2])
+  test(`a deployment without pauses sends nothing, with ${atOnce} starting at a time`, () =>
+    withAlerts(ALL, async (agent, got) => {
+      await setInstance(agent, "web-old", "passing");
+      for (let next = 0; next < 10 + atOnce; next++) {
+        if (next < 10) await setInstance(agent, `web-${next}`, "critical");
+        if (next >= atOnce) await setInstance(agent, `web-${next - atOnce}`, "passing");
+        await agent.advance(12_000);
+      }
+      await agent.advance(60_000);
+      assert.deepEqual(got.all, []);
+    }));
+
+test("an instance that swings between warning and critical is told", () =>
+  withAlerts({ receivers: [receiver("hook", { severity: "warning" })] }, async (agent, got) => {
+    await setInstance(agent, "web-old", "passing");
+    for (let round = 0; round < 7; round++) {
+      await setInstance(agent, "web-1", round % 2 === 0 ? "warning" : "critical");
+      await agent.advance(5000);
+    }
+    assert.equal(got.all.length, 1);
+  }));
+
 test("a rolling deployment sends nothing, and one instance in a crash loop does", () =>
   withAlerts(ALL, async (agent, got) => {
     await setInstance(agent, "web-old", "passing");
@@ -54,7 +99,8 @@ test("a service that vanishes is missed by those who name it, until it is retire
     await agent.advance(1_200_000);
     assert.deepEqual(got.all.map(({ to }) => to).sort(), ["named", "starred"]);
     assert.match(got.all[0]!.json.data.summary, /^web has no instance left\. .* proconsul alerts retire web$/);
-    await manage(agent, "PUT", "alerts/retire/web");
+    assert.equal((await manage(agent, "PUT", "alerts/retire/wbe")).json.Known, false);
+    assert.equal((await manage(agent, "PUT", "alerts/retire/web")).json.Known, true);
     await agent.advance(120_000);
     assert.deepEqual(got.events("named"), ["opened web outage", "closed web gone"]);
     assert.match(got.all.at(-1)!.json.data.summary, /was retired/);

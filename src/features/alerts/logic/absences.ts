@@ -7,6 +7,7 @@ import { fold } from "../../../state/row-key.ts";
 import type { StateStore } from "../../../state/store.ts";
 import type { StoredTable } from "../../../state/stored-tables.ts";
 import type { StoredAlert } from "../../../state/tables/alerts.ts";
+import type { HealthCheck } from "../../../types/records.ts";
 import { text, utf8 } from "../../../util/bytes.ts";
 import { type Finding, plain, wantedBy } from "./finding.ts";
 import { SUBJECTS_MAX } from "./machine.ts";
@@ -27,17 +28,21 @@ interface Life {
   bornMs: number;
   goneMs: number;
   retiredMs: number;
-  /** The length of the last gap, and the number of gaps in a row that were longer than the life after them. */
+  /** The length of the last gap, and how long its checks have been critical since. */
   gapMs: number;
+  failedMs: number;
+  /** The number of restarts in a row in which it was gone or critical for most of the time. */
   loops: number;
   /** It was old before it restarted. */
   isOld: boolean;
   /** The state of its last instance. */
   end: "" | "failing" | "maintenance";
 }
-const NEW = { bornMs: 0, goneMs: 0, retiredMs: 0, gapMs: 0, loops: 0, isOld: false, end: "" } as const;
+const NEW = { bornMs: 0, goneMs: 0, retiredMs: 0, gapMs: 0, failedMs: 0, loops: 0, isOld: false, end: "" } as const;
 
 const hasLasted = ({ isOld, bornMs, goneMs }: Life): boolean => isOld || goneMs - bornMs >= SHORT_LIFE_MS;
+
+const isMaintenance = ({ CheckID }: HealthCheck): boolean => CheckID.startsWith("_service_maintenance:");
 
 const isNamed = ({ services }: ReceiverConfig, name: string): boolean =>
   services.some((each) => fold(each) === fold(name));
@@ -86,6 +91,7 @@ export class Absences {
   note(state: StateStore, changes: readonly Change[], atMs: number): boolean {
     let matters = false;
     let ends: Map<string, Life["end"]> | undefined;
+    this.#addFailures(state, changes, atMs);
     for (const change of changes) {
       if (change.table === "alerts" && change.after?.Kind === "datacenter" && change.after.Name.startsWith(RETIRED)) {
         this.#put({ ...this.#of(change.after.Name.slice(RETIRED.length)), retiredMs: atMs });
@@ -95,7 +101,8 @@ export class Absences {
       this.#prune(atMs);
       const life = this.#of((change.after ?? change.before)!.Name);
       if (change.after === null) {
-        const loops = life.bornMs > 0 && atMs - life.bornMs < life.gapMs ? life.loops + 1 : 0;
+        const servedMs = atMs - life.bornMs - life.failedMs;
+        const loops = life.gapMs > 0 && servedMs < life.gapMs + life.failedMs ? life.loops + 1 : 0;
         const end = (ends ??= endsOf(state, changes, atMs)).get(change.key) ?? "";
         this.#put({ ...life, goneMs: atMs, loops, end });
         matters ||= end === "failing" || loops > 1 || this.#isCovered(life.name);
@@ -108,6 +115,11 @@ export class Absences {
       }
     }
     return matters;
+  }
+
+  /** True if the service has lost its last instance lately. */
+  remembers(name: string): boolean {
+    return this.#of(name).goneMs > 0;
   }
 
   /** True if the service has no instance on purpose. */
@@ -145,6 +157,18 @@ export class Absences {
       found.set(`service/${key}`, { Kind: "service", Name, Summary, Headline, Instances, wanted, causes: ["outage"] });
     }
     return found;
+  }
+
+  /** Adds the critical spells that this write ends to the lives that began with a restart. */
+  #addFailures(state: StateStore, changes: readonly Change[], atMs: number): void {
+    for (const change of changes) {
+      if (change.table !== "checks" || change.before?.Status !== "critical") continue;
+      if (change.after?.Status === "critical" || change.before.ServiceName === "" || isMaintenance(change.before))
+        continue;
+      const life = this.#of(change.before.ServiceName);
+      const spellMs = atMs - (state.statusTimes.get(change.before) ?? atMs);
+      if (life.gapMs > 0) this.#put({ ...life, failedMs: life.failedMs + spellMs });
+    }
   }
 
   #isCovered(name: string): boolean {
@@ -188,8 +212,8 @@ function endsOf(state: StateStore, changes: readonly Change[], atMs: number): Ma
   const ends = new Map<string, Life["end"]>();
   for (const change of changes) {
     if (change.table !== "checks" || change.after !== null || change.before?.Status !== "critical") continue;
-    const { CheckID, ServiceName } = change.before;
-    if (CheckID.startsWith("_service_maintenance:")) ends.set(fold(ServiceName), "maintenance");
+    const { ServiceName } = change.before;
+    if (isMaintenance(change.before)) ends.set(fold(ServiceName), "maintenance");
     else if (!ends.has(fold(ServiceName)) && atMs - (state.statusTimes.get(change.before) ?? atMs) >= FAILED_MS)
       ends.set(fold(ServiceName), "failing");
   }

@@ -62,6 +62,13 @@ const REWRITE = "text  0";
 
 const isOfCause = (clock: string): boolean => clock.startsWith("fails ") || clock.startsWith("rests ");
 
+/** The instance that a cause is about. An outage is about none. */
+const instanceOf = (cause: string): string | undefined => /^(?:warning|critical)_(.+)/.exec(cause)?.[1];
+
+/** True if only other instances fail now, as in a deployment. They do not inherit the time of the one that recovered. */
+const isReplacedBy = (ended: string, causes: readonly string[]): boolean =>
+  instanceOf(ended) !== undefined && causes.map(instanceOf).every((each) => each && each !== instanceOf(ended));
+
 const isIdle = ({ alert, clocks }: Subject): boolean => alert === null && clocks.size === 0;
 
 /** The alerts of one leader. */
@@ -142,6 +149,7 @@ export class AlertMachine {
     const present = finding === null || finding === "held" ? [] : (finding.causes ?? [finding.Summary]);
     const causes = present.map((cause) => cause.replace(/\s/g, "_"));
     const isRising = afterMs > 0 && needed.some((clock) => clock.startsWith("up"));
+    let isReplaced = false;
     for (const [clock, atMs] of Array.from(clocks)) {
       const [kind, cause] = clock.split(" ") as [string, string];
       if (kind === "rests") {
@@ -150,6 +158,7 @@ export class AlertMachine {
       } else if (kind === "fails") {
         if (causes.includes(cause) && isRising) continue;
         if (!causes.includes(cause)) set(`rests ${cause} 0`, nowMs + Math.min(afterMs, nowMs - atMs));
+        isReplaced ||= isReplacedBy(cause, causes);
       } else if (needed.includes(clock)) continue;
       set(clock, null);
     }
@@ -162,7 +171,7 @@ export class AlertMachine {
     for (const clock of needed) {
       const startMs = clock.startsWith("up") ? failsMs : nowMs;
       // A saved start lies ahead if the wall clock was set back.
-      if ((clocks.get(clock) ?? Infinity) > startMs) set(clock, startMs);
+      if ((clocks.get(clock) ?? Infinity) > startMs || (isReplaced && clock.startsWith("up"))) set(clock, startMs);
       subject.dueMs = Math.min(subject.dueMs, clocks.get(clock)! + this.#waitMs(clock));
     }
     // A subject whose write is under way gets its alert soon, and must not lose its finding before that.

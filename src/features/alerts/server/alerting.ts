@@ -7,8 +7,8 @@ import { wakingOf } from "../../../host/waking.ts";
 import type { PeerDoor } from "../../../rpc/peer-door.ts";
 import type { ServerPart } from "../../../server/server-part.ts";
 import type { Change } from "../../../state/change.ts";
-import { alerts as alertsTable } from "../../../state/tables/alerts.ts";
-import type { AlertTest } from "../../../types/alerts.ts";
+import { alertKey, alerts as alertsTable } from "../../../state/tables/alerts.ts";
+import type { AlertRetirement, AlertTest } from "../../../types/alerts.ts";
 import { OperationalError } from "../../../types/error.ts";
 import { uuid } from "../../../util/bytes.ts";
 import { messageOf } from "../../../util/error-reason.ts";
@@ -164,13 +164,17 @@ export class Alerting implements ServerPart {
     return { Receiver: name, Delivered: outcome === "delivered", Status: status, DurationMs, Error: error };
   }
 
-  /** Stops missing a service. Returns its number of instances. @throws OperationalError */
-  async retire(service: string): Promise<number> {
+  /** Stops missing a service. @throws OperationalError */
+  async retire(service: string): Promise<AlertRetirement> {
     const { server, platform } = this.#host.agent;
     if (this.#leading === null)
       throw new OperationalError("conflict", 'Alerts are not running: "proconsul alerts list" says why');
+    const wasMissed =
+      this.#host.absences.remembers(service) ||
+      server.state.alerts().some((alert) => alertKey(alert) === alertKey({ Kind: "service", Name: service }));
     await server.write(retirementOf(service, uuid(platform.random(16)), platform.wall()), "alerts");
-    return server.state.countInstances(service, false);
+    const Instances = server.state.countInstances(service, false);
+    return { Service: service, Instances, Known: wasMissed || Instances > 0 };
   }
 
   /** A sentence if this server cannot store more, or "". */
