@@ -27,7 +27,9 @@ export interface Member {
   outbox: Outbox | null;
   /** When a conflict over its name was last reported, if ever. */
   conflictMs: number | null;
-  /** Another address that has claimed its name and identity while it seemed to run. It is called if the member fails. */
+  /**
+   * Another address that has claimed its name and identity while it seemed to run. It is called if the member fails.
+   */
   claimedAt: string | null;
   /** A `rumours` call to it is in flight. */
   isBeingTold: boolean;

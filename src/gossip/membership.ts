@@ -109,8 +109,8 @@ function isSameMember({ options: { identityTag } }: GossipCore, a: MemberRecord,
 }
 
 /**
- * True if `claim` may take the name: the member has left, has been dead long enough, or is dead and has moved. A copy of
- * a member has its identity too, so nothing displaces one that runs.
+ * True if `claim` may take the name: the member has left, has been dead long enough, or is dead and has moved. A copy
+ * of a member has its identity too, so nothing displaces one that runs.
  */
 function isNameFree(core: GossipCore, member: Member, claim: MemberRecord): boolean {
   // A leaf does not probe, so it trusts its anchor's view.

@@ -1,5 +1,5 @@
-// A client agent can be alive in the pool and still serve nobody. It tells the leader so with a tag, which needs neither
-// a server's port nor a token.
+// A client agent can be alive in the pool and still serve nobody. It tells the leader so with a tag, which needs
+// neither a server's port nor a token.
 import type { Agent } from "../../agent/agent.ts";
 import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";

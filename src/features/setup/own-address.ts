@@ -45,8 +45,8 @@ export async function noteAddress(agent: Agent): Promise<void> {
 }
 
 /**
- * True if the machine has the advertised address, but the chain's first certificate does not name it. A server would not
- * sign an address behind NAT anyway. This searches the bytes, so that a start need not load the certificate parser.
+ * True if the machine has the advertised address, but the chain's first certificate does not name it. A server would
+ * not sign an address behind NAT anyway. This searches the bytes, so that a start need not load the certificate parser.
  */
 export function lacksOwnAddress(agent: Agent, chain: string): boolean {
   const address = agent.config.advertiseAddress;

@@ -99,8 +99,8 @@ test("a service that vanishes is missed by those who name it, until it is retire
     await agent.advance(1_200_000);
     assert.deepEqual(got.all.map(({ to }) => to).sort(), ["named", "starred"]);
     assert.match(got.all[0]!.json.data.summary, /^web has no instance left\. .* proconsul alerts retire web$/);
-    assert.equal((await manage(agent, "PUT", "alerts/retire/wbe")).json.Known, false);
-    assert.equal((await manage(agent, "PUT", "alerts/retire/web")).json.Known, true);
+    assert.equal(JSON.parse((await manage(agent, "PUT", "alerts/retire/wbe")).text).Known, false);
+    assert.equal(JSON.parse((await manage(agent, "PUT", "alerts/retire/web")).text).Known, true);
     await agent.advance(120_000);
     assert.deepEqual(got.events("named"), ["opened web outage", "closed web gone"]);
     assert.match(got.all.at(-1)!.json.data.summary, /was retired/);

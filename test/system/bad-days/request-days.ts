@@ -1,4 +1,5 @@
-// The days of troubleshooting.md on which single requests fail, or the log warns. They are no outage, so nobody is told.
+// The days of troubleshooting.md on which single requests fail, or the log warns. They are no outage, so nobody is
+// told.
 import assert from "node:assert/strict";
 import { createSocket } from "node:dgram";
 import { once } from "node:events";

@@ -1,5 +1,5 @@
-// A datacenter from `init`, with a network namespace for each machine, a receiver of alerts, and an app's key and service.
-// Agents have their default ports, and find their own address.
+// A datacenter from `init`, with a network namespace for each machine, a receiver of alerts, and an app's key and
+// service. Agents have their default ports, and find their own address.
 import assert from "node:assert/strict";
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";

@@ -65,7 +65,9 @@ const isOfCause = (clock: string): boolean => clock.startsWith("fails ") || cloc
 /** The instance that a cause is about. An outage is about none. */
 const instanceOf = (cause: string): string | undefined => /^(?:warning|critical)_(.+)/.exec(cause)?.[1];
 
-/** True if only other instances fail now, as in a deployment. They do not inherit the time of the one that recovered. */
+/**
+ * True if only other instances fail now, as in a deployment. They do not inherit the time of the one that recovered.
+ */
 const isReplacedBy = (ended: string, causes: readonly string[]): boolean =>
   instanceOf(ended) !== undefined && causes.map(instanceOf).every((each) => each && each !== instanceOf(ended));
 
