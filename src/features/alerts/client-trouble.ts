@@ -5,11 +5,12 @@ import type { Timer } from "../../host/timers.ts";
 import type { FeaturePart } from "../../http/feature.ts";
 import { PING_PATH } from "../../rpc/forward-request.ts";
 import { OperationalError } from "../../types/error.ts";
+import { hasLostAddress } from "../setup/own-address.ts";
 
 /** Its value is a `Trouble`. It exists only while that lasts. */
 export const TROUBLE_TAG = "trouble";
 /** An earlier one hides a later one. */
-export type Trouble = "servers" | "agent-token" | "dns-token";
+export type Trouble = "address" | "servers" | "agent-token" | "dns-token";
 
 const CHECK_MS = 30_000;
 /** Trouble must show twice, because the pool takes a moment to notice a dead server. */
@@ -47,6 +48,8 @@ async function isDeleted({ resolver }: Agent, secret: string): Promise<boolean> 
 
 async function troubleOf(agent: Agent): Promise<Trouble | ""> {
   const { lan, tokens, config } = agent;
+  // Its own calls still arrive, so the pool never finds it dead.
+  if (hasLostAddress(agent)) return "address";
   // The servers then miss this agent too, or tell of their own trouble.
   if (lan.servers.length === 0) return "";
   if (!(await reachesServer(agent))) return "servers";

@@ -2,7 +2,8 @@
 // See DESIGN.md.
 import type { Feature } from "../../http/feature.ts";
 import { lazy } from "../../util/lazy.ts";
-import { noteAddress } from "./own-address.ts";
+import { hadAddress, noteAddress } from "./own-address.ts";
+import { yieldingLead } from "./yield-lead.ts";
 
 const loadServer = lazy(() => import("./attach-server.ts"));
 const loadClient = lazy(() => import("./client-certificate.ts"));
@@ -18,6 +19,7 @@ export const setup: Feature = {
   async attach(agent) {
     const { tls, server } = agent.config;
     await noteAddress(agent);
+    if (server && hadAddress.has(agent)) agent.server.add(yieldingLead(agent));
     if (!tls.isManaged) return null;
     return server ? (await loadServer()).attachServer(agent) : (await loadClient()).keepCertificate(agent);
   },

@@ -21,6 +21,10 @@ export function hasAddress({ platform }: Agent, address: string): boolean | null
   return isEverywhere(address) || all.flatMap((each) => parseIp(each) ?? []).some((ip) => formatIp(ip) === address);
 }
 
+/** True if the machine had the advertised address, and no longer has it. */
+export const hasLostAddress = (agent: Agent): boolean =>
+  hadAddress.has(agent) && hasAddress(agent, agent.config.advertiseAddress) === false;
+
 /** True if the settings spell the advertised address out, so that a restart would not find another. */
 export function isGiven({ config }: Agent): boolean {
   const written = config.settings.get("advertise_addr") || config.settings.get("bind_addr");

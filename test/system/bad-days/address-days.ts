@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Machine } from "../../features/setup/machines.ts";
 import type { Day } from "./day.ts";
+import { untilWorks } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const THREE = ["s1", "s2", "s3"];
@@ -39,7 +40,7 @@ export const ADDRESS_DAYS: readonly Day[] = [
     title: "a client agent gets a new address",
     machines: ["s1", "c1"],
     happen: (site) => site.move("c1"),
-    message: /^opened \S+: .*c1/,
+    message: /^opened address: DNS gives an address that c1 no longer has/,
     doctor: ["c1", gone("c1")],
     after: untilFollowed,
   },
@@ -52,10 +53,32 @@ export const ADDRESS_DAYS: readonly Day[] = [
     after: untilFollowed,
   },
   {
+    title: "the leader gets a new address",
+    machines: THREE,
+    async happen(site) {
+      const s1 = site.at("s1");
+      const { NodeID } = (await s1.api("GET", "agent/self", site.token)).json.Config;
+      await s1.until("s1 leads", async () => {
+        if ((await s1.api("GET", "status/leader", site.token)).json === `${s1.host}:8300`) return true;
+        await s1.api("POST", `operator/raft/transfer-leader?id=${NodeID}`, site.token);
+        return false;
+      });
+      site.move("s1");
+      await untilWorks(
+        site,
+        site.at("s2"),
+        'timeout 10 curl -sSf -X PUT -H "X-Consul-Token: $CONSUL_HTTP_TOKEN" localhost:8500/v1/kv/moved',
+      );
+    },
+    message: /^opened \S+: .*s1/,
+    doctor: ["s1", gone("s1")],
+    after: untilFollowed,
+  },
+  {
     title: "the only server gets a new address",
     machines: ["s1", "c1"],
     happen: (site) => site.move("s1"),
-    message: null,
+    message: /^opened address: DNS gives an address that s1 no longer has/,
     doctor: ["s1", gone("s1")],
     after: untilFollowed,
   },
@@ -67,7 +90,7 @@ export const ADDRESS_DAYS: readonly Day[] = [
       site.move("s1");
       return site.restart(site.at("s1"));
     },
-    message: null,
+    message: /^opened address: DNS gives an address that s1 no longer has/,
     doctor: ["s1", gone("s1")],
     after: untilFollowed,
   },
@@ -77,7 +100,7 @@ export const ADDRESS_DAYS: readonly Day[] = [
     machines: ["s1", "c1"],
     initFlags: ({ host, name }) => (name === "c1" ? `-bind=${host}` : ""),
     happen: (site) => site.move("c1"),
-    message: /^opened \S+: .*c1/,
+    message: /^opened address: DNS gives an address that c1 no longer has/,
     doctor: ["c1", gone("c1")],
     async mend(site) {
       const c1 = site.at("c1");
@@ -149,8 +172,11 @@ export const ADDRESS_DAYS: readonly Day[] = [
       await site
         .type(copy, `cp -a ${s3.dataDir} ${copy.dataDir}; cp -a ${s3.configDir}/. ${copy.configDir}`)
         .finally(() => s3.signal("SIGCONT"));
+      // On a real machine of its own, the process that holds the lock would not exist.
+      await site.type(copy, `rm ${copy.dataDir}/agent.lock.*`);
       await site.type(copy, `sed -i 's|${s3.dir}|${copy.dir}|' ${copy.configDir}/init.hcl`);
       await site.type(s3, "proconsul kv put after/copy 1");
+      await untilWorks(site, s3, "proconsul kv get -stale after/copy");
       await site.untilWhole();
       site.start(copy);
       await copy.until("the copy gives up", () => /minority in name conflict/.test(copy.log));
@@ -158,13 +184,12 @@ export const ADDRESS_DAYS: readonly Day[] = [
       await site.untilWhole();
       assert.doesNotMatch(s3.log, /minority in name conflict/);
 
-      // While the original is off, the copy cannot be told from a server that has moved.
+      // While the original is off, the copy looks like a server that has moved. Only its log gives it away.
       await s3.kill();
-      site.machines.set("s3", copy);
       await site.restart(copy);
-      await untilFollowed(site);
+      const s1 = site.at("s1");
+      await s1.until("the leader refuses the copy", () => /has lost its data/.test(s1.log + site.at("s2").log));
       await copy.kill();
-      site.machines.set("s3", s3);
     },
     message: /^opened \S+: .*s3/,
     mend: (site) => site.restart(site.at("s3")),

@@ -103,7 +103,16 @@ export const DOCTOR_DAYS: readonly Day[] = [
     happen: (site) => site.type(site.at("c1"), "ip rule add ipproto tcp dport 8300 unreachable"),
     message: /^opened client-agent: No server answers the calls of c1/,
     doctor: ["c1", /CRITICAL peer-ports: A port of s1 is blocked.*:8300/],
-    mend: (site) => site.type(site.at("c1"), "ip rule del ipproto tcp dport 8300 unreachable"),
+    async mend(site) {
+      const c1 = site.at("c1");
+      const rule = (verb: string, kind: string) => site.type(c1, `ip rule ${verb} ipproto tcp dport 8300 ${kind}`);
+      await rule("del", "unreachable");
+      for (const kind of ["prohibit", "blackhole"]) {
+        await rule("add", kind);
+        await untilSays(site, c1, "proconsul doctor", "A port of s1 is blocked");
+        await rule("del", kind);
+      }
+    },
   },
   {
     title: "an agent has a wrong gossip key",

@@ -3,6 +3,7 @@ import type { Agent } from "../../../agent/agent.ts";
 import { count, someOf } from "../../../causes/words.ts";
 import { decode, encode } from "../../../codec/value.ts";
 import { OperationalError } from "../../../types/error.ts";
+import { hasLostAddress } from "../../setup/own-address.ts";
 import { EXPIRY_TAG, nearExpiryMs } from "../client-certificate.ts";
 import { type Trouble, TROUBLE_TAG } from "../client-trouble.ts";
 import type { Ending } from "../logic/record.ts";
@@ -13,7 +14,7 @@ export const REPORT_PATH = "/rpc/1/alert-report";
 const CALL_MS = 5000;
 const REPORTS_MS = 60_000;
 const TAGS_MS = 10_000;
-const TROUBLES: Readonly<Record<Trouble, (names: string) => string>> = {
+const TROUBLES: Readonly<Record<Exclude<Trouble, "address">, (names: string) => string>> = {
   servers: (names) => `No server answers the calls of ${names}.`,
   "agent-token": (names) => `The agent token of ${names} no longer resolves.`,
   "dns-token": (names) => `The DNS token of ${names} no longer resolves.`,
@@ -58,11 +59,25 @@ function certificateTrouble(agents: readonly (readonly [name: string, expiresAtM
   return `A TLS certificate on ${names} has not been renewed. It is valid until ${new Date(firstMs).toISOString()}.`;
 }
 
-/** Sentences about the client agents that announce trouble, or "". One that has failed has its node's alert. */
-function clientTrouble({ lan }: Agent): string {
-  const members = (lan.gossip === null ? [] : lan.pool.members).filter(({ status }) => status === "alive");
+/** The client agents that announce a trouble. One that has failed has its node's alert. */
+function namesWith({ lan }: Agent, trouble: string): string[] {
+  const members = lan.gossip === null ? [] : lan.pool.members;
+  return members
+    .filter(({ status, tags }) => status === "alive" && tags[TROUBLE_TAG] === trouble)
+    .map(({ name }) => name);
+}
+
+/** Sentences about the leader and the client agents whose address is gone, or "". A follower is then unhealthy. */
+function addressTrouble(agent: Agent): string {
+  const names = [...namesWith(agent, "address"), ...(hasLostAddress(agent) ? [agent.config.nodeName] : [])];
+  if (names.length === 0) return "";
+  return `DNS gives an address that ${someOf(names.sort())} no longer ${names.length === 1 ? "has" : "have"}. Run "proconsul doctor" there.`;
+}
+
+/** Sentences about the other trouble of client agents, or "". */
+function clientTrouble(agent: Agent): string {
   const sentences = Object.entries(TROUBLES).flatMap(([trouble, sentence]) => {
-    const names = members.filter(({ tags }) => tags[TROUBLE_TAG] === trouble).map(({ name }) => name);
+    const names = namesWith(agent, trouble);
     return names.length === 0 ? [] : [sentence(someOf(names.sort()))];
   });
   return sentences.length === 0 ? "" : `${sentences.join(" ")} Run "proconsul doctor" there.`;
@@ -89,6 +104,7 @@ export class ServerWatch {
     report("failure-tolerance", toleranceTrouble(agent, hadThree));
     if (agent.timers.now >= this.#tagsAtMs) {
       this.#tagsAtMs = agent.timers.now + TAGS_MS;
+      report("address", addressTrouble(agent));
       report("client-agent", clientTrouble(agent));
     }
     if (agent.timers.now < this.askAtMs) return;
@@ -155,6 +171,7 @@ export function ownEnding({ server, config }: Agent, name: string, after: string
   if (name === "backup" && config.backup === null) return ["gone", `Backups were turned off ${after}.`];
   const sentences: Record<string, string> = {
     "failure-tolerance": "The datacenter can again survive the failure of a server",
+    address: "No running agent reports a lost address any more",
     backup: "The backup is up to date again",
     certificate: "The servers' certificates are up to date again",
     "client-certificate": "No client agent's certificate is about to expire any more",

@@ -19,7 +19,8 @@ const FAULTS: readonly (readonly [RegExp, Fault])[] = [
   [/its certificate|presented no certificate/, "authority"],
   [/`encrypt` key|different key/, "key"],
   [/connection refused|ECONNREFUSED/, "refused"],
-  [/in time|timeout|no route|unreachable|no such host/, "silent"],
+  // A rule on this machine that forbids the call gives one of the three codes.
+  [/in time|timeout|no route|unreachable|no such host|EINVAL|EACCES|EPERM/, "silent"],
   [/handshake|another pro|not from a Proconsul|it answered|does not serve|is in datacenter|Parse Error/, "foreign"],
 ];
 

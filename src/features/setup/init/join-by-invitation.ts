@@ -48,7 +48,10 @@ export async function pinnedAuthority(
     const way = clock.wall() < notBeforeMs ? "behind" : "ahead of";
     reasons.push(`this machine's clock is at least ${Math.ceil(offMs / 1000)} s ${way} that of ${address}`);
   }
-  throw new OperationalError("unreachable", `Cannot join, and the invitation was not sent: ${reasons.join("; ")}`);
+  throw new OperationalError(
+    "unreachable",
+    `Cannot join, and the invitation was not sent: ${reasons.join("; ")}. If the servers have moved, make a new invitation.`,
+  );
 }
 
 /** Asks each server in turn, until one decides. A repeat spends no second use. @throws OperationalError */
