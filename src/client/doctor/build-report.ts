@@ -21,6 +21,7 @@ import type { Finding, Verdict } from "./finding.ts";
 import { firstCauses, isLeaderless } from "./first-causes.ts";
 import { meshRules } from "./mesh-checks.ts";
 import { heldMemory } from "./memory-checks.ts";
+import { otherAgents } from "./other-agents-check.ts";
 import { quotas, usageSummary } from "./quota-checks.ts";
 import { readReplicas } from "./read-replica-check.ts";
 import { recoveryFile } from "./recovery-file-check.ts";
@@ -58,6 +59,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
   "agent-token": ofAgent(agentToken),
   "dns-token": ofAgent(dnsToken),
   registrations: ofAgent(registrations),
+  "other-agents": otherAgents,
   routes,
   alerts,
   backup: backups,

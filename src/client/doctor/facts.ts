@@ -195,6 +195,8 @@ export interface MemberFacts {
   alive: { name: string; build: string }[];
   readReplicas?: string[];
   failedReadReplicas?: string[];
+  /** The living agents with the tag `trouble`. */
+  troubled?: string[];
   /** ACLs hid some. */
   isPartial: boolean;
 }

@@ -91,6 +91,7 @@ export async function gather(
       alive: alive.map(({ Name, Tags }) => ({ name: Name, build: buildOf(Tags) })),
       readReplicas: replicas.map(({ Name }) => Name),
       failedReadReplicas: replicas.filter(({ Status }) => Status === FAILED).map(({ Name }) => Name),
+      troubled: alive.filter(({ Tags }) => Tags.trouble !== undefined).map(({ Name }) => Name),
       isPartial: filteredByAcls,
     };
   };

@@ -42,6 +42,7 @@ export const ADDRESS_DAYS: readonly Day[] = [
     happen: (site) => site.move("c1"),
     message: /^opened address: DNS gives an address that c1 no longer has/,
     doctor: ["c1", gone("c1")],
+    mend: async (site) => assert.match(await doctor(site, site.at("s1")), /CRITICAL other-agents: .*: c1\./),
     after: untilFollowed,
   },
   {
