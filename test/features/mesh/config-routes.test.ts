@@ -171,3 +171,29 @@ test("config_entries.bootstrap: client agents report an invalid kind too", async
     /config_entries\.bootstrap\[0\]: invalid config entry kind: odd/,
   );
 });
+
+test("the keys of Config are read in any case, and read back as they were written", async () => {
+  const get = async (path: string) => (await agent.fetch("GET", `/v1/${path}`)).json();
+  const Config = { Protocol: "http", Local_Connect_Timeout_Ms: 5 };
+  assert.equal((await put({ Kind: "proxy-defaults", Name: "global", Config })).text, "true");
+  assert.deepEqual({ ...(await get("config/proxy-defaults/global")).Config }, Config);
+  assert.equal((await put({ Kind: "service-router", Name: "api", Routes: [] })).text, "true");
+  assert.equal((await get("discovery-chain/api")).Chain.Protocol, "http");
+
+  // The most specific layer wins, however each spells the key.
+  await put({ ...web, Protocol: "grpc", LocalConnectTimeoutMs: 6 });
+  const Upstreams = [
+    { DestinationName: "api", LocalBindPort: 1 },
+    { DestinationName: "db", LocalBindPort: 2, Config: { PROTOCOL: "tcp" } },
+  ];
+  const Proxy = { DestinationServiceName: "web", Config: { Protocol: "http2" }, Upstreams };
+  await agent.fetch("PUT", "/v1/agent/service/register", { Kind: "connect-proxy", Name: "p", Port: 3, Proxy });
+  const merged = (await get("agent/service/p")).Proxy;
+  assert.deepEqual(
+    [merged, ...merged.Upstreams].map((each) => ({ ...each.Config })),
+    [{ Protocol: "http2", local_connect_timeout_ms: 6 }, { protocol: "http" }, { PROTOCOL: "tcp" }],
+  );
+  assert.equal((await get("internal/ui/service-topology/api?kind=")).Protocol, "http");
+  const wrong = await put({ Kind: "proxy-defaults", Name: "global", Config: { PROTOCOL: {} } });
+  assert.match(wrong.text, /Config.protocol must be a string/);
+});

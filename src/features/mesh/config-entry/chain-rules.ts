@@ -6,6 +6,7 @@ import type { StateStore } from "../../../state/store.ts";
 import type { ConfigEntryInput, UserMap } from "../../../types/records.ts";
 import { quote } from "../../../util/quote.ts";
 import { type ChainReference, type EntryView, leadingTo } from "./chain-reach.ts";
+import { defaultProtocol } from "./opaque-config.ts";
 
 export type { ChainReference, EntryView };
 
@@ -200,9 +201,10 @@ const inLowerCase = new WeakMap<object, string>();
 export function protocolOf(view: EntryView, service: string): string {
   const own = (view("service-defaults", service)?.["Protocol"] ?? "") as string;
   if (own !== "") return own;
-  const config = view("proxy-defaults", "global")?.["Config"] as UserMap<unknown> | null | undefined;
-  const common = config?.["protocol"];
-  if (typeof common !== "string" || common === "") return "tcp";
-  if (!inLowerCase.has(config!)) inLowerCase.set(config!, common.toLowerCase());
-  return inLowerCase.get(config!)!;
+  const global = view("proxy-defaults", "global");
+  const common = defaultProtocol(global);
+  if (common === "") return "tcp";
+  const config = global!["Config"] as object;
+  if (!inLowerCase.has(config)) inLowerCase.set(config, common.toLowerCase());
+  return inLowerCase.get(config)!;
 }

@@ -4,6 +4,7 @@ import { OperationalError } from "../../../types/error.ts";
 import type { NodeService, UserMap } from "../../../types/records.ts";
 import { stringifyJson } from "../../../util/json.ts";
 import { toUserMap } from "../../../util/user-map.ts";
+import { defaultProtocol, layeredConfig } from "./opaque-config.ts";
 
 type Block = UserMap<unknown>;
 
@@ -121,7 +122,7 @@ export function withProxyDefaults(
     Mode,
     MutualTLSMode: each("MutualTLSMode").findLast(isSet),
     AccessLogs: each("AccessLogs").findLast(isSet),
-    Config: layered(global.Config, renamed(own, PROXY_KEYS), given.Config),
+    Config: layeredConfig(global.Config, renamed(own, PROXY_KEYS), given.Config),
     MeshGateway: layered(...each("MeshGateway")),
     Expose: layered(...each("Expose")),
     TransparentProxy: layered(...each("TransparentProxy")),
@@ -155,7 +156,7 @@ function upstreamsOf(
     // The global protocol on "*" would override the protocol that each service sets for itself.
     const protocol =
       (!upstream.DestinationPeer && protocolOf.get(upstream.DestinationName)) ||
-      (upstream.DestinationName !== "*" && block(global?.Config).protocol);
+      (upstream.DestinationName !== "*" && defaultProtocol(global));
     budget.spend(protocol, common, override, global?.MeshGateway, own?.MeshGateway, proxy.MeshGateway);
     const central = layered(
       setFields({ protocol }),
@@ -164,7 +165,7 @@ function upstreamsOf(
     );
     // A peer decides the protocol of its own services.
     if (upstream.DestinationPeer && !upstream.CentrallyConfigured) delete central.protocol;
-    const Config = layered(central, upstream.Config);
+    const Config = layeredConfig(central, upstream.Config);
     const MeshGateway = layered(...[global, own, common, proxy, override, upstream].map((layer) => layer?.MeshGateway));
     return layered(upstream, setFields({ Config }), { MeshGateway });
   };

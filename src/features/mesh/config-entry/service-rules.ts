@@ -5,6 +5,7 @@ import { isJson } from "../../../util/json.ts";
 import { quote } from "../../../util/quote.ts";
 import { listed } from "./field-types.ts";
 import { checkHttpMatch, type EntryFields, type HttpMatch, items, WILDCARD } from "./rule-helpers.ts";
+import { configValue } from "./opaque-config.ts";
 
 interface Upstream {
   Name?: string;
@@ -72,7 +73,7 @@ export function checkProxyDefaults(entry: EntryFields, faults: string[]): void {
   if (Type !== "file" && Path !== "") faults.push("path is only valid for file type access logs");
   if (JSONFormat !== "" && TextFormat !== "") faults.push("cannot specify both access log JSONFormat and TextFormat");
   if (JSONFormat !== "" && !isJson(JSONFormat)) faults.push("invalid access log json for JSON format");
-  const spoken = (entry["Config"] as UserMap<unknown> | null)?.["protocol"];
+  const spoken = configValue(entry["Config"], "protocol");
   if (spoken && typeof spoken === "object") faults.push("Config.protocol must be a string");
 }
 

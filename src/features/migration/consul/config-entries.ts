@@ -8,6 +8,7 @@ import { decode, DecodeError, map, object, raw, string } from "../../../util/dec
 import { parseDuration } from "../../../util/duration.ts";
 import { fieldReader } from "../../mesh/config-entry/field-types.ts";
 import { configEntryFields } from "../../mesh/config-entry/kind-fields.ts";
+import { defaultProtocol } from "../../mesh/config-entry/opaque-config.ts";
 import { binary, type Conversions, converted, indexes, time, timeBytes } from "./go-types.ts";
 import { Packer, Unpacker } from "./msgpack.ts";
 
@@ -83,6 +84,5 @@ export function packEntry(entry: ConfigEntry): Uint8Array {
 
 /** Recent versions keep a copy of the protocol outside `Config`. */
 function packProxyDefaults(entry: ConfigEntry): Uint8Array {
-  const protocol = (entry["Config"] as Record<string, unknown> | null)?.["protocol"];
-  return new Packer().value({ ...entry, Protocol: typeof protocol === "string" ? protocol : "" }).bytes;
+  return new Packer().value({ ...entry, Protocol: defaultProtocol(entry) }).bytes;
 }

@@ -9,8 +9,8 @@ import { sameData } from "../../../state/deep-equal.ts";
 import { joined, type Read } from "../../../state/read-results.ts";
 import { upstreamNames } from "../../../state/tables/services.ts";
 import type { Intention } from "../../../types/intention.ts";
-import type { UserMap } from "../../../types/records.ts";
 import { filtered, type Work } from "../../../util/interruptible-work.ts";
+import { defaultProtocol } from "../../mesh/config-entry/opaque-config.ts";
 import { type GatewayLink, GatewayLinks } from "../../mesh/endpoints/gateway-links.ts";
 import {
   decidingIntention,
@@ -131,8 +131,7 @@ export const uiServiceTopology: QueryEndpoint<string, ServiceTopology> = {
       rules.set(service, intentionsTo(state, service));
       const defaults = state.configEntry("service-defaults", service);
       const proxyDefaults = state.configEntry("proxy-defaults", "global");
-      const config = (proxyDefaults.value?.["Config"] ?? {}) as UserMap<unknown>;
-      const protocol = ((defaults.value?.["Protocol"] || config["protocol"]) ?? "tcp") as string;
+      const protocol = (defaults.value?.["Protocol"] || defaultProtocol(proxyDefaults.value) || "tcp") as string;
       const mesh = { view: view.value, rules, protocol };
       return joined(shownTopology(mesh, service, rights), view, callers, defaults, proxyDefaults, ...rules.values());
     },

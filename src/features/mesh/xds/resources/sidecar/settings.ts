@@ -3,6 +3,7 @@
 import { nsPerMs, parseDuration } from "../../../../../util/duration.ts";
 import { quote } from "../../../../../util/quote.ts";
 import { PROTOCOLS } from "../../../config-entry/field-rules.ts";
+import { foldedKey } from "../../../config-entry/opaque-config.ts";
 import { envoyDuration } from "../envoy-values.ts";
 import type { Problem } from "../source.ts";
 
@@ -41,25 +42,28 @@ export class Report {
   }
 }
 
-const folded = (key: string): string => key.toLowerCase().replaceAll("_", "");
-
 /** One block of settings. A wrong value gives a warning, and counts as absent. */
 export class Settings {
   readonly report: Report;
   readonly #values = new Map<string, { key: string; value: unknown; isRead: boolean }>();
+  /** As in `configValue`, the usual spelling wins over others. */
+  readonly #exact = new Map<string, unknown>();
 
   constructor(block: unknown, report: Report) {
     this.report = report;
     // HCL makes a list of each block.
     for (const part of [block].flat())
       for (const [key, value] of Object.entries(typeof part === "object" ? (part ?? {}) : {}))
-        if (value !== null && value !== "") this.#values.set(folded(key), { key, value, isRead: false });
+        if (value !== null && value !== "") {
+          this.#values.set(foldedKey(key), { key, value, isRead: false });
+          this.#exact.set(key, value);
+        }
   }
 
   value(key: string): unknown {
-    const found = this.#values.get(folded(key));
+    const found = this.#values.get(foldedKey(key));
     if (found !== undefined) found.isRead = true;
-    return found?.value;
+    return this.#exact.get(key) ?? found?.value;
   }
 
   text(key: string): string | undefined {
