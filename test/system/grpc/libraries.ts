@@ -52,7 +52,10 @@ export function install(library: Library): string[] {
 
 export interface Caller {
   readonly name: string;
-  /** Makes `count` calls at once to `xds:///service`, and returns their outcomes. @throws Error with its log. */
+  /**
+   * Makes `count` calls at once to `xds:///service` or a whole target, and returns their outcomes. @throws Error with
+   * its log.
+   */
   call(service: string, count?: number, metadata?: Record<string, string>, method?: string): Promise<string[]>;
   log(): string;
   stop(): Promise<void>;
@@ -77,7 +80,9 @@ export function startCaller(library: Library, name: string, bootstrap: string): 
   return {
     name,
     async call(service, count = 1, metadata = {}, method = "/t.T/M") {
-      child.stdin.write(`${[`xds:///${service}`, method, count, ...Object.entries(metadata).flat()].join("\t")}\n`);
+      child.stdin.write(
+        `${[service.startsWith("xds:") ? service : `xds:///${service}`, method, count, ...Object.entries(metadata).flat()].join("\t")}\n`,
+      );
       const line = await lines.next();
       if (line.done) throw new Error(`${name} has ended:\n${log}`);
       return line.value.split("\t");

@@ -58,7 +58,11 @@ function forGrpc(id: string, place: AgentPlace): object {
     ...(tls.certFile !== "" && { certificate_file: tls.certFile, private_key_file: tls.keyFile }),
   };
   const channel_creds = [config === null ? { type: "insecure" } : { type: "tls", config }];
+  // gRPC refuses a target with an authority that is not listed. An empty entry means the servers below.
+  const hosts = ["127.0.0.1", "localhost", "::1"].includes(host) ? [host, "127.0.0.1", "localhost"] : [host];
+  const authorities = ["consul", "proconsul", ...hosts.map((each) => joinHostPort(each, port))];
   return {
+    authorities: Object.fromEntries(authorities.map((name) => [name, {}])),
     xds_servers: [{ server_uri: joinHostPort(host, port), channel_creds, server_features: ["xds_v3"] }],
     // gRPC cannot be told to send a header. The library for Node insists on a locality.
     node: { id, locality: {}, ...(token !== "" && { metadata: { "x-consul-token": token } }) },

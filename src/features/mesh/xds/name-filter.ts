@@ -3,7 +3,7 @@
 import { type Need, toRead, toWrite } from "../../../acl/rights.ts";
 import { BYTES } from "./feed/budget.ts";
 import { ANY_SERVICE, type TokenFeed } from "./feed/token-feed.ts";
-import { serviceOfName } from "./resources/proxyless.ts";
+import { servicesOfName } from "./resources/proxyless.ts";
 import type { ResourceKind } from "./resources/source.ts";
 
 /** The refused names that are kept: of one kind on one stream, and of all streams of a token. */
@@ -40,8 +40,8 @@ export function keptNames(
   // A sidecar's names start no reading, and neither do names that mean nothing.
   const mayAsk = rights.meets(isSidecar ? OF_A_SIDECAR : ANY_SERVICE);
   const isAllowed = (name: string): boolean => {
-    const service = isSidecar || !mayAsk ? null : serviceOfName(kind, name);
-    return service === null ? mayAsk : rights.meets(toRead("service", service));
+    const services = isSidecar || !mayAsk ? null : servicesOfName(kind, name, token.domains);
+    return services === null ? mayAsk : services.some((service) => rights.meets(toRead("service", service)));
   };
   const room = REFUSED_BYTES_MAX - token.refusedBytes + before.refusedBytes;
   const kept = { names: [] as string[], bytes: 0, refusedBytes: 0, refused: 0, example: "", dropped: 0 };

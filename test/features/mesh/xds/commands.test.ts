@@ -9,6 +9,7 @@ const withPorts = (Plaintext: number, TLS: number) => () => ({ body: { xDS: { Po
 test("xds bootstrap finds the gRPC port, and holds the token", async () => {
   const found = await run("xds bootstrap -token=secret -http-addr=[::1]:8500", withPorts(8502, 8503));
   assert.deepEqual(JSON.parse(found.out), {
+    authorities: { consul: {}, proconsul: {}, "[::1]:8502": {}, "127.0.0.1:8502": {}, "localhost:8502": {} },
     xds_servers: [{ server_uri: "[::1]:8502", channel_creds: [{ type: "insecure" }], server_features: ["xds_v3"] }],
     node: { id: "grpc", locality: {}, metadata: { "x-consul-token": "secret" } },
   });

@@ -26,6 +26,7 @@ import { intentionMatch } from "../../endpoints/intention.ts";
 import type { Mesh, PreparedInstances, Reading } from "../resources/source.ts";
 import { type Fetched, isUnresolved, type Question } from "./live-reading.ts";
 import type { RecentWork } from "./recent-work.ts";
+import type { TokenFeed } from "./token-feed.ts";
 
 const SETTINGS_POLL_MS = 30_000;
 const QUERY_POLL_MS = 10_000;
@@ -78,7 +79,8 @@ export const followedDefaults = (
 ): ProxyDefaults | undefined => feed.loadedValue(queryKey(proxyDefaultsGet, names)) as ProxyDefaults | undefined;
 
 /** The mesh as one token sees it. */
-export function meshFor(agent: Agent, recent: RecentWork, asker: string, user: ReadingUser): Mesh {
+export function meshFor(agent: Agent, recent: RecentWork, token: TokenFeed, user: ReadingUser): Mesh {
+  const { asker } = token;
   const { route, config, datacenter: home } = agent;
   const local = askedBy(asker);
   const anybody = askedBy("");
@@ -128,6 +130,20 @@ export function meshFor(agent: Agent, recent: RecentWork, asker: string, user: R
 
   return {
     datacenter: home,
+    names: {
+      domains: token.domains,
+      mayRead: (service) => token.rights?.meets(toRead("service", service)) === true,
+      exists(service) {
+        // The status must not list a name that is only tried.
+        const quiet = meshFor(agent, recent, token, { use: user.use.bind(user), follows() {}, shows() {} });
+        const chain = quiet.chain(service);
+        const found = quiet.instances({ service, datacenter: home, filter: "", connect: false });
+        if (chain.state === "loading" || found.state === "loading") return null;
+        return (
+          (chain.state === "loaded" && !chain.value.Default) || (found.state === "loaded" && found.value.length > 0)
+        );
+      },
+    },
     share: (key, inputs, work) => recent.share(key, inputs, work),
     allowsByDefault: () => user.use("settings", settings, true),
     chain(service, datacenter, overrides = {}) {

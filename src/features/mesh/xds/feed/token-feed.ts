@@ -51,6 +51,12 @@ export class TokenFeed {
     void Promise.resolve().then(() => this.#follow());
   }
 
+  /** The DNS domains in which a gRPC target may end. */
+  get domains(): string[] {
+    const { domain, altDomain } = this.#agent.config;
+    return altDomain === "" ? [domain] : [domain, altDomain];
+  }
+
   stop(): void {
     this.#isStopped = true;
     this.#unfollow?.();

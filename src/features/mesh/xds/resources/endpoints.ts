@@ -57,6 +57,7 @@ export function* endpointsOf(
   const problems: Problem[] = [];
   const groups: InstanceGroup[] = [];
   let isLoading = false;
+  let absent = "";
   /** The positions of the targets that cannot be read. */
   const unknown: number[] = [];
   for (const [at, target] of targets.entries()) {
@@ -75,6 +76,8 @@ export function* endpointsOf(
     if (reading.state === "loaded") {
       // Only the targets before the first slow one count, so that none takes over out of turn.
       const group = { id, instances: reading.value, onlyPassing: Subset.OnlyPassing === true };
+      if (at === 0 && !options.connect && !Subset.Filter && reading.value.length === 0)
+        absent = `No service named ${quote(service)} is registered in ${datacenter}, or the token may not see it`;
       if (!isLoading && group.instances.length > 0)
         groups.push(isRemote ? { ...group, seenFrom: mesh.datacenter } : group);
     } else if (reading.state === "loading") isLoading = true;
@@ -92,6 +95,7 @@ export function* endpointsOf(
   const built = yield* shared(mesh, key, lists, () => assignmentOf(name, groups, options));
   const isEmpty = (built.resources[0]!.body["endpoints"] as unknown[]).length === 0;
   if (isEmpty && isLoading) return null;
+  if (isEmpty && absent !== "") problems.push({ effect: "warning", message: `${absent}, so calls to it fail` });
   let { resources } = built;
   if (isEmpty && unknown.length > 0) resources = unknown[0] === 0 ? [] : [{ ...resources[0]!, isIncomplete: true }];
   return { resources, problems: [...problems, ...built.problems], parts: [] };

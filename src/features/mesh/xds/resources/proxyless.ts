@@ -6,6 +6,7 @@ import type { OperationalError } from "../../../../types/error.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import { quote } from "../../../../util/quote.ts";
 import { clusterOf, edsCluster, isHashed, sizeWrittenOut, targetsOf, TOO_LARGE, WRITTEN_OUT_MAX } from "./clusters.ts";
+import { type Dialled, dialledService, meaningsOf, targetOf } from "./dialled-name.ts";
 import { assignmentOf, type EndpointOptions, endpointsOf, serviceSource, type Target } from "./endpoints.ts";
 import { SAME_STREAM } from "./envoy-values.ts";
 import { routesOf } from "./routes.ts";
@@ -13,25 +14,32 @@ import type { Built, EnvoyJson, Problem, ResourceKind, Source } from "./source.t
 import { mapped, shared } from "./steps.ts";
 
 const EXTENSIONS = "type.googleapis.com/envoy.extensions.filters";
-/** Has the service that the client dialled, and a resolver of its chain. Without a resolver, it has no instances. */
-const CLUSTER_NAME = /^proconsul\/([^/]*)\/([^/]*)$/;
+/**
+ * Has the service that the client dialled, a resolver of its chain, and the datacenter if the client named one. Without
+ * a resolver, it has no instances.
+ */
+const CLUSTER_NAME = /^proconsul\/([^/]*)\/([^/]*)(?:\/([^/]+))?$/;
 /** With xDS, gRPC would otherwise refuse the 1,025th concurrent call. */
 const NO_LIMIT: EnvoyJson = { circuit_breakers: { thresholds: [{ max_requests: 2 ** 31 - 1 }] } };
 
-/** The listener and the routes of `xds:///service`. Both have the service's name. */
-const listenerSource = (service: string): Source => ({
-  key: JSON.stringify(["grpc", service]),
-  *build(mesh) {
-    const chain = mesh.chain(service);
+/** The listener and the routes of `xds:///target`. */
+const listenerSource = (listener: string): Source => ({
+  key: JSON.stringify(["grpc", listener]),
+  *build(mesh, memory) {
+    const dialled = dialledService(mesh, targetOf(listener), memory as Dialled | undefined);
+    if (dialled === null) return null;
+    const { service, datacenter } = dialled;
+    const chain = mesh.chain(service, datacenter || undefined);
     if (chain.state === "loading" || (chain.state === "failed" && !isFinal(chain.error))) return null;
-    if (chain.state === "failed") return yield* withRoutes(service, noRoutes(service, chain.error.message));
-    return yield* shared(mesh, `grpc ${service}`, [chain.value], function* () {
+    if (chain.state === "failed") return yield* withRoutes(listener, noRoutes(service, chain.error.message));
+    const built = yield* shared(mesh, `grpc ${listener}`, [chain.value], function* () {
       const isTooLarge = (yield* sizeWrittenOut(chain.value)) > WRITTEN_OUT_MAX;
       return yield* withRoutes(
-        service,
-        isTooLarge ? noRoutes(service, `its chain ${TOO_LARGE}`) : yield* routesOfChain(chain.value),
+        listener,
+        isTooLarge ? noRoutes(service, `its chain ${TOO_LARGE}`) : yield* routesOfChain(chain.value, datacenter),
       );
     });
+    return { ...built, memory: dialled };
   },
 });
 
@@ -42,19 +50,20 @@ interface Routes {
   readonly clusters: Iterable<string>;
 }
 
-function* withRoutes(service: string, { routes, problems, clusters }: Routes): Work<Built> {
+function* withRoutes(listener: string, { routes, problems, clusters }: Routes): Work<Built> {
+  const target = targetOf(listener);
   const partsOf = new Map(yield* mapped(clusters, (name) => [name, [sourceOfName("endpoints", name)!]] as const));
   const api_listener = {
     "@type": `${EXTENSIONS}.network.http_connection_manager.v3.HttpConnectionManager`,
     stat_prefix: "grpc",
-    rds: { route_config_name: service, config_source: SAME_STREAM },
+    rds: { route_config_name: target, config_source: SAME_STREAM },
     http_filters: [{ name: "router", typed_config: { "@type": `${EXTENSIONS}.http.router.v3.Router` } }],
   };
-  const virtual_hosts = [{ name: service, domains: ["*"], routes }];
+  const virtual_hosts = [{ name: target, domains: ["*"], routes }];
   return {
     resources: [
-      { kind: "listener", name: service, body: { name: service, api_listener: { api_listener } } },
-      { kind: "route", name: service, body: { name: service, virtual_hosts } },
+      { kind: "listener", name: listener, body: { name: listener, api_listener: { api_listener } } },
+      { kind: "route", name: target, body: { name: target, virtual_hosts } },
     ],
     problems,
     parts: [...partsOf.values()].flat(),
@@ -62,24 +71,24 @@ function* withRoutes(service: string, { routes, problems, clusters }: Routes): W
   };
 }
 
-/** The service that a token must be able to read for this name, or null if there is no such resource. */
-export function serviceOfName(kind: ResourceKind, name: string): string | null {
+/** A token must be able to read one of these services for this name. Null if there is no such resource. */
+export function servicesOfName(kind: ResourceKind, name: string, domains: readonly string[]): string[] | null {
   if (kind === "secret" || kind === "extension") return null;
-  if (kind === "listener" || kind === "route") return name;
+  if (kind === "listener" || kind === "route") return meaningsOf(targetOf(name), domains).map(({ service }) => service);
   const service = CLUSTER_NAME.exec(name)?.[1];
-  return service !== undefined ? unescaped(service) : kind === "endpoints" ? name : null;
+  return service !== undefined ? [unescaped(service)] : kind === "endpoints" ? [name] : null;
 }
 
 /** The source of a resource that any client but a sidecar asks for by name. Null if there is no such resource. */
 export function sourceOfName(kind: ResourceKind, name: string): Source | null {
   if (kind === "secret" || name === "" || name === "*") return null;
   if (kind === "listener" || kind === "route") return listenerSource(name);
-  const [, service, resolver] = CLUSTER_NAME.exec(name)?.map(unescaped) ?? [];
+  const [, service, resolver, datacenter] = CLUSTER_NAME.exec(name)?.map((part = "") => unescaped(part)) ?? [];
   if (service === undefined || resolver === undefined) return kind === "endpoints" ? serviceSource(name) : null;
   return {
     key: JSON.stringify(["grpc", kind, name]),
     *build(mesh, memory) {
-      const reading = mesh.chain(service);
+      const reading = mesh.chain(service, datacenter || undefined);
       if (reading.state === "loading" || (reading.state === "failed" && !isFinal(reading.error))) return null;
       const chain = reading.state === "loaded" ? reading.value : null;
       const node = chain?.Nodes[`resolver:${resolver}`];
@@ -113,10 +122,10 @@ const planOf = (chain: DiscoveryChain, node: ResolverNode): Plan => ({
   options: { connect: false, weighsLocalities: !isHashed(node.LoadBalancer) },
 });
 
-function* routesOfChain(chain: DiscoveryChain): Work<Routes> {
+function* routesOfChain(chain: DiscoveryChain, datacenter: string): Work<Routes> {
   const clusters = new Set<string>();
   const nameOf = (key: string): string => {
-    const name = clusterName(chain.ServiceName, chain.Nodes[key]!.Name);
+    const name = clusterName(chain.ServiceName, chain.Nodes[key]!.Name) + (datacenter && `/${escaped(datacenter)}`);
     clusters.add(name);
     return name;
   };

@@ -83,6 +83,15 @@ export interface Mesh {
   datacenters(): Reading<readonly string[]>;
   roots(datacenter: string): Reading<CaRoots>;
   leaf(service: string): Reading<LeafCertificate>;
+  /** For choosing among the meanings of a gRPC target. */
+  readonly names?: {
+    /** The agent's DNS domains. */
+    readonly domains: readonly string[];
+    /** By this agent's view of the token. The servers still decide each read. */
+    mayRead(service: string): boolean;
+    /** True if it has an instance or a routing entry. Null while that is being read. */
+    exists(service: string): boolean | null;
+  };
   /** Does work once for all tokens that need it at about the same time. It may depend only on `key` and `inputs`. */
   share?<T>(key: string, inputs: readonly object[], work: () => Work<T>): Work<T>;
 }
