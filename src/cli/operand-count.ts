@@ -18,8 +18,8 @@ export function ignoredOperands({ name }: Command, words: readonly string[]): st
 export function operandsFault(command: Command, flags: readonly FlagSpec[], words: readonly string[]): string | null {
   if (command.passthrough || command.raw || ignoredOperands(command, words) !== null) return null;
   const { name, operands = "" } = command;
-  const names = operands.split(" ").filter((each) => each !== "" && each !== "[options]");
-  const isMany = names.includes("...");
+  const names = (operands.match(/\[[^\]]*\]|\S+/g) ?? []).filter((each) => each !== "[options]");
+  const isMany = operands.includes("...");
   const flag = words
     .map((word) => /^--?([^=]+)/.exec(word)?.[1])
     .find((word) => flags.some((spec) => spec.name === word));
@@ -30,7 +30,7 @@ export function operandsFault(command: Command, flags: readonly FlagSpec[], word
   const expected = needed > 0 && needed < names.length ? `${needed} or ${names.length}` : names.length;
   const fault = `Too many arguments (expected ${expected}, got ${words.length})`;
   if (flag !== undefined) return `${fault}\n${first}`;
-  return /DATA|PAYLOAD/.test(operands) ? `${fault}. Text with spaces needs quotes.` : fault;
+  return /\b(?:DATA|PAYLOAD)\b/.test(operands) ? `${fault}. Text with spaces needs quotes.` : fault;
 }
 
 /** Moves the flags in front of the operands. If a flag is invalid, so is the result. */

@@ -17,21 +17,32 @@ const NO_SUCH_COMMAND = 127;
 /** Runs the command named by `io.args` and returns its exit code. Rejects only on a bug. */
 export async function runCli(io: CliIo, features: CliFeatures): Promise<number> {
   const { args } = io;
-  const [first = ""] = args;
+  const named = args.findIndex((word) => !isHelpFlag(word));
+  const first = args[named];
   if (first === "-v" || first === "-version" || first === "--version") {
     io.stdout(`${versionText(io.version)}\n`);
     return 0;
   }
+  if (named > 0 && !args[named]!.startsWith("-")) return helpOn(io, features, args.slice(named));
   const command = findCommand(await loadCommands(features.commands, args), args);
-  if (command?.run === undefined) return explain(io, await loadCommands(features.commands));
-  return runCommand(io, features, command as Required<Command>);
+  if (command?.run === undefined) return explain(io, await loadCommands(features.commands), args);
+  return runCommand(io, features, command as Required<Command>, wordsAfter(command, args));
+}
+
+/** Answers "--help kv get" like "kv get --help". Later words are dropped, so that nothing can run. */
+async function helpOn(io: CliIo, features: CliFeatures, words: readonly string[]): Promise<number> {
+  const table = await loadCommands(features.commands);
+  const command = findCommand(table, words);
+  if (command === null) return explain(io, table, words);
+  if (command.run === undefined) return explain(io, table, [...command.name.split(" "), "-h"]);
+  return runCommand(io, features, command as Required<Command>, ["-h"]);
 }
 
 /** Answers a command line that names nothing to run. */
-async function explain(io: CliIo, table: readonly Command[]): Promise<number> {
+async function explain(io: CliIo, table: readonly Command[], args: readonly string[]): Promise<number> {
   const { misplacedFlag, unknownCommand } = await import("./suggest.ts");
-  const group = findCommand(table, io.args);
-  const words = group === null ? io.args : wordsAfter(group, io.args);
+  const group = findCommand(table, args);
+  const words = group === null ? args : wordsAfter(group, args);
   const [word] = words;
   const help = group === null ? programHelp(table) : commandHelp(table, group);
   if ((group === null ? words.slice(0, 1) : words).some(isHelpFlag)) {
@@ -48,19 +59,33 @@ function wordsAfter({ name }: Command, args: readonly string[]): readonly string
   return args.slice(name.split(" ").length);
 }
 
-async function runCommand(io: CliIo, features: CliFeatures, command: Required<Command>): Promise<number> {
-  const words = wordsAfter(command, io.args);
-  const parsed = command.raw
-    ? { flags: new FlagValues(new Map(), words) }
-    : parseFlags(flagsOf(command), command.flagsAnywhere ? flagsFirst(flagsOf(command), words) : words);
-  const wanted = "error" in parsed ? parsed.help : !command.passthrough && !command.raw && asksHelp(parsed.flags.args);
-  if (wanted) {
+/** Parses the words after a command's name, without running it. */
+export function parseWords(
+  command: Command,
+  words: readonly string[],
+): { flags: FlagValues } | { fault: string } | { help: true } {
+  if (command.raw) return { flags: new FlagValues(new Map(), words) };
+  const specs = flagsOf(command);
+  const parsed = parseFlags(specs, command.flagsAnywhere ? flagsFirst(specs, words) : words);
+  if ("error" in parsed) return parsed.help ? { help: true } : { fault: parsed.error };
+  if (!command.passthrough && asksHelp(parsed.flags.args)) return { help: true };
+  const fault = operandsFault(command, specs, parsed.flags.args);
+  return fault === null ? parsed : { fault };
+}
+
+async function runCommand(
+  io: CliIo,
+  features: CliFeatures,
+  command: Required<Command>,
+  words: readonly string[],
+): Promise<number> {
+  const parsed = parseWords(command, words);
+  if ("help" in parsed) {
     io.stdout(`${commandHelp([], command)}\n`);
     return 0;
   }
-  const fault = "error" in parsed ? parsed.error : operandsFault(command, flagsOf(command), parsed.flags.args);
-  if ("error" in parsed || fault !== null) {
-    io.stderr(`${fault}\n${helpHint(command)}\n`);
+  if ("fault" in parsed) {
+    io.stderr(`${parsed.fault}\n${helpHint(command)}\n`);
     return 1;
   }
   const ignored = ignoredOperands(command, parsed.flags.args);
