@@ -1,11 +1,13 @@
 // Ensures that only one agent uses a data directory. Lock files are numbered (`agent.lock.1`, …), and the highest is
 // the lock. An agent takes it by creating the next number, which only one contender can do. The holder deletes the
 // lower files but never the highest, so a slow contender can always detect that it lost. The file identifies the
-// holder, which counts as dead if its process has exited or its PID has been reused (`/proc`).
+// holder, which counts as dead if its process has exited or its PID has been reused (`/proc`). Where its process cannot
+// be seen, as in another container, the kernel's lock on the file tells, and without that the time of its last touch.
 import fs from "node:fs";
 import { hostname } from "node:os";
 import { OperationalError } from "../../../src/types/error.ts";
 import { errorCode, isDiskFull, nodeFileSystem, storageError } from "./file-system.ts";
+import { type KernelLock, lockInKernel } from "./kernel-lock.ts";
 
 /** A held lock on a data directory. */
 export interface DataDirLock {
@@ -25,7 +27,12 @@ interface Holder {
   /** Unique to this acquisition of the lock. */
   token: string;
   released: boolean;
+  /** The device and inode that it has locked in the kernel. Absent if it could not, or is an earlier version. */
+  locked?: string | undefined;
 }
+
+/** `unseen`: only touches show whether it is alive. `holding`: it cannot be seen either, but has the kernel's lock. */
+type Verdict = "dead" | "alive" | "unseen" | "holding";
 
 const PREFIX = "agent.lock.";
 const LOOK_AGAIN_MS = 250;
@@ -54,25 +61,30 @@ export async function acquireDataDir(dir: string, options: DataDirOptions = {}):
       const found = await look(path, me);
       if (found === null) continue;
       const isTouched = lastTouch !== null && found.touched > lastTouch;
-      if (found.holder === "alive" || (found.holder === "unseen" && isTouched)) {
+      const hasWaited = performance.now() - started >= silentMs;
+      // A holder that does not touch its file is either paused, or was just killed and is about to let go.
+      const isPaused = found.holder === "holding" && hasWaited;
+      if (found.holder === "alive" || (found.holder !== "dead" && isTouched) || isPaused) {
         throw new OperationalError("conflict", `The data directory ${dir} is in use by ${found.name}, as ${path} says`);
       }
-      const isSilent = Date.now() - found.touched >= silentMs || performance.now() - started >= silentMs;
-      if (found.holder === "unseen" && !isSilent) {
+      const isSilent = Date.now() - found.touched >= silentMs || hasWaited;
+      if (found.holder === "holding" || (found.holder === "unseen" && !isSilent)) {
         lastTouch ??= found.touched;
         await new Promise((resolve) => setTimeout(resolve, LOOK_AGAIN_MS));
         continue;
       }
     }
     const mine = lockPath(dir, highest + 1);
-    if (!(await create(dir, mine, me))) continue;
+    const made = await create(dir, mine, me);
+    if (made === null) continue;
     // A contender that created a higher number in the meantime wins.
     if ((await highestLock(dir)) > highest + 1) {
       await fs.promises.unlink(mine).catch(() => {});
+      made.inKernel?.release();
       continue;
     }
     await removeOld(dir, highest + 1, silentMs);
-    return hold(dir, mine, me, touchMs);
+    return hold(dir, mine, me, touchMs, made.inKernel);
   }
 }
 
@@ -124,21 +136,27 @@ async function isOlderThan(path: string, ms: number): Promise<boolean> {
   return stats !== null && Date.now() - stats.mtimeMs > ms;
 }
 
-/** Atomically creates the lock file with its contents. Returns false if another contender was first. */
-async function create(dir: string, path: string, me: Holder): Promise<boolean> {
+/** Atomically creates the lock file with its contents. Returns null if another contender was first. */
+async function create(dir: string, path: string, me: Holder): Promise<{ inKernel: KernelLock | null } | null> {
   const draft = `${dir}/${PREFIX}${me.token}`;
+  let inKernel: KernelLock | null = null;
   try {
-    await writeHolder(draft, me);
+    // The draft is locked first, so that no contender finds the lock file free while its holder lives.
+    await fs.promises.writeFile(draft, "");
+    const taken = lockInKernel(draft, "exclusive");
+    if (taken !== "busy") inKernel = taken;
+    await writeHolder(draft, { ...me, locked: inKernel?.file });
     try {
       await fs.promises.link(draft, path);
     } catch (error) {
-      if (errorCode(error) === "EEXIST") return false;
+      if (errorCode(error) === "EEXIST") throw error;
       // Without hard links, the file is briefly empty. Other contenders wait while it is.
       await writeHolder(path, me, "wx");
     }
-    return true;
+    return { inKernel };
   } catch (error) {
-    if (errorCode(error) === "EEXIST") return false;
+    inKernel?.release();
+    if (errorCode(error) === "EEXIST") return null;
     throw storageError(`Cannot write to the data directory ${dir}`, error);
   } finally {
     await fs.promises.unlink(draft).catch(() => {});
@@ -158,14 +176,8 @@ async function writeHolder(path: string, holder: Holder, flag = "w"): Promise<vo
   }
 }
 
-/**
- * Inspects a lock file. Returns null if it no longer exists. The holder is `unseen` if it runs in another container or
- * the file cannot be parsed. Only touches then show whether it is alive.
- */
-async function look(
-  path: string,
-  me: Holder,
-): Promise<{ holder: "dead" | "alive" | "unseen"; name: string; touched: number } | null> {
+/** Inspects a lock file. Returns null if it no longer exists. */
+async function look(path: string, me: Holder): Promise<{ holder: Verdict; name: string; touched: number } | null> {
   let holder: Holder | null;
   let touched: number;
   try {
@@ -178,8 +190,19 @@ async function look(
   if (holder === null) return { holder: "unseen", name: "an agent that is starting", touched };
   const name = `process ${holder.pid} on ${holder.host}`;
   if (holder.released || (holder.boot !== me.boot && holder.host === me.host)) return { holder: "dead", name, touched };
-  if (holder.boot !== me.boot || holder.namespace !== me.namespace) return { holder: "unseen", name, touched };
+  if (holder.boot !== me.boot || holder.namespace !== me.namespace)
+    return { holder: askKernel(path, holder, me), name, touched };
   return { holder: isRunning(holder) ? "alive" : "dead", name, touched };
+}
+
+/** A free lock proves death only on the same kernel and inode: another mount of a shared folder may not show it. */
+function askKernel(path: string, holder: Holder, me: Holder): Verdict {
+  if (holder.locked === undefined) return "unseen";
+  // Shared, so that contenders do not take each other for the holder.
+  const lock = lockInKernel(path, "shared");
+  if (lock === "busy") return "holding";
+  lock?.release();
+  return me.boot !== null && holder.boot === me.boot && lock?.file === holder.locked ? "dead" : "unseen";
 }
 
 function parseHolder(text: string): Holder | null {
@@ -242,7 +265,7 @@ function readLink(path: string): string | null {
   }
 }
 
-function hold(dir: string, path: string, me: Holder, touchMs: number): DataDirLock {
+function hold(dir: string, path: string, me: Holder, touchMs: number, inKernel: KernelLock | null): DataDirLock {
   const touch = setInterval(() => {
     const now = new Date();
     fs.utimes(path, now, now, () => {});
@@ -263,6 +286,8 @@ function hold(dir: string, path: string, me: Holder, touchMs: number): DataDirLo
         if (!isDiskFull(error)) throw storageError(`Cannot release the data directory ${dir}`, error);
         // The next contender will see that the process is gone or that the file is stale.
         await fs.promises.utimes(path, 0, 0).catch(() => {});
+      } finally {
+        inKernel?.release();
       }
     },
   };

@@ -34,7 +34,7 @@ async function assertRefused(code: ErrorCode, message: RegExp, attempt: Promise<
 }
 
 /** Another process that tries to lock the directory. `answer` is its result. */
-function contender(dir: string): { kill: () => Promise<void>; answer: Promise<string> } {
+function contender(dir: string): { kill: () => Promise<void>; answer: Promise<string>; pause: () => void } {
   const runtime = "Deno" in globalThis ? ["run", "-A", "--no-check"] : [];
   const file = fileURLToPath(new URL("data-dir-lock-child.ts", import.meta.url));
   const child = spawn(process.execPath, [...runtime, file, dir], { stdio: ["pipe", "pipe", "inherit"] });
@@ -51,7 +51,7 @@ function contender(dir: string): { kill: () => Promise<void>; answer: Promise<st
     child.kill("SIGKILL");
     await closed;
   };
-  return { kill, answer };
+  return { kill, answer, pause: () => void process.kill(child.pid!, "SIGSTOP") };
 }
 
 function lockFiles(dir: string): string[] {
@@ -211,12 +211,12 @@ test(
 );
 
 test(
-  "a process in another container loses the data directory lock if it stops refreshing the lock file",
+  "a process in another container, without a kernel lock, loses the data directory if it stops refreshing the lock file",
   SLOW,
   async () => {
     await inDir(async (dir) => {
       await acquireDataDir(dir, { touchMs: 1_000_000 });
-      const path = plant(dir, { namespace: "another container", pid: process.pid });
+      const path = plant(dir, { namespace: "another container", pid: process.pid, locked: undefined });
       const past = new Date(Date.now() - 60_000);
       fs.utimesSync(path, past, past);
       await (await acquireDataDir(dir, { silentMs: 50_000 })).release();
@@ -224,11 +224,51 @@ test(
     await inDir(async (dir) => {
       // If the holder's clock is ahead of ours, only waiting shows whether it is alive.
       await acquireDataDir(dir, { touchMs: 1_000_000 });
-      const path = plant(dir, { namespace: "another container", pid: process.pid });
+      const path = plant(dir, { namespace: "another container", pid: process.pid, locked: undefined });
       const future = new Date(Date.now() + 3_600_000);
       fs.utimesSync(path, future, future);
       await (await acquireDataDir(dir, { silentMs: 300 })).release();
     });
+  },
+);
+
+const ON_LINUX = { ...SLOW, skip: process.platform !== "linux" && "it needs Linux's flock" };
+const ELSEWHERE = { namespace: "another container", host: "another name", pid: 1 };
+
+test("data directory lock: a paused container keeps it, and a killed one loses it at once", ON_LINUX, async () => {
+  await inDir(async (dir) => {
+    const other = contender(dir);
+    try {
+      assert.equal(await other.answer, "taken");
+      other.pause();
+      fs.utimesSync(plant(dir, ELSEWHERE), 0, 0);
+      await assertRefused("conflict", /in use by process 1 on another name/, acquireDataDir(dir, { silentMs: 300 }));
+    } finally {
+      await other.kill();
+    }
+    // Waiting for silence would outlast the test.
+    plant(dir, ELSEWHERE);
+    const attempts = await Promise.allSettled([1, 2, 3].map(() => acquireDataDir(dir, { silentMs: 3_600_000 })));
+    const taken = attempts.filter((attempt) => attempt.status === "fulfilled");
+    assert.equal(taken.length, 1);
+    await taken[0]?.value.release();
+  });
+});
+
+test(
+  "data directory lock: a free kernel lock proves nothing of another kernel, mount or version",
+  ON_LINUX,
+  async () => {
+    for (const changes of [{ boot: "another machine" }, { locked: "1:1" }, { locked: undefined }])
+      await inDir(async (dir) => {
+        const other = contender(dir);
+        await other.answer;
+        await other.kill();
+        const path = plant(dir, { ...ELSEWHERE, ...changes });
+        const touches = setInterval(() => fs.utimesSync(path, new Date(), new Date()), 20);
+        const attempt = acquireDataDir(dir, { silentMs: 3_600_000 }).finally(() => clearInterval(touches));
+        await assertRefused("conflict", /in use by process 1/, attempt);
+      });
   },
 );
 
