@@ -94,7 +94,7 @@ export function listenError(error: NodeJS.ErrnoException, address: string, port:
   const why =
     error.code === "EADDRINUSE"
       ? "the port is in use; stop the other process or choose another port"
-      : error.code === "EADDRNOTAVAIL"
+      : error.code === "EADDRNOTAVAIL" || (error.code === "EINVAL" && "Deno" in globalThis)
         ? "this machine has no such address; if it has a new one, replace the old one in the flags and in every " +
           "configuration file, such as init.hcl (bind_addr, advertise_addr, addresses), and start again"
         : error.code === "EACCES"

@@ -5,7 +5,7 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Machine } from "../../features/setup/machines.ts";
 import type { Day } from "./day.ts";
-import { byHand, configure, says, untilLeader } from "./mishaps.ts";
+import { byHand, configure, restartWith, says, untilLeader } from "./mishaps.ts";
 import type { Site } from "./site.ts";
 
 const FOUNDER = "server = true\nbootstrap = true\n";
@@ -23,11 +23,6 @@ async function fails(site: Site, at: Machine, words: string, said: RegExp, logge
 }
 
 const joins = (site: Site, at: Machine, words: string): Promise<string> => site.type(at, `proconsul join ${words}`);
-
-function restartWith(site: Site, machine: Machine, hcl: string): Promise<void> {
-  configure(machine, hcl);
-  return site.restart(machine);
-}
 
 type Meddle = (call: Buffer, pass: (call: Buffer) => Promise<Buffer>, reply: ServerResponse) => unknown;
 
@@ -118,11 +113,11 @@ export const JOIN_DAYS: readonly Day[] = [
       await restartWith(site, site.at("c1"), 'datacenter = "dc2"');
     },
     message: /^opened c1: /,
-    doctor: ["c1", /CRITICAL peer-ports: Another program or datacenter answers in the place of s1/],
+    doctor: ["c1", /CRITICAL datacenter-name: c1 runs in datacenter dc2, but was set up for dc1/],
     async mend(site, remedy) {
       await says(site.at("c1"), /and the call is for agents of datacenter/);
-      assert.match(remedy, /datacenter on c1/);
-      await restartWith(site, site.at("c1"), "");
+      assert.match(remedy, /set datacenter = "dc1" in its files/);
+      configure(site.at("c1"), 'datacenter = "dc1"');
     },
   },
   {
