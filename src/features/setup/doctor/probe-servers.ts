@@ -77,10 +77,16 @@ async function targetsOf({ config, lan, role }: Agent): Promise<Target[]> {
 
 async function probeServer(agent: Agent, { server, gossip, ...target }: Target): Promise<ServerProbe> {
   const ports = [
-    server && probePort(agent, "server", server),
-    gossip && probePort(agent, "gossip", gossip, server === undefined),
+    server && confirmed(() => probePort(agent, "server", server)),
+    gossip && confirmed(() => probePort(agent, "gossip", gossip, server === undefined)),
   ];
   return { ...target, Ports: await Promise.all(ports.filter((port) => typeof port === "object")) };
+}
+
+/** Bun also says "refused" when the search for a host on the local network ends. A second call then waits instead. */
+async function confirmed(probe: () => Promise<PortProbe>): Promise<PortProbe> {
+  const first = await probe();
+  return first.Fault === "refused" ? probe() : first;
 }
 
 async function probePort(
