@@ -1,5 +1,4 @@
-// Code shared by the HTTP listeners on `Bun.serve` and `Deno.serve`. Those do not expose connections, so only requests
-// can be counted and refused.
+// The HTTP listener's logic on `Bun.serve`, which exposes no connections, so only requests can be counted and refused.
 import { textReply, toResponse } from "../src/http/reply.ts";
 import { WebRequest } from "../src/http/web-request.ts";
 import { HeldRequests, isWhole } from "./held-requests.ts";

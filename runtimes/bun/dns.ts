@@ -1,7 +1,8 @@
 // The DNS listener on Bun. UDP uses Bun's own socket, which is 50% faster than its node:dgram. TCP works as on Node.
 
 import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
-import { listenBoth, UdpAnswers, udpListenError } from "../node/dns.ts";
+import type { OpenUdp } from "../node/dns-udp.ts";
+import { listenBoth } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
 export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
@@ -17,6 +18,7 @@ interface BunGlobal {
   udpSocket(options: {
     hostname: string;
     port: number;
+    flags: number;
     socket: {
       data(socket: BunUdpSocket, packet: Uint8Array, port: number, address: string): void;
       error?(socket: BunUdpSocket, error: Error): void;
@@ -25,39 +27,30 @@ interface BunGlobal {
 }
 declare const Bun: BunGlobal;
 
+/** What Bun's own node:dgram passes. Where they have no effect, the port is not shared. */
+const FLAGS = { none: 0, port: 4, address: 16 } as const;
+
 /** Listens on UDP and TCP, like `listenDns` on Node. */
 export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
-  return listenBoth(listenDnsUdp, handle, options);
+  return listenBoth(openUdp, handle, options);
 }
 
-async function listenDnsUdp(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
-  let socket: BunUdpSocket | null = null;
-  const udp = new UdpAnswers(handle, options.onError, (answer, port, address) => {
-    try {
-      socket?.send(answer, port, address);
-    } catch {
-      // The client is gone.
-    }
-  });
-  try {
-    socket = await Bun.udpSocket({
-      hostname: options.address,
-      port: options.port,
-      socket: {
-        data: (_socket, packet, port, address) => udp.answer(packet, port, address),
-        error: () => {},
-      },
-    });
-  } catch (error) {
-    throw udpListenError(error, options);
-  }
-  const { port } = socket;
-  return {
+const openUdp: OpenUdp = async (hostname, port, sharing, receive) => {
+  const socket = await Bun.udpSocket({
+    hostname,
     port,
-    close: () => {
-      socket?.close();
-      socket = null;
-      return Promise.resolve();
+    flags: FLAGS[sharing],
+    socket: { data: (_socket, packet, from, address) => receive(packet, from, address), error: () => {} },
+  });
+  return {
+    port: socket.port,
+    send(packet, to, address) {
+      try {
+        socket.send(packet, to, address);
+      } catch {
+        // The client is gone, or the socket is closed.
+      }
     },
+    close: () => Promise.resolve(socket.close()),
   };
-}
+};

@@ -1,9 +1,10 @@
 // The HTTP listener on Bun. It is Node's, whose fast path is up to twice as fast as `Bun.serve` and can pipeline.
 // Before Bun 1.4, node:http cannot take over a socket, so those versions use `Bun.serve`.
 import http from "node:http";
-import { HeldRequests } from "../held-requests.ts";
+import { plainAddress } from "../../src/util/ip-address.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
+import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, listenWithHeldLimit, needsSockets } from "../node/http.ts";
+import { ifAvailable } from "../node/host-facts.ts";
 import { listenError } from "../node/open-port.ts";
 import { WebAnswers } from "../web-listener.ts";
 import { addCompressionStreams } from "./compression.ts";
@@ -37,9 +38,7 @@ export async function listenHttp(handle: Handle, options: HttpListenerOptions): 
   if (needsSockets(options)) return listenHttpOnSockets(handle, options);
   if (http.createServer().listenerCount("connection") === 0) return listenNative(handle, options);
   // Released versions allowed any number of connections here, and Bun's own `fetch` opens 256.
-  const held = new HeldRequests(options.connectionsPerClientMax);
-  const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
-  return { ...listener, limit: (max) => void (held.max = max) };
+  return listenWithHeldLimit(handle, options);
 }
 
 /** Listens with `Bun.serve`. It closes a connection whose headers are incomplete after about ten seconds. */
@@ -47,7 +46,7 @@ export function listenNative(handle: Handle, options: HttpListenerOptions): Prom
   // 0 disables the idle timeout, as in node:http.
   const idleSeconds = Math.min(IDLE_SECONDS_MAX, Math.ceil((options.idleTimeoutMs ?? IDLE_MS) / 1000));
   const facts = {
-    address: (request: Request, server: BunServer) => server.requestIP(request)?.address ?? "",
+    address: (request: Request, server: BunServer) => plainAddress(server.requestIP(request)?.address ?? ""),
     held: (request: Request, server: BunServer, held: boolean) => {
       // A blocking query may stay silent while it is held, but a stalled upload must time out.
       if (request.method === "GET") server.timeout(request, held ? 0 : idleSeconds);
@@ -55,15 +54,17 @@ export function listenNative(handle: Handle, options: HttpListenerOptions): Prom
   };
   const answers = new WebAnswers<BunServer>(handle, options.connectionsPerClientMax, facts, options.room);
   allowHeaders(options.headersMaxBytes ?? HEADERS_BYTES_MAX);
-  try {
-    const server = Bun.serve({
-      hostname: options.address,
+  const serve = (hostname: string): BunServer =>
+    Bun.serve({
+      hostname,
       port: options.port,
       idleTimeout: idleSeconds,
       // Each route enforces its own limit. Snapshots are the largest bodies.
       maxRequestBodySize: Number.MAX_SAFE_INTEGER,
       fetch: (request, self) => answers.answer(request, targetOf(request.url), self),
     });
+  try {
+    const server = (options.address === "0.0.0.0" ? ifAvailable(() => serve("::")) : null) ?? serve(options.address);
     return Promise.resolve({ port: server.port, close: () => server.stop(true), limit: (max) => answers.limit(max) });
   } catch (error) {
     return Promise.reject(listenError(error as NodeJS.ErrnoException, options.address, options.port));

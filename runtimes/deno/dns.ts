@@ -2,7 +2,8 @@
 // and node:dgram otherwise (3,000). TCP works as on Node.
 
 import type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
-import { listenBoth, listenDnsUdp as listenNodeUdp, UdpAnswers, udpListenError } from "../node/dns.ts";
+import type { OpenUdp, Send } from "../node/dns-udp.ts";
+import { listenBoth, openDgram } from "../node/dns.ts";
 
 export { recurse } from "../node/dns.ts";
 export type { DnsHandle, DnsListener, DnsListenOptions } from "../node/dns-tcp.ts";
@@ -20,7 +21,7 @@ interface DatagramConnection {
   close(): void;
 }
 interface DenoGlobal {
-  listenDatagram?(options: NetAddress): DatagramConnection;
+  listenDatagram?(options: NetAddress & { reuseAddress: boolean }): DatagramConnection;
 }
 declare const Deno: DenoGlobal;
 
@@ -28,38 +29,33 @@ const PACKET_BYTES_MAX = 65_535;
 
 /** Listens on UDP and TCP, like `listenDns` on Node. */
 export function listenDns(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
-  return listenBoth(Deno.listenDatagram === undefined ? listenNodeUdp : listenDatagrams, handle, options);
+  return listenBoth(Deno.listenDatagram === undefined ? openDgram : openDatagrams, handle, options);
 }
 
-function listenDatagrams(handle: DnsHandle, options: DnsListenOptions): Promise<DnsListener> {
-  let connection: DatagramConnection;
-  try {
-    connection = Deno.listenDatagram!({ transport: "udp", hostname: options.address, port: options.port });
-  } catch (error) {
-    return Promise.reject(udpListenError(error, options));
-  }
-  const udp = new UdpAnswers(handle, options.onError, (answer, port, hostname) => {
-    // A failure only means that the client is gone.
-    connection.send(answer, { transport: "udp", hostname, port }).catch(() => {});
-  });
+const openDatagrams: OpenUdp = async (address, port, sharing, receive) => {
+  const reuseAddress = sharing === "address";
+  const connection = Deno.listenDatagram!({ transport: "udp", hostname: address, port, reuseAddress });
   let open = true;
-  const received = receiveAll(connection, udp, () => open);
-  return Promise.resolve({
+  const received = receiveAll(connection, receive, () => open);
+  return {
     port: connection.addr.port,
+    // A failure only means that the client is gone.
+    send: (packet, to, hostname) =>
+      void connection.send(packet, { transport: "udp", hostname, port: to }).catch(() => {}),
     close: async () => {
       open = false;
       connection.close();
       await received;
     },
-  });
-}
+  };
+};
 
-async function receiveAll(connection: DatagramConnection, udp: UdpAnswers, isOpen: () => boolean): Promise<void> {
+async function receiveAll(connection: DatagramConnection, receive: Send, isOpen: () => boolean): Promise<void> {
   const buffer = new Uint8Array(PACKET_BYTES_MAX);
   while (isOpen()) {
     try {
       const [packet, sender] = await connection.receive(buffer);
-      udp.answer(packet, sender.port, sender.hostname);
+      receive(packet, sender.port, sender.hostname);
     } catch {
       // Either the socket was closed, which ends the loop, or a client refused an earlier packet, which is harmless.
       if (isOpen()) await new Promise((resolve) => setTimeout(resolve, 1));

@@ -64,6 +64,10 @@ interface Closable {
   close(): Promise<void>;
 }
 
+/** The address to bind, so that other agents reach an advertised IPv6 address too. */
+const reachable = (address: string, { advertiseAddress, advertiseAddressWan }: AgentConfig): string =>
+  address === "0.0.0.0" && `${advertiseAddress}${advertiseAddressWan}`.includes(":") ? "::" : address;
+
 /** The options of an `AgentInstance`. */
 export interface InstanceOptions {
   runtime: Runtime;
@@ -335,7 +339,7 @@ export class AgentInstance {
     // The native servers of Bun and Deno reveal neither connections nor the caller's certificate.
     const listen = max > 0 || usesTlsBetweenAgents(config) ? listenPeers : this.#runtime.listenPeers;
     const refuses = (start: Uint8Array): boolean => this.#running?.agent.encryption.refuses(start) === true;
-    const at = { address: config.bindAddress, port: config.ports.server, refuses, ...limit };
+    const at = { address: reachable(config.bindAddress, config), port: config.ports.server, refuses, ...limit };
     if (config.server && at.port > 0)
       await this.#open("-server-port, -bind", listen(peer, { ...at, ...this.#protection() }));
     if (config.gossipLan.port > 0) await this.#listenGossip(peer, "lan", config.gossipLan);
@@ -350,7 +354,7 @@ export class AgentInstance {
     const path = `/gossip/1/${kind}`;
     return this.#open(
       `-serf-${kind}-port, -serf-${kind}-bind`,
-      listenGossip(peer, { address, port, path, ...this.#protection() }),
+      listenGossip(peer, { address: reachable(address, this.#config), port, path, ...this.#protection() }),
     );
   }
 

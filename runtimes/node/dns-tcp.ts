@@ -4,9 +4,8 @@
 
 import { createServer, type Server, type Socket } from "node:net";
 import type { Awaitable, Transport } from "../../src/dns/source.ts";
-import { plainAddress } from "../../src/util/ip-address.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
-import { listen, type TlsAcceptor } from "./open-port.ts";
+import { addressOf, listen, type TlsAcceptor } from "./open-port.ts";
 
 /** A client must complete a message or read its answers at least this often. */
 const IDLE_MS = 10_000;
@@ -40,12 +39,13 @@ export async function listenDnsTcp(
   // Bun 1.4.0 does not call a listener given to `createServer` for a socket that is handed over after its handshake.
   const server = createServer({ noDelay: true, allowHalfOpen: true }).on("connection", (socket) => {
     if (socket.destroyed) return;
-    const connection = new Connection(socket, plainAddress(socket.remoteAddress ?? ""), handle, options);
+    const connection = new Connection(socket, addressOf(socket), handle, options);
     open.add(connection);
     socket.once("close", () => open.delete(connection));
   });
   const guard = (owner: Server): void => limitConnections(owner, options.room);
-  const listener = await listen(server, { address: options.address, port: options.port, backlog: 1024, tls, guard });
+  const { address, port } = options;
+  const listener = await listen(server, { address, port, bothFamilies: true, backlog: 1024, tls, guard });
   const idleMs = options.idleMs ?? IDLE_MS;
   const sweep = setInterval(
     () => {

@@ -134,8 +134,8 @@ const percent = (part: number, whole: number): number => (whole === 0 ? 0 : (par
 
 const textOf = (path: string): string => ifAvailable(() => readFileSync(path, "utf8")) ?? "";
 
-/** Only Linux has /proc, and Deno may lack the permission to read it. */
-function ifAvailable<T>(read: () => T): T | null {
+/** Null if it throws. Only Linux has /proc, and Deno may lack the permission to read it. */
+export function ifAvailable<T>(read: () => T): T | null {
   try {
     return read();
   } catch {

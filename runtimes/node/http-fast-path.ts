@@ -10,6 +10,7 @@ import { alreadyGone } from "../../src/rpc/request.ts";
 import { andThen } from "../../src/util/and-then.ts";
 import { headOf, type LastLines, writeReply } from "./http-fast-reply.ts";
 import { percentEncoded } from "./non-ascii-urls.ts";
+import { addressOf } from "./open-port.ts";
 import { inBurst } from "./reply-bursts.ts";
 import { pump } from "./stream-reply.ts";
 
@@ -32,13 +33,17 @@ export interface PlainOptions {
 const END_OF_HEAD: Buffer = Buffer.from("\r\n\r\n");
 const HEAD_BYTES_MAX = 16 * 1024;
 /** Go accepts this much above its limit on headers. */
-const HEAD_SLACK_BYTES = 4096;
+export const HEAD_SLACK_BYTES = 4096;
 /** Reading pauses once this many bytes are queued behind the current request. */
 const WAITING_BYTES_MAX = 64 * 1024;
 
 /** Python sends a body just after its head. It is awaited this long, if it is likely to arrive in one piece. */
 const BODY_WAIT_MS = 50;
 const AWAITED_BYTES_MAX = 16 * 1024;
+
+/** Every reply begins so. Sent ahead byte by byte, it shows whether a client still reads: a closed one resets. */
+const REPLY_START = "HTTP/1.1";
+const FIRST_PROBE_MS = 2;
 
 const METHODS: ReadonlySet<string> = new Set(["GET", "PUT", "POST", "DELETE"]);
 const VERSION = " HTTP/1.1";
@@ -131,6 +136,10 @@ export class PlainConnection {
   #isEndless = false;
   /** The listeners of `onGone`, and whether each takes a hint. */
   #gone: Map<() => void, boolean> | null = null;
+  /** A request has been handed over, and no byte of its reply is written, except `#sentBytes` of `REPLY_START`. */
+  #isAwaited = false;
+  #sentBytes = 0;
+  #probe: NodeJS.Timeout | undefined;
   /** A request whose body is awaited. */
   #begun: { readonly bytes: Buffer; readonly timer: NodeJS.Timeout } | null = null;
 
@@ -146,12 +155,13 @@ export class PlainConnection {
   }
 
   get remoteAddress(): string {
-    return this.#socket.remoteAddress ?? "";
+    return addressOf(this.#socket);
   }
 
   /** Calls `gone` if the client goes away before it has its answer. */
   onGone(gone: () => void, isHint: boolean): () => void {
-    if (this.#socket.destroyed || (isHint && this.#seemsGone)) return alreadyGone(gone);
+    if (this.#socket.destroyed) return alreadyGone(gone);
+    if (this.#isHalf) this.#startProbes();
     const listeners = (this.#gone ??= new Map());
     listeners.set(gone, isHint);
     return () => listeners.delete(gone);
@@ -176,13 +186,28 @@ export class PlainConnection {
     if (this.#isEndless) this.#socket.destroy();
     else if (this.#isBusy && [...(this.#gone?.values() ?? [])].every(Boolean)) {
       this.#isHalf = true;
-      if (this.#seemsGone) this.#tellGone();
+      if (this.#gone?.size) this.#startProbes();
     } else this.#socket.end();
   };
 
-  /** A client that said `Connection: close` has a reason to half-close, and still reads. */
-  get #seemsGone(): boolean {
-    return this.#isHalf && !this.#isLast;
+  /** Long work is under way for a client that may be gone. The pauses grow, because a reset takes a round trip. */
+  #startProbes(): void {
+    const probe = (): void => {
+      if (!this.#isAwaited || !this.#socket.writable || this.#sentBytes === REPLY_START.length) return;
+      this.#probe = setTimeout(probe, FIRST_PROBE_MS * 4 ** this.#sentBytes);
+      this.#socket.write(REPLY_START[this.#sentBytes++] as string);
+    };
+    this.#probe ??= setTimeout(probe, 0);
+  }
+
+  /** Ends the probes. Returns how many bytes of the reply they have sent. */
+  #endProbes(): number {
+    const sentBytes = this.#sentBytes;
+    if (this.#probe !== undefined) clearTimeout(this.#probe);
+    this.#probe = undefined;
+    this.#sentBytes = 0;
+    this.#isAwaited = false;
+    return sentBytes;
   }
 
   /** After a process stall, the timer may fire before pending data is read. Read first, then decide. */
@@ -199,16 +224,13 @@ export class PlainConnection {
   readonly #closed = (): void => {
     this.#options.open.delete(this.#socket);
     this.#takeBegun();
+    this.#endProbes();
     this.#isBusy = true;
     this.#waiting = null;
-    this.#tellGone();
-  };
-
-  #tellGone(): void {
     const gone = this.#gone;
     this.#gone = null;
     for (const tell of gone?.keys() ?? []) tell();
-  }
+  };
 
   /** Answers the requests in `bytes`, in order. */
   #serve(bytes: Buffer): void {
@@ -225,6 +247,7 @@ export class PlainConnection {
       const isPipelined = at < bytes.length;
       if (answer instanceof Promise || !isPipelined || this.#isLast || answer.body instanceof ReadableStream) {
         this.#isBusy = true;
+        this.#isAwaited = true;
         if (isPipelined) this.#waiting = bytes.subarray(at);
         void andThen(answer, (reply) => inBurst(() => this.#answer(reply)));
         return;
@@ -335,10 +358,8 @@ export class PlainConnection {
   /** Sends a streamed body with chunked encoding. */
   async #pump(reply: Reply, body: ReadableStream<Uint8Array>): Promise<void> {
     const socket = this.#socket;
-    socket.write(
-      `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text(this.#isLast)}`,
-      "latin1",
-    );
+    const head = `${headOf(reply)}Transfer-Encoding: chunked\r\n${this.#options.lastLines.text(this.#isLast)}`;
+    socket.write(head.slice(this.#endProbes()), "latin1");
     this.#isEndless = isEndless(body);
     if (this.#isEndless && this.#isHalf) socket.destroySoon();
     const isWhole = await pump(body, socket, (piece) => {
@@ -358,6 +379,6 @@ export class PlainConnection {
   }
 
   #write(reply: Reply): void {
-    writeReply(this.#socket, reply, this.#options.lastLines.text(this.#isLast));
+    writeReply(this.#socket, reply, this.#options.lastLines.text(this.#isLast), this.#endProbes());
   }
 }

@@ -9,11 +9,11 @@ const PREPARED_BYTES_MAX = 64 * 1024;
 /** The most recently written reply. Blocking queries that wake together get the same reply and share its buffer. */
 const last: { head: Head | null; lastLines: string; bytes: Buffer | null } = { head: null, lastLines: "", bytes: null };
 
-/** Writes a reply whose body is not a stream. */
-export function writeReply(socket: Socket, reply: Reply, lastLines: string): void {
+/** Writes a reply whose body is not a stream. @param sentBytes how much of its status line has gone ahead */
+export function writeReply(socket: Socket, reply: Reply, lastLines: string, sentBytes: number): void {
   const head = wholeHeadOf(reply);
   const body = (reply.body as Whole) ?? "";
-  if (head === last.head && lastLines === last.lastLines && body.length <= PREPARED_BYTES_MAX) {
+  if (sentBytes === 0 && head === last.head && lastLines === last.lastLines && body.length <= PREPARED_BYTES_MAX) {
     last.bytes ??= Buffer.concat([Buffer.from(head.text + lastLines, "latin1"), Buffer.from(body)]);
     socket.write(last.bytes);
     return;
@@ -21,7 +21,7 @@ export function writeReply(socket: Socket, reply: Reply, lastLines: string): voi
   last.head = head;
   last.lastLines = lastLines;
   last.bytes = null;
-  const lines = head.text + lastLines;
+  const lines = head.text.slice(sentBytes) + lastLines;
   if (body.length === 0) socket.write(lines, "latin1");
   else if (typeof body === "string" && head.isAscii) socket.write(lines + body, head.encoding);
   else {

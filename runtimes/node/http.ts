@@ -2,15 +2,16 @@
 // straight to the socket, because creating a `Request` and a `Response` would cost more than answering.
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { Server, Socket } from "node:net";
-import type { Reply } from "../../src/http/reply.ts";
+import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
+import { HeldRequests } from "../held-requests.ts";
 import { bodyChunks, endedEarly } from "./stream-request.ts";
 import { ConnectionCounts, WriteTimeout } from "./connection-limits.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
-import { listen, type TlsAcceptor, withoutHandshake } from "./open-port.ts";
-import { PlainConnection } from "./http-fast-path.ts";
+import { addressOf, listen, type TlsAcceptor, withoutHandshake } from "./open-port.ts";
+import { HEAD_SLACK_BYTES, PlainConnection } from "./http-fast-path.ts";
 import { LastLines } from "./http-fast-reply.ts";
 import { pump } from "./stream-reply.ts";
 import { encodeTargets } from "./non-ascii-urls.ts";
@@ -92,11 +93,18 @@ export const listenHttpWithTls = (
   tls: TlsAcceptor,
 ): Promise<HttpListener> => listenWith(handle, options, true, tls);
 
-/** Like `listenHttp`, for Bun and Deno when `needsSockets` is true. */
+/** Like `listenHttp`, for Bun and Deno. */
 export const listenHttpOnSockets = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
   listenWith(handle, options, true, withoutHandshake);
 
-/** Whether the options ask for something that the faster native servers of Bun and Deno cannot do. */
+/** Like `listenHttpOnSockets`, but limits a client's held requests instead of its connections. */
+export async function listenWithHeldLimit(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
+  const held = new HeldRequests(options.connectionsPerClientMax);
+  const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
+  return { ...listener, limit: (max) => void (held.max = max) };
+}
+
+/** Whether the options ask for something that the native servers of Bun and Deno cannot do. */
 export const needsSockets = ({ unix, writeTimeoutMs = 0 }: HttpListenerOptions): boolean =>
   unix !== undefined || writeTimeoutMs > 0;
 
@@ -109,7 +117,7 @@ async function listenWith(
 ): Promise<HttpListener> {
   const server = httpServer(
     {
-      maxHeaderSize: options.headersMaxBytes ?? HEADERS_BYTES_MAX,
+      maxHeaderSize: (options.headersMaxBytes ?? HEADERS_BYTES_MAX) + HEAD_SLACK_BYTES,
       requestTimeout: options.readTimeoutMs ?? READ_MS,
       headersTimeout: options.headersTimeoutMs ?? HEADERS_MS,
       // Node only checks for slow clients at this interval, whatever the timeouts are.
@@ -123,6 +131,8 @@ async function listenWith(
     (request, response) => serve(handle, request, response),
     tls !== undefined,
   );
+  // Otherwise `node:http` drops the requests of a client that has closed its sending side.
+  Object.assign(server, { httpAllowHalfOpen: true });
   const open = new Set<Socket>();
   const others = server.listeners("connection") as ((socket: Socket) => void)[];
   if (takesPlain) server.removeAllListeners("connection");
@@ -152,7 +162,7 @@ async function listenWith(
     const now = performance.now();
     if ((error as { rawPacket?: Buffer }).rawPacket?.[0] === TLS_HANDSHAKE && now >= tellTlsAt) {
       tellTlsAt = now + TELL_TLS_MS;
-      options.spokeTls?.((socket as Socket).remoteAddress ?? "");
+      options.spokeTls?.(addressOf(socket as Socket));
     }
     const turns = (socket as ServedSocket)[TURNS];
     // Answer a complete pending request first. A request with a broken body will never be answered.
@@ -160,7 +170,7 @@ async function listenWith(
     else if (socket.writable) socket.end(words);
   });
   const guard = (owner: Server): void => limitConnections(owner, () => max, options.room);
-  const listener = await listen(server, { ...options, backlog: BACKLOG, tls, guard });
+  const listener = await listen(server, { ...options, bothFamilies: true, backlog: BACKLOG, tls, guard });
   return {
     port: listener.port,
     limit: (value) => {
@@ -205,7 +215,7 @@ class NodeRequest implements HttpRequest {
   }
 
   get remoteAddress(): string {
-    return this.#message.socket.remoteAddress ?? "";
+    return addressOf(this.#message.socket);
   }
 
   header(name: string): string | null {
@@ -244,11 +254,25 @@ class NodeRequest implements HttpRequest {
     return bodyChunks(message, Number(message.headers["content-length"] ?? 0), limitBytes, () => !message.complete);
   }
 
-  onGone(gone: () => void): () => void {
-    if (this.#response.destroyed) return alreadyGone(gone);
-    this.#response.once("close", gone);
-    return () => this.#response.off("close", gone);
+  onGone(gone: () => void, isHint = false): () => void {
+    const response = this.#response;
+    if (response.destroyed) return alreadyGone(gone);
+    response.once("close", gone);
+    // A client that wants no further request has a reason to half-close, and still reads.
+    const forget = isHint && !response.shouldKeepAlive ? null : closeAtEnd(this.#message.socket);
+    return () => {
+      response.off("close", gone);
+      forget?.();
+    };
   }
+}
+
+/** Takes a half-close for a full one, which looks the same until something is written. Returns how to cancel that. */
+function closeAtEnd(socket: Socket): () => void {
+  const close = (): void => void socket.end();
+  if (socket.readableEnded) close();
+  socket.once("end", close);
+  return () => socket.off("end", close);
 }
 
 const NOTHING = new Uint8Array(0);
@@ -339,6 +363,7 @@ function write(reply: Reply, message: IncomingMessage, response: ServerResponse)
   }
   // Send the headers now. `flushHeaders` would encode them as UTF-8, turning each non-ASCII byte into two.
   response.write(NOTHING);
+  if (isEndless(body as ReadableStream<Uint8Array>)) response.once("close", closeAtEnd(message.socket));
   void pump(body as ReadableStream<Uint8Array>, response, (piece) => response.write(piece)).then(
     (isWhole) => isWhole && response.end(),
   );

@@ -2,6 +2,7 @@
 // TLS: it is given each connection after the handshake.
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
 import { OperationalError } from "../../src/types/error.ts";
+import { plainAddress } from "../../src/util/ip-address.ts";
 import { bindUnix, type UnixSocket } from "./unix-socket.ts";
 
 /** Performs the handshake on a new connection. Calls `ready` with the socket to serve, or closes the connection. */
@@ -15,6 +16,8 @@ export interface ListenOptions {
   unix?: UnixSocket | undefined;
   /** Length of the kernel's queue of pending connections. */
   backlog?: number;
+  /** As in Go, 0.0.0.0 then stands for the IPv6 addresses too. IPv4 clients may appear as `::ffff:a.b.c.d`. */
+  bothFamilies?: boolean;
   tls?: TlsAcceptor | undefined;
   /** Installs connection limits on the server that owns the port, so that they apply before any handshake. */
   guard?(server: Server): void;
@@ -64,24 +67,39 @@ export async function listen(server: Server, options: ListenOptions): Promise<Li
   };
 }
 
+/** The address of a socket's client, or "". An IPv4 client has its own spelling, whichever family the port has. */
+export const addressOf = ({ remoteAddress = "" }: Pick<Socket, "remoteAddress">): string => plainAddress(remoteAddress);
+
 let accepted = 0;
 
 /** How many connections this process has accepted. libuv takes one from each port in a turn of the event loop. */
 export const acceptedCount = (): number => accepted;
 
-async function bind(server: Server, { address, port, backlog, unix }: ListenOptions): Promise<Listener> {
+async function bind(server: Server, options: ListenOptions): Promise<Listener> {
+  const { address, unix, bothFamilies } = options;
   server.on("connection", () => void accepted++);
-  const close = (): Promise<void> => new Promise((closed) => server.close(() => closed()));
   if (unix !== undefined) {
     await bindUnix(server, unix);
-    return { port: 0, close };
+    return { port: 0, close: () => close(server) };
   }
+  // A machine without IPv6 refuses this. Any other error comes again with the address that was given.
+  const isWide = bothFamilies === true && address === "0.0.0.0";
+  const port = isWide ? await bindTcp(server, { ...options, address: "::" }).catch(() => null) : null;
+  if (port === null) return { port: await bindTcp(server, options), close: () => close(server) };
+  // Some systems keep the families apart. On the others, the port is now in use.
+  const ipv4 = createServer({ noDelay: true, allowHalfOpen: true });
+  ipv4.on("connection", (socket) => server.emit("connection", socket));
+  await bindTcp(ipv4, { ...options, port }).catch(() => {});
+  return { port, close: async () => void (await Promise.all([close(server), ipv4.listening && close(ipv4)])) };
+}
+
+const close = (server: Server): Promise<void> => new Promise((closed) => server.close(() => closed()));
+
+function bindTcp(server: Server, { address, port, backlog }: ListenOptions): Promise<number> {
   return new Promise((resolve, reject) => {
     // The handler stays. A later error is a failed accept, which leaves the port open.
     server.on("error", (error) => reject(listenError(error, address, port)));
-    server.listen({ host: address, port, backlog }, () =>
-      resolve({ port: (server.address() as AddressInfo).port, close }),
-    );
+    server.listen({ host: address, port, backlog }, () => resolve((server.address() as AddressInfo).port));
   });
 }
 

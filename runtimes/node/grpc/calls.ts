@@ -10,6 +10,7 @@ import type { Socket } from "node:net";
 import { GRPC_STATUS, type GrpcCall, type GrpcHandler } from "../../../src/features/mesh/xds/grpc-call.ts";
 import { wellFormed } from "../../../src/util/bytes.ts";
 import { surviveGoaway } from "../deno-goaway.ts";
+import { addressOf } from "../open-port.ts";
 import { framed, type GrpcEnd, GrpcFrames } from "./frames.ts";
 
 const SERVICE = "/envoy.service.discovery.v3.AggregatedDiscoveryService/";
@@ -62,7 +63,7 @@ export class GrpcCalls {
     });
     this.#server.on("sessionError", ignore).on("session", (session) => {
       surviveGoaway(session);
-      const address = session.socket.remoteAddress ?? "";
+      const address = addressOf(session.socket);
       const stopPings = this.#keepAlive(session);
       this.#sessions.add(session);
       session.on("stream", (stream, headers) => this.#accept(stream, headers, address));

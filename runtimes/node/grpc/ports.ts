@@ -123,6 +123,7 @@ export class GrpcPorts {
       ...(at.type === "tcp"
         ? { address: at.host, port: at.port }
         : { address: "", port: 0, unix: { ...this.#config.unixSockets, path: at.path } }),
+      bothFamilies: true,
       tls: accept,
       guard: (server) => this.#room.guard(server, "client"),
     });

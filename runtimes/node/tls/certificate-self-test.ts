@@ -7,7 +7,7 @@ import { createSecureContext, createServer, type TLSSocket } from "node:tls";
 import { dial, HandshakeError, tlsReason } from "../dialler.ts";
 import { trustingIntermediates } from "./acceptor.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
-import { isCurrent } from "./chain-rules.ts";
+import { isCurrent, maySignHandshakes } from "./chain-rules.ts";
 import { IS_DENO } from "./deno-chain.ts";
 import { parseCertificates } from "./pem-files.ts";
 import { verifiedCertificate } from "./peer-identity.ts";
@@ -26,6 +26,12 @@ export async function certificateWarnings({ internalRpc, https }: TlsState): Pro
 async function trial(profile: Profile, isClient: boolean): Promise<string | null> {
   const { pair, settings } = profile;
   if (pair === null) return null;
+  // Even if this runtime takes it, a peer on another one may not.
+  if (!maySignHandshakes(pair.leaf))
+    return (
+      `tls: the key usage of cert_file ${settings.certFile} lacks digitalSignature. Consul ignores that, but here ` +
+      "handshakes with it can fail. Issue the certificate again with digitalSignature"
+    );
   const chain = parseCertificates(pair.cert, "");
   const path = pathToRoot(chain, profile.roots);
   // Expiry has its own warning.

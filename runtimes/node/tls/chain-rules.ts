@@ -30,6 +30,7 @@ const KNOWN = /^(?:551d(?:0f|11|13|1e|1f|20|21|24|25|36)|6086480186f8420101)$/;
 /** RSA with MD2, MD4, MD5 or SHA-1, and ECDSA or DSA with SHA-1. */
 const WEAK_SIGNATURE = /^(?:2a864886f70d01010[2-5]|2b0e03021d|2a8648ce3d0401|2a8648ce380403)$/;
 const KEY_CERT_SIGN = 0x04;
+const DIGITAL_SIGNATURE = 0x80;
 /** digitalSignature and keyAgreement, and for a server keyEncipherment. One of them is enough. */
 const HANDSHAKE_USAGES: Readonly<Record<Role, number>> = { server: 0xa8, client: 0x88 };
 /** Go's limit. Newer versions of OpenSSL want 2048. */
@@ -57,11 +58,17 @@ export function violation(path: readonly X509Certificate[], role: Role): string 
   return null;
 }
 
-function leafFault(leaf: X509Certificate, role: Role): string | null {
+/** True if the certificate lists no key usage, or one of these. */
+function allows(leaf: X509Certificate, usages: number): boolean {
   const [keyUsage] = derValues(extensionsOf(leaf).get(KEY_USAGE)?.content ?? new Uint8Array());
-  const isUsable = keyUsage === undefined || ((keyUsage.content[1] ?? 0) & HANDSHAKE_USAGES[role]) !== 0;
-  return isUsable ? null : `has a key usage that is not for a ${role}`;
+  return keyUsage === undefined || ((keyUsage.content[1] ?? 0) & usages) !== 0;
 }
+
+/** False if its key usage lacks digitalSignature. Go ignores that, and other TLS libraries do not. */
+export const maySignHandshakes = (leaf: X509Certificate): boolean => allows(leaf, DIGITAL_SIGNATURE);
+
+const leafFault = (leaf: X509Certificate, role: Role): string | null =>
+  allows(leaf, HANDSHAKE_USAGES[role]) ? null : `has a key usage that is not for a ${role}`;
 
 /** @param below the authorities between it and the peer's certificate */
 function issuerFault(issuer: X509Certificate, below: readonly X509Certificate[], role: Role): string | null {

@@ -9,6 +9,7 @@ import { alreadyGone } from "../../../src/rpc/request.ts";
 import { bodyChunks, endedEarly } from "../stream-request.ts";
 import { WriteTimeout } from "../connection-limits.ts";
 import { surviveGoaway } from "../deno-goaway.ts";
+import { addressOf } from "../open-port.ts";
 import { type Handle, HEADERS_BYTES_MAX, type HttpListenerOptions, IDLE_MS, READ_MS } from "../http.ts";
 import { percentEncoded } from "../non-ascii-urls.ts";
 import { pump } from "../stream-reply.ts";
@@ -33,7 +34,7 @@ export function http2Server(handle: Handle, options: HttpListenerOptions): (sock
   const writes = new WriteTimeout(options.writeTimeoutMs);
   server.on("sessionError", ignore).on("session", (session) => {
     surviveGoaway(session);
-    const from = session.socket.remoteAddress ?? "";
+    const from = addressOf(session.socket);
     let active = 0;
     const closeIfIdle = (): void => void (active === 0 && session.destroy());
     const idle = idleTimeoutMs > 0 ? setTimeout(closeIfIdle, idleTimeoutMs).unref() : undefined;

@@ -9,7 +9,7 @@ const LISTENERS: Record<string, typeof listenNodeHttp> = {
   "node:http": listenNodeHttp,
 };
 if ("Bun" in globalThis) LISTENERS["Bun.serve"] = (await import("../../../runtimes/bun/http.ts")).listenNative;
-if ("Deno" in globalThis) LISTENERS["Deno.serve"] = (await import("../../../runtimes/deno/http.ts")).listenHttp;
+if ("Deno" in globalThis) LISTENERS["Deno's listener"] = (await import("../../../runtimes/deno/http.ts")).listenHttp;
 
 /** Agents on Bun do not use its node:http. */
 const optionsFor = (name: string) => ({ timeout: 20_000, skip: name === "node:http" && "Bun" in globalThis });

@@ -36,16 +36,6 @@ async function answer(request: HttpRequest): Promise<Reply> {
     await new Promise<void>((resolve) => void request.onGone(resolve));
     return reply(200, [], new ReadableStream({ cancel: drop }));
   }
-  if (request.target === "/hinted")
-    for (let times = 0; times < 2; times++) await new Promise<void>((resolve) => void request.onGone(resolve, true));
-  if (request.target === "/unless-hinted") {
-    let status = 200;
-    for (let times = 0; times < 2; times++) {
-      request.onGone(() => (status = 400), true);
-      await new Promise((resolve) => setTimeout(resolve, 20));
-    }
-    return reply(status, [], "");
-  }
   if (request.target === "/held") return new Promise(() => void request.onGone(leave));
   if (request.target === "/streamed")
     return reply(
@@ -252,20 +242,6 @@ test("HTTP fast path: a client that half-closes still gets its replies", async (
     assert.match((await client.next())?.body.toString() ?? "", new RegExp(`"/written",null,${length}`));
   }
   assert.equal(await client.ended(), true);
-});
-
-test("HTTP fast path: a half-close is a hint, also to a later listener, and the client gets its reply", async () => {
-  const client = await connected(listenHttp);
-  client.write(requestBytes("GET", "/hinted"));
-  assert.equal(await client.next(50), null);
-  client.socket.end();
-  assert.equal((await client.next())?.status, 200);
-});
-
-test("HTTP fast path: a half-close after `Connection: close` is no hint", async () => {
-  const client = await connected(listenHttp);
-  client.socket.end("GET /unless-hinted HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
-  assert.equal((await client.next())?.status, 200);
 });
 
 test("a cached reply with an updated age header is always derived from the original reply", () => {

@@ -88,7 +88,7 @@ export function connectionTests(agent: () => AgentProcess, runtime: RuntimeName)
     },
   );
 
-  // Deno's own server can enforce neither limit, so it is used only on loopback.
+  // On loopback, Deno limits held requests instead.
   test(
     "connection limits also apply to a non-loopback listener on Deno",
     { skip: runtime === "deno" ? false : "only Deno has two listeners" },

@@ -127,13 +127,9 @@ export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): v
     const withHeader = (bytes: number): string =>
       requestBytes("GET", "/v1/status/leader", "", [`X-Long: ${"x".repeat(bytes)}`]);
     const refused = await exchange(agent().ports.http, withHeader(2 * 1024 * 1024));
-    // Deno returns 400 for every parse error. It also closes while the header is still arriving, which can discard the
-    // reply.
-    if (runtime === "deno") assert.equal(refused?.status ?? 400, 400);
-    else assert.equal(refused?.status, 431);
+    assert.equal(refused?.status, 431);
     assert.equal((await exchange(agent().ports.http, withHeader(50 * 1024)))?.status, 200);
-    // Deno's own limit is lower than Consul's megabyte, and cannot be changed.
-    if (runtime !== "deno") assert.equal((await exchange(agent().ports.http, withHeader(900 * 1024)))?.status, 200);
+    assert.equal((await exchange(agent().ports.http, withHeader(900 * 1024)))?.status, 200);
     const long = await exchange(
       agent().ports.http,
       requestBytes("GET", `/v1/catalog/nodes?filter=${"x".repeat(50 * 1024)}`),

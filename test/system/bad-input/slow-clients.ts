@@ -91,19 +91,14 @@ export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName)
   });
 
   return () => {
-    // Deno's own server has no time limit: see runtimes/deno/http.ts, and the test of an address that others can reach.
-    test(
-      "a request whose header never completes times out",
-      { skip: runtime === "deno" ? "Deno.serve waits for ever" : false },
-      async () => {
-        for (const { what, client } of slow) {
-          assert.equal(await client.ended(HEADER_MS_MAX), true, what);
-          const answer = await client.next(0);
-          assert.ok(answer === null || answer.status === 408 || answer.status === 400, `${what}: ${answer?.status}`);
-        }
-        assert.equal((await agent().send("GET", "/v1/kv/input/slow-header")).status, 404);
-      },
-    );
+    test("a request whose header never completes times out", async () => {
+      for (const { what, client } of slow) {
+        assert.equal(await client.ended(HEADER_MS_MAX), true, what);
+        const answer = await client.next(0);
+        assert.ok(answer === null || answer.status === 408 || answer.status === 400, `${what}: ${answer?.status}`);
+      }
+      assert.equal((await agent().send("GET", "/v1/kv/input/slow-header")).status, 404);
+    });
 
     test("the test's remaining slow clients close their connections", () => {
       for (const { client } of slow) client.close();

@@ -167,6 +167,13 @@ test("TLS: a warning names a certificate that this runtime would refuse", async 
   const constrained = under(make("C", a, CA, "nameConstraints=permitted;DNS:consul,permitted;DNS:localhost"));
   assert.match(await warnings(constrained), /refuses cert_file \S+chain for a server/);
   assert.match(await warnings(make("agent", a, NAMES, "extendedKeyUsage=serverAuth")), /for a client/);
+  for (const key of ["-newkey rsa:2048", `${EC}P-256`])
+    for (const usage of ["keyEncipherment", "keyAgreement", "critical,dataEncipherment"])
+      assert.match(
+        await warnings(make("agent", a, NAMES, key, `keyUsage=${usage}`)),
+        /\S+chain lacks digitalSignature/,
+      );
+  assert.equal(await warnings(make("agent", a, NAMES, "keyUsage=digitalSignature")), "");
   // The agent's own authorities need not be those of its certificate.
   assert.equal(await warnings(make("agent", root, NAMES)), "");
 });
