@@ -2,7 +2,7 @@
 // None of them may have any effect.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { AgentProcess, RuntimeName } from "../../support/process.ts";
+import type { AgentProcess } from "../../support/process.ts";
 import { exchange, RawConnection, requestBytes } from "../../support/raw-http.ts";
 
 const HEAD = "PUT /v1/kv/input/framed HTTP/1.1\r\nHost: h\r\n";
@@ -50,7 +50,7 @@ const REFUSED: readonly (readonly [what: string, bytes: string])[] = [
 ];
 
 /** Declares the tests. `agent` is not called until they run. */
-export function framingTests(agent: () => AgentProcess, runtime: RuntimeName): void {
+export function framingTests(agent: () => AgentProcess): void {
   const absent = async (key: string): Promise<boolean> =>
     (await agent().send("GET", `/v1/kv/input/${key}`)).status === 404;
 

@@ -28,10 +28,10 @@ export function liveInputSuite(runtime: RuntimeName): void {
     });
     after(() => started?.stop());
 
-    const finish = slowClientTests(agent, runtime);
+    const finish = slowClientTests(agent);
     pathTests(agent);
     bodyTests(agent, runtime);
-    framingTests(agent, runtime);
+    framingTests(agent);
     dnsTests(agent);
     connectionTests(agent, runtime);
     finish();

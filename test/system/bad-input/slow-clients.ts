@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { AgentProcess, RuntimeName } from "../../support/process.ts";
+import type { AgentProcess } from "../../support/process.ts";
 import { RawConnection, requestBytes } from "../../support/raw-http.ts";
 import { runtimeStats } from "./live-suite.ts";
 
@@ -12,7 +12,7 @@ const HEADER_MS_MAX = 25_000;
  * Declares the tests. `agent` is not called until they run. The slowest clients start right away, and the returned
  * function declares the test that checks how they ended.
  */
-export function slowClientTests(agent: () => AgentProcess, runtime: RuntimeName): () => void {
+export function slowClientTests(agent: () => AgentProcess): () => void {
   const slow: { what: string; client: RawConnection }[] = [];
   before(() => {
     for (const [what, bytes] of [
