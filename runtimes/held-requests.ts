@@ -3,7 +3,13 @@
 import { RETRY_AFTER } from "../src/http/error-replies.ts";
 import { endlessReply, isEndless, type Reply, textReply } from "../src/http/reply.ts";
 import type { HttpRequest } from "../src/http/request.ts";
-import { BUSY_TEXT, type Handle } from "./node/http.ts";
+import {
+  BUSY_TEXT,
+  type Handle,
+  type HttpListener,
+  type HttpListenerOptions,
+  listenHttpOnSockets,
+} from "./node/http.ts";
 
 type Chunk = Uint8Array<ArrayBuffer>;
 
@@ -104,4 +110,11 @@ function watched(body: ReadableStream<Chunk>, ended: () => void): ReadableStream
     },
     { highWaterMark: 0 },
   );
+}
+
+/** Like `listenHttpOnSockets`, but limits a client's held requests instead of its connections. */
+export async function listenWithHeldLimit(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
+  const held = new HeldRequests(options.connectionsPerClientMax);
+  const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
+  return { ...listener, limit: (max) => void (held.max = max) };
 }

@@ -2,8 +2,9 @@
 // Before Bun 1.4, node:http cannot take over a socket, so those versions use `Bun.serve`.
 import http from "node:http";
 import { plainAddress } from "../../src/util/ip-address.ts";
+import { listenWithHeldLimit } from "../held-requests.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, listenWithHeldLimit, needsSockets } from "../node/http.ts";
+import { HEADERS_BYTES_MAX, IDLE_MS, listenHttpOnSockets, needsSockets } from "../node/http.ts";
 import { ifAvailable } from "../node/host-facts.ts";
 import { listenError } from "../node/open-port.ts";
 import { WebAnswers } from "../web-listener.ts";

@@ -1,7 +1,8 @@
 // The HTTP listener on Deno. It is Node's, whose fast path costs no more than `Deno.serve`. That has no timeouts and no
 // connection limit, and does not answer a client that has closed its sending side.
+import { listenWithHeldLimit } from "../held-requests.ts";
 import type { Handle, HttpListener, HttpListenerOptions } from "../node/http.ts";
-import { listenHttpOnSockets, listenWithHeldLimit, needsSockets } from "../node/http.ts";
+import { listenHttpOnSockets, needsSockets } from "../node/http.ts";
 
 const LOOPBACK = /^(?:127\.\d+\.\d+\.\d+|::1|localhost)$/;
 

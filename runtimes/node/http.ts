@@ -6,7 +6,6 @@ import { isEndless, type Reply } from "../../src/http/reply.ts";
 import type { HttpRequest } from "../../src/http/request.ts";
 import { joined, tooLarge } from "../../src/http/web-request.ts";
 import { alreadyGone } from "../../src/rpc/request.ts";
-import { HeldRequests } from "../held-requests.ts";
 import { bodyChunks, endedEarly } from "./stream-request.ts";
 import { ConnectionCounts, WriteTimeout } from "./connection-limits.ts";
 import type { DescriptorBudget } from "./descriptor-limit.ts";
@@ -96,13 +95,6 @@ export const listenHttpWithTls = (
 /** Like `listenHttp`, for Bun and Deno. */
 export const listenHttpOnSockets = (handle: Handle, options: HttpListenerOptions): Promise<HttpListener> =>
   listenWith(handle, options, true, withoutHandshake);
-
-/** Like `listenHttpOnSockets`, but limits a client's held requests instead of its connections. */
-export async function listenWithHeldLimit(handle: Handle, options: HttpListenerOptions): Promise<HttpListener> {
-  const held = new HeldRequests(options.connectionsPerClientMax);
-  const listener = await listenHttpOnSockets(held.guard(handle), { ...options, connectionsPerClientMax: 0 });
-  return { ...listener, limit: (max) => void (held.max = max) };
-}
 
 /** Whether the options ask for something that the native servers of Bun and Deno cannot do. */
 export const needsSockets = ({ unix, writeTimeoutMs = 0 }: HttpListenerOptions): boolean =>

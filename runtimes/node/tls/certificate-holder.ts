@@ -7,6 +7,7 @@ import type { AgentConfig, TlsListener } from "../../../src/config/config-types.
 import type { AgentTrust, CertificateExpiry } from "../../../src/platform.ts";
 import { OperationalError } from "../../../src/types/error.ts";
 import { tlsReason } from "../dialler.ts";
+import { LACKS_SIGNATURE, maySignHandshakes } from "./chain-rules.ts";
 import { type KeyPair, keyPair, parseCertificates, readTlsFiles, type TlsFiles } from "./pem-files.ts";
 import { AS_CONFIGURED, isRetired, type Revocations, trustedRoots } from "./revocations.ts";
 import { protocolOptions } from "./versions-and-ciphers.ts";
@@ -147,6 +148,7 @@ function profileOf({ config, files, issuedPair, issuedRoots, trust }: Sources, b
     return { settings, pair, roots, options, context: createSecureContext(options) };
   } catch (error) {
     const what = settings.certFile === "" ? "these settings" : `cert_file ${settings.certFile}`;
-    throw new OperationalError("refused", `tls: cannot use ${what}: ${tlsReason(error as Error)}`, { cause: error });
+    const why = pair === null || maySignHandshakes(pair.leaf) ? tlsReason(error as Error) : LACKS_SIGNATURE;
+    throw new OperationalError("refused", `tls: cannot use ${what}: ${why}`, { cause: error });
   }
 }

@@ -7,7 +7,7 @@ import { createSecureContext, createServer, type TLSSocket } from "node:tls";
 import { dial, HandshakeError, tlsReason } from "../dialler.ts";
 import { trustingIntermediates } from "./acceptor.ts";
 import type { Profile, TlsState } from "./certificate-holder.ts";
-import { isCurrent, maySignHandshakes } from "./chain-rules.ts";
+import { isCurrent, LACKS_SIGNATURE, maySignHandshakes } from "./chain-rules.ts";
 import { IS_DENO } from "./deno-chain.ts";
 import { parseCertificates } from "./pem-files.ts";
 import { verifiedCertificate } from "./peer-identity.ts";
@@ -28,10 +28,7 @@ async function trial(profile: Profile, isClient: boolean): Promise<string | null
   if (pair === null) return null;
   // Even if this runtime takes it, a peer on another one may not.
   if (!maySignHandshakes(pair.leaf))
-    return (
-      `tls: the key usage of cert_file ${settings.certFile} lacks digitalSignature. Consul ignores that, but here ` +
-      "handshakes with it can fail. Issue the certificate again with digitalSignature"
-    );
+    return `tls: handshakes can fail with cert_file ${settings.certFile}: ${LACKS_SIGNATURE}`;
   const chain = parseCertificates(pair.cert, "");
   const path = pathToRoot(chain, profile.roots);
   // Expiry has its own warning.

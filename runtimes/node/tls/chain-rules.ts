@@ -67,6 +67,10 @@ function allows(leaf: X509Certificate, usages: number): boolean {
 /** False if its key usage lacks digitalSignature. Go ignores that, and other TLS libraries do not. */
 export const maySignHandshakes = (leaf: X509Certificate): boolean => allows(leaf, DIGITAL_SIGNATURE);
 
+/** What to say then. */
+export const LACKS_SIGNATURE =
+  "its key usage lacks digitalSignature, which Consul ignores. Issue the certificate again with digitalSignature";
+
 const leafFault = (leaf: X509Certificate, role: Role): string | null =>
   allows(leaf, HANDSHAKE_USAGES[role]) ? null : `has a key usage that is not for a ${role}`;
 

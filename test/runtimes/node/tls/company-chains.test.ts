@@ -168,11 +168,11 @@ test("TLS: a warning names a certificate that this runtime would refuse", async 
   assert.match(await warnings(constrained), /refuses cert_file \S+chain for a server/);
   assert.match(await warnings(make("agent", a, NAMES, "extendedKeyUsage=serverAuth")), /for a client/);
   for (const key of ["-newkey rsa:2048", `${EC}P-256`])
-    for (const usage of ["keyEncipherment", "keyAgreement", "critical,dataEncipherment"])
-      assert.match(
-        await warnings(make("agent", a, NAMES, key, `keyUsage=${usage}`)),
-        /\S+chain lacks digitalSignature/,
-      );
+    for (const usage of ["keyEncipherment", "keyAgreement", "critical,dataEncipherment"]) {
+      // Bun cannot even load some of them.
+      const said = await warnings(make("agent", a, NAMES, key, `keyUsage=${usage}`)).catch(String);
+      assert.match(said, /\S+chain: its key usage lacks digitalSignature/);
+    }
   assert.equal(await warnings(make("agent", a, NAMES, "keyUsage=digitalSignature")), "");
   // The agent's own authorities need not be those of its certificate.
   assert.equal(await warnings(make("agent", root, NAMES)), "");
