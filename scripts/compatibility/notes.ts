@@ -48,7 +48,7 @@ export const ROUTE_NOTES: Notes = {
 export const COMMAND_NOTES: Notes = {
   missing: {
     "connect proxy, connect redirect-traffic, connect expose":
-      "The only proxy is an Envoy sidecar. There are no gateways and no transparent proxy.",
+      "The only proxy is an Envoy sidecar. There are [no gateways](way-in.md) and no transparent proxy.",
     "troubleshoot proxy, troubleshoot upstreams":
       "`xds status` and `xds show` say what a proxy was sent, and what it rejected.",
     "peering *, services imported-services": NO_PEERING,
@@ -57,7 +57,7 @@ export const COMMAND_NOTES: Notes = {
   },
   differs: {
     "connect envoy":
-      "It runs no gateways, ignores raw overrides of the bootstrap, and only warns about an untested Envoy.",
+      "It runs [no gateways](way-in.md), ignores `envoy_bootstrap_json_tpl`, obeys [raw JSON](operating/connect-envoy.md#who-may-write-raw-json) only from some, and only warns about an untested Envoy.",
     agent: "It cannot join Consul's agents. See [moving from Consul](operating/moving-from-consul.md).",
     "acl auth-method create, login": LOGIN,
     "connect ca *": CA,

@@ -162,6 +162,7 @@ const PATH: Record<string, Parameter> = {
   "{address}": [STRING, "An agent's host, with or without its gossip port."],
   "{check}": [STRING, "The check's ID."],
   "{client}": [STRING, "The xDS client's ID or name."],
+  "{proxy}": [STRING, "The ID of a proxy of this agent."],
   "{datacenter}": [STRING, "The datacenter's name."],
   "{gateway}": [STRING, "The gateway's service name."],
   "{intention}": [STRING, "The intention's ID."],

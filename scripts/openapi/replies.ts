@@ -27,7 +27,13 @@ import type { LeftOut } from "../../src/types/left-out.ts";
 import type { MigrationOutcome, MigrationStatus } from "../../src/types/migration.ts";
 import type { PreparedQuery, UserMap } from "../../src/types/records.ts";
 import type { RouteHealth } from "../../src/types/route-health.ts";
-import type { XdsClient, XdsClientDetail, XdsServiceStatus, XdsUnobeyedLists } from "../../src/types/xds.ts";
+import type {
+  XdsClient,
+  XdsClientDetail,
+  XdsRawJson,
+  XdsServiceStatus,
+  XdsUnobeyedLists,
+} from "../../src/types/xds.ts";
 import type * as shown from "./reply-types.ts";
 
 /** A reply with one of these statuses. */
@@ -235,6 +241,7 @@ export interface Replies {
   "DELETE /v1/connect/intentions/{intention}": true;
   "GET /v1/agent/xds/clients": XdsClient[];
   "GET /v1/agent/xds/client/{client}": XdsClientDetail;
+  "GET /v1/agent/xds/raw-json/{proxy}": XdsRawJson;
   "GET /v1/xds/service/{service}": XdsServiceStatus;
   "GET /v1/xds/unobeyed": XdsUnobeyedLists;
   "GET /v1/routes/health": RouteHealth;

@@ -124,7 +124,7 @@ const table: readonly AgentFlag[] = [
   {
     name: "primary-gateway",
     key: "primary_gateways",
-    usage: "No effect: mesh gateways are not supported.",
+    usage: "No effect: mesh gateways are not supported. See docs/way-in.md.",
   },
   { name: "rejoin", key: "rejoin_after_leave", usage: "Joins again even if the agent left on purpose before." },
   { name: "auto-reload-config", key: "auto_reload_config", usage: "Reloads configuration files when they change." },

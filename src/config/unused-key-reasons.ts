@@ -6,10 +6,10 @@ const REASONS: readonly (readonly [keys: string, reason: string])[] = [
     "xds.* performance.enable_xds_load_balancing",
     "Each agent serves its own xDS clients, and sends updates without a rate limit.",
   ],
-  ["ports.proxy_* ports.expose_*", "The agent runs no proxies, and exposes no checks through them."],
+  ["ports.proxy_*", "The agent runs no proxies."],
   [
     "primary_gateways* connect.enable_mesh_gateway_wan_federation federation_state_*",
-    "There are no mesh gateways. Use `remote_datacenters` to reach a datacenter through one address.",
+    "There are no mesh gateways. Use `remote_datacenters` to reach a datacenter through one address, and see `docs/way-in.md`.",
   ],
   ["peering.enabled", "There is no cluster peering."],
   ["cloud.*", "The agent does not connect to HashiCorp's cloud."],

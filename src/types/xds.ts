@@ -108,3 +108,11 @@ export interface XdsUnobeyed {
   /** Those that deny traffic come first. */
   Problems: XdsProblem[];
 }
+
+/** The reply of `/v1/agent/xds/raw-json/:proxy`. */
+export interface XdsRawJson {
+  /** The keys of the proxy's `Config` that hold Envoy's JSON and are obeyed, in lower case. */
+  Config: Record<string, unknown>;
+  /** Such keys of its registration that are not obeyed, because its token lacks `mesh:write`. */
+  Ignored: string[];
+}

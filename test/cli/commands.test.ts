@@ -955,11 +955,11 @@ Servers:
 
   "config write from HCL": {
     line: "config write web.hcl",
-    prepare: file("web.hcl", 'Kind = "service-defaults"\nName = "web"\nProtocol = "http"\nExpose { Checks = true }\n'),
+    prepare: file("web.hcl", 'Kind = "service-defaults"\nName = "web"\nProtocol = "http"\nMode = "transparent"\n'),
     answer: { "PUT /v1/config": "true" },
     out: "Config entry written: service-defaults/web\n",
-    err: "Warning: Expose.Checks is not supported, and has no effect: list the paths in Expose.Paths\n",
-    asked: ['PUT /v1/config {"Kind":"service-defaults","Name":"web","Protocol":"http","Expose":{"Checks":true}}'],
+    err: 'Warning: Mode cannot be "transparent", so only the listed upstreams work\n',
+    asked: ['PUT /v1/config {"Kind":"service-defaults","Name":"web","Protocol":"http","Mode":"transparent"}'],
   },
   "config write -cas that is refused": {
     line: "config write -cas -modify-index=4 -",

@@ -160,6 +160,7 @@ function isSameCheck(record: LocalCheck, remote: HealthCheck, tagsOverridden: bo
     check.Name === remote.Name &&
     check.Status === remote.Status &&
     check.Notes === remote.Notes &&
+    check.ExposedPort === remote.ExposedPort &&
     // A deferred output change does not trigger a sync.
     (record.deferred || check.Output === remote.Output) &&
     check.ServiceID === remote.ServiceID &&

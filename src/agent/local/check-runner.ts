@@ -5,6 +5,7 @@ import { type AliasedCheck, aliasOutcome, type AliasTarget, concernsAlias } from
 import type { CheckerReceipt, CheckerReport } from "../../check/checker-orders.ts";
 import type { KeptCheck } from "../../check/kept-check.ts";
 import { type CheckEffect, type CheckInput, CheckScheduler } from "../../check/scheduler.ts";
+import type { CheckSpec } from "../../check/spec.ts";
 import { checkOwner } from "../../endpoint/catalog-permissions.ts";
 import { MachineHost } from "../../host/machine-host.ts";
 import type { Timers } from "../../host/timers.ts";
@@ -51,6 +52,8 @@ export interface CheckRunnerOptions {
   updateIntervalMs: number;
   /** Runs the checks that exist at the start at once, rather than at a random point in their first interval. */
   probesAtOnce?: boolean;
+  /** Returns the check as it is run this time, for example through a sidecar. */
+  detour?: (id: string, spec: CheckSpec) => CheckSpec;
   /** Absent if there is no catalog. Aliases of other nodes are then critical, with the reason as output. */
   aliases?: AliasQuery;
   /** The rights of an alias check's token, or null if they are unknown. Absent if there is no access control. */
@@ -273,7 +276,8 @@ export class CheckRunner {
       } else void this.#follow(id, spec, controller.signal);
       return;
     }
-    void this.#probes.run(id, spec, isSlow === true, controller.signal).then((outcome) => {
+    const routed = this.#options.detour?.(id, spec) ?? spec;
+    void this.#probes.run(id, routed, isSlow === true, controller.signal).then((outcome) => {
       if (outcome === null || controller.signal.aborted) return;
       this.#running.delete(id);
       this.#unrun.delete(id);

@@ -17,7 +17,7 @@ import type { Logs } from "../telemetry/logger.ts";
 import type { AgentTokens, TokenKind } from "../agent-tokens.ts";
 import { AntiEntropy } from "./anti-entropy.ts";
 import type { NodeIdentity } from "./catalog-diff.ts";
-import { CheckRunner } from "./check-runner.ts";
+import { CheckRunner, type CheckRunnerOptions } from "./check-runner.ts";
 import { aliasQuery, aliasRights, catalogClient } from "./catalog-access.ts";
 import { ConfigOverrides, type Configured } from "./config-overrides.ts";
 import { addedBytes, countsOf, type LocalSize } from "./local-size.ts";
@@ -67,6 +67,8 @@ export class LocalAgent {
   onDemand: OnDemand | null = null;
   /** A feature may set this, to add to a service that is read by its ID. It returns null to add nothing. */
   amend: ((record: LocalService) => Promise<AmendedService> | null) | null = null;
+  /** A feature may set this, to send a check's next run to another address. */
+  detour: CheckRunnerOptions["detour"] | null = null;
   readonly #state: LocalState;
   readonly #options: LocalAgentOptions;
   readonly #persistence: LocalPersistence | null;
@@ -170,6 +172,7 @@ export class LocalAgent {
       updateIntervalMs: this.#config.checkUpdateIntervalMs,
       // Consul persists only the results of TTL checks. The others are critical until they have run.
       probesAtOnce: this.#config.takeOverDir !== "",
+      detour: (id, spec) => this.detour?.(id, spec) ?? spec,
       aliases: aliasQuery(route, tokens, this.#state),
       aliasRights: (id) => aliasRights(gate, tokens, this.#state, id),
       ...(persistence === null

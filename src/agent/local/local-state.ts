@@ -242,6 +242,16 @@ export class LocalState {
     this.#emit({ type: "check-status", id, record, statusChanged, sync });
   }
 
+  /** Records the sidecar's port through which a check runs, or 0. Does nothing if the check is unknown. */
+  setExposedPort(id: string, port: number): void {
+    const record = this.checks.get(id);
+    if (record === undefined || record.check.ExposedPort === port) return;
+    record.check.ExposedPort = port;
+    record.version = this.#nextVersion();
+    record.inSync = false;
+    this.#emit({ type: "check-status", id, record, statusChanged: false, sync: "now" });
+  }
+
   /** Puts the node into maintenance mode. Idempotent. */
   enableNodeMaintenance(reason: string, token: string): void {
     if (this.checks.has(nodeMaintenanceId)) return;

@@ -9,6 +9,7 @@ import type { RawObject } from "../../config/syntax/raw-value.ts";
 import { isRawObject } from "../../config/syntax/raw-value.ts";
 import { decodeServiceDefinition } from "../../config/definitions/service-definition.ts";
 import { settingsOf } from "../../config/parse-settings.ts";
+import { NO_GATEWAYS } from "../../types/no-gateways.ts";
 import { quote } from "../../util/quote.ts";
 import type { Command, Invocation } from "../command.ts";
 import { CliError, UsageError } from "../command.ts";
@@ -56,6 +57,8 @@ until they are deregistered.
         agent.registerService(service as ServiceRegistration),
       );
       call.printRow(`Registered service: ${name}`);
+      if (field(service, "kind").endsWith("-gateway"))
+        call.warn(`Warning: no proxy runs for it, because ${NO_GATEWAYS}`);
     }
     return 0;
   },

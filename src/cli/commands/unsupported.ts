@@ -1,8 +1,9 @@
 // Consul commands that this build lacks. They are listed here so that scripts fail with a clear reason.
+import { INSTEAD_OF_GATEWAYS } from "../../types/no-gateways.ts";
 import { CliError, type Command } from "../command.ts";
 
 const names: readonly [name: string, what: string][] = [
-  ["connect expose", "gateways"],
+  ["connect expose", `gateways. ${INSTEAD_OF_GATEWAYS}`],
   ["connect proxy", 'a proxy of its own; use "connect envoy"'],
   ["connect redirect-traffic", "transparent proxies"],
   ["operator feature", "feature gates"],

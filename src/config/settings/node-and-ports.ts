@@ -6,8 +6,6 @@ import type { AgentAddresses } from "../agent-addresses.ts";
 import type { Block, Row, RowContext } from "./row.ts";
 import { block, bool, computed, port, reload, shown, string, stringMap } from "./row.ts";
 
-const support = "accepted";
-
 /** Identity and addresses. */
 export class NodeRows {
   // ---- Identity and addresses
@@ -110,8 +108,10 @@ class PortRows {
   sidecarMin: Row<number> = port("ports.sidecar_min_port", { default: 21_000, shown: "ConnectSidecarMinPort" });
   /** The range of ports assigned to sidecar definitions. */
   sidecarMax: Row<number> = port("ports.sidecar_max_port", { default: 21_255, shown: "ConnectSidecarMaxPort" });
-  exposeMin: Row<number> = port("ports.expose_min_port", { support, default: 21_500, shown: "ExposeMinPort" });
-  exposeMax: Row<number> = port("ports.expose_max_port", { support, default: 21_755, shown: "ExposeMaxPort" });
+  /** The range of ports for [checks through a sidecar](../sidecars.md#checks-through-the-sidecar). */
+  exposeMin: Row<number> = port("ports.expose_min_port", { default: 21_500, shown: "ExposeMinPort" });
+  /** The range of ports for [checks through a sidecar](../sidecars.md#checks-through-the-sidecar). */
+  exposeMax: Row<number> = port("ports.expose_max_port", { default: 21_755, shown: "ExposeMaxPort" });
 }
 
 class UnixSocketRows {

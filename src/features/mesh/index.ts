@@ -2,9 +2,11 @@
 // See DESIGN.md.
 import { endpointsIn } from "../../endpoint/endpoint-list.ts";
 import type { Feature } from "../../http/feature.ts";
+import { NO_GATEWAYS } from "../../types/no-gateways.ts";
 import { lazy } from "../../util/lazy.ts";
 import { addLookups } from "./dns.ts";
 import * as centralConfig from "./endpoints/central-config.ts";
+import { ExposedChecks } from "./exposed-checks.ts";
 import { gatewayRoutes } from "./gateway-routes.ts";
 import { withLocalDefaults } from "./local-proxies.ts";
 
@@ -24,11 +26,18 @@ export const mesh: Feature = {
     const { server } = agent.role;
     addLookups(agent);
     agent.local.amend = (record) => withLocalDefaults(agent, record);
-    if (server === null || config.configEntries.length === 0) return null;
+    agent.local.state.subscribe((change) => {
+      if (change.type === "service-set" && change.record.service.Kind.endsWith("-gateway"))
+        agent.log.warn(`no proxy runs for a service, because ${NO_GATEWAYS}`, { service: change.id });
+    });
+    // An agent that sleeps has no gRPC port, and so no sidecars.
+    const exposed = agent.platform.tables === undefined ? new ExposedChecks(agent) : null;
+    const part = exposed && { stop: () => exposed.stop() };
+    if (server === null || config.configEntries.length === 0) return part;
     const { bootstrapEntries, writeBootstrapEntries } = await loadBootstrap();
     server.add({
       led: () => void writeBootstrapEntries(server, bootstrapEntries(config), logs.logger("agent.server")),
     });
-    return null;
+    return part;
   },
 };

@@ -13,6 +13,11 @@ const selfWith = (GRPCAddrs: string[], GRPCTLSAddrs: string[] = []) => ({
 const configured = (Config: object) => ({
   "GET /v1/agent/service/p": { body: { ...PROXY, Proxy: { ...Proxy, Config } } },
 });
+/** The agent trusts this raw JSON. */
+const withRaw = (Config: object) => ({
+  ...configured(Config),
+  "GET /v1/agent/xds/raw-json/p": { body: { Config, Ignored: [] } },
+});
 
 async function run(line: string, answers: Record<string, Answer> = {}, env: Record<string, string> = {}) {
   const io = new FakeIo(["connect", "envoy", "-bootstrap", ...line.split(" ").filter(Boolean)], {
@@ -73,10 +78,37 @@ test("the agent's gRPC address and its TLS follow the flags, or else the agent",
   }
 });
 
-test("a raw override draws a warning, and -no-central-config leaves all settings out", async () => {
-  const settings = configured({ envoy_tracing_json: "{}", Envoy_Stats_Bind_Addr: "127.0.0.1:1" });
+test("raw JSON goes into the bootstrap, if the agent vouches for it", async () => {
+  const Config = {
+    envoy_tracing_json: '{"http": {"name": "t"}}',
+    envoy_stats_config_json: '{"use_all_default_tags": false}',
+    envoy_extra_static_clusters_json: '{"name": "a"}, {"name": "b"}',
+    envoy_extra_static_listeners_json: '[{"name": "l"}]',
+    envoy_extra_stats_sinks_json: '{"name": "s"}',
+  };
+  const { json, err } = await run("-proxy-id=p", withRaw(Config));
+  const { clusters, listeners } = json.static_resources;
+  assert.deepEqual(
+    [err, json.tracing, json.stats_config, clusters.slice(1), listeners, json.stats_sinks],
+    [
+      "",
+      { http: { name: "t" } },
+      { use_all_default_tags: false },
+      [{ name: "a" }, { name: "b" }],
+      [{ name: "l" }],
+      [{ name: "s" }],
+    ],
+  );
+  const [plain, old] = [await run("-proxy-id=p"), await run("-proxy-id=p", configured(Config))];
+  assert.equal(old.out, plain.out);
+  assert.match(old.err, /^Warning: the agent is too old for envoy_tracing_json/);
+  assert.equal((await run("-proxy-id=p -no-central-config", withRaw(Config))).out, plain.out);
+});
+
+test("a template draws a warning, and -no-central-config leaves all settings out", async () => {
+  const settings = configured({ envoy_bootstrap_json_tpl: "{}", Envoy_Stats_Bind_Addr: "127.0.0.1:1" });
   const [usual, bare] = [await run("-proxy-id=p", settings), await run("-proxy-id=p -no-central-config", settings)];
-  assert.match(usual.err, /^Warning: envoy_tracing_json is not supported/);
+  assert.match(usual.err, /^Warning: envoy_bootstrap_json_tpl is not supported/);
   assert.deepEqual(
     [usual, bare].map(({ json }) => json.static_resources.listeners.length),
     [1, 0],
@@ -88,12 +120,12 @@ test("wrong input prints no bootstrap, and says what to do", async () => {
   const twice = { "GET /v1/agent/services": { body: { p: PROXY, q: { ...PROXY, ID: "q" } } } };
   const cases: [string, Record<string, Answer>, RegExp][] = [
     ["", {}, /Give -sidecar-for or -proxy-id/],
-    ["-gateway=mesh", {}, /-gateway is unsupported/],
+    ["-gateway=mesh", {}, /-gateway is unsupported.*way-in.md/],
     ["-sidecar-for=db", {}, /No sidecar is registered for the service ID "db"/],
     ["-sidecar-for=web-1", twice, /several sidecars.*p, q/],
     ["-proxy-id=q", {}, /No proxy with the ID "q"/],
     ["-proxy-id=web-1", {}, /is not a proxy/],
-    ["-proxy-id=p", { "GET /v1/agent/service/p": { body: { Kind: "mesh-gateway" } } }, /no gateways/],
+    ["-proxy-id=p", { "GET /v1/agent/service/p": { body: { Kind: "mesh-gateway" } } }, /no gateways.*way-in.md/],
     ["-proxy-id=p -node-name=n2", {}, /only its own proxies/],
     ["-proxy-id=p", selfWith([]), /does not listen for gRPC/],
     ["-proxy-id=p -grpc-addr=agent", {}, /-grpc-addr must be a host and a port/],
@@ -105,6 +137,18 @@ test("wrong input prints no bootstrap, and says what to do", async () => {
     ["-proxy-id=p", configured({ envoy_prometheus_bind_addr: 9102 }), /envoy_prometheus_bind_addr must be a string/],
     ["-proxy-id=p", configured({ envoy_statsd_url: "$UNSET" }), /envoy_statsd_url must give udp/],
     ["-proxy-id=p", configured({ envoy_stats_flush_interval: "5" }), /must be a duration/],
+    [
+      "-proxy-id=p",
+      withRaw({ envoy_tracing_json: "{," }),
+      /envoy_tracing_json must be a string with one JSON object: ./,
+    ],
+    ["-proxy-id=p", withRaw({ envoy_tracing_json: { http: {} } }), /envoy_tracing_json must be a string/],
+    ["-proxy-id=p", withRaw({ envoy_extra_stats_sinks_json: "{}, 1" }), /JSON objects between commas/],
+    [
+      "-proxy-id=p",
+      withRaw({ envoy_extra_static_clusters_json: '{"name":"local_agent"}' }),
+      /"local_agent", which is taken/,
+    ],
     ["-proxy-id=p", configured({ envoy_stats_tags: [1] }), /envoy_stats_tags must be a list/],
   ];
   for (const [line, answers, expected] of cases) {

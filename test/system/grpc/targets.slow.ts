@@ -56,3 +56,19 @@ test("each spelling of a target reaches the service, and the status names one th
   assert.doesNotMatch(await api.run("xds", "status"), /"greter"/);
   await reach(narrow, "!14", "greter:50051");
 });
+
+test("a target in DNS form can name another datacenter", async (t) => {
+  const [grpc] = await freePorts(1);
+  const near = await startAgentProcess(toolCommand("node"), { args: [`-grpc-port=${grpc}`] });
+  t.after(() => near.stop());
+  const args = [`-retry-join-wan=127.0.0.1:${near.ports["serf-wan"]}`];
+  const far = await startAgentProcess(toolCommand("node"), { args, dc: "dc2" });
+  t.after(() => far.stop());
+  const api = apiOf(near.base);
+  await api.register("greeter", "near", await startBackend(t, "near"));
+  await apiOf(far.base).register("greeter", "far", await startBackend(t, "far"));
+  await eventually("dc2 answers", () => api.send("GET", "catalog/services?dc=dc2").catch(() => null), 60_000);
+  const callers = await api.callers(t, LIBRARIES, "", `-grpc-addr=127.0.0.1:${grpc}`);
+  await reach(callers, "far", "greeter.service.dc2.consul:50051");
+  await reach(callers, "near", "greeter.service.consul:50051");
+});

@@ -34,6 +34,8 @@ const HARMLESS = [
   /\.UpstreamConfig\.\w+\.(?:Name|Peer|Protocol|ConnectTimeoutMs|Limits|PassiveHealthCheck|BalanceOutboundConnections)\b/,
   /^proxy-defaults\.(?:AccessLogs|FailoverPolicy|PrioritizeByLocality)\./,
   /\.Expose\.Paths\.(?:ListenerPort|LocalPathPort|Protocol)$/,
+  // exposed-checks.slow.ts shows whom these let in.
+  /\.Expose\.(?:Checks|Paths\.ParsedFromCheck)$/,
 ];
 
 /** Values for the fields that take only certain ones. */

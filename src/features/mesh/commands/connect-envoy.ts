@@ -6,16 +6,20 @@ import { attempt, errorText, failed } from "../../../cli/error-text.ts";
 import type { AgentService } from "../../../client/types.ts";
 import type { FlagSpec, FlagType } from "../../../config/flag-parser.ts";
 import { ENVOY_VERSIONS } from "../../../types/envoy-versions.ts";
+import { NO_GATEWAYS } from "../../../types/no-gateways.ts";
+import type { XdsRawJson } from "../../../types/xds.ts";
 import { utf8 } from "../../../util/bytes.ts";
 import { joinHostPort } from "../../../util/ip-address.ts";
 import { quote } from "../../../util/quote.ts";
+import { configValue, layeredConfig } from "../config-entry/opaque-config.ts";
 import { envoyBootstrap, ipAndPort } from "../xds/resources/envoy-bootstrap.ts";
+import { notTrusted, RAW_IN_BOOTSTRAP } from "../xds/resources/raw-json.ts";
 import { agentForEnvoy, prometheusOf } from "./envoy-connection.ts";
 import { warnOfToken } from "./token-warnings.ts";
 
 const flag = (name: string, usage: string, type: FlagType = "string"): FlagSpec => ({ name, type, usage });
 const NO_EFFECT = "No effect. It is accepted for compatibility.";
-const REFUSED = "Refused, because there are no gateways.";
+const REFUSED = "Refused, because there are no gateways. See docs/way-in.md.";
 const GATEWAY_FLAGS = [
   ...["gateway", "service", "wan-address", "bind-address"].map((name) => flag(name, REFUSED)),
   ...["mesh-gateway", "register", "expose-servers"].map((name) => flag(name, REFUSED, "bool")),
@@ -45,7 +49,7 @@ Install Envoy yourself. Options after -- go to it.
     flag("ignore-envoy-compatibility", "Do not warn about an untested version of Envoy.", "bool"),
     flag("admin-bind", "Address of Envoy's admin port, which controls it fully. The default is localhost:19000."),
     flag("admin-access-log-path", "File in which Envoy logs requests to its admin port."),
-    flag("no-central-config", "Ignore the settings for statistics in the proxy's Config.", "bool"),
+    flag("no-central-config", "Ignore the statistics and the raw JSON in the proxy's Config.", "bool"),
     flag(
       "grpc-addr",
       "The agent's gRPC port: host:port, with https:// for TLS, or unix:// and a path. Also CONSUL_GRPC_ADDR. Without it the agent is asked, which needs agent:read.",
@@ -70,8 +74,7 @@ Install Envoy yourself. Options after -- go to it.
   async run(call) {
     const { flags, io } = call;
     const gateway = GATEWAY_FLAGS.find(({ name }) => flags.get(name));
-    if (gateway !== undefined)
-      throw new CliError(`-${gateway.name} is unsupported: Proconsul runs sidecars, but no gateways.`);
+    if (gateway !== undefined) throw new CliError(`-${gateway.name} is unsupported: ${NO_GATEWAYS}.`);
     const step = (text: string): void => void (flags.bool("enable-config-gen-logging") && call.warn(text));
     const admin = ipAndPort("-admin-bind", flags.string("admin-bind") || "localhost:19000");
     const prometheus = await prometheusOf(call);
@@ -82,8 +85,7 @@ Install Envoy yourself. Options after -- go to it.
       `Envoy will reach the agent at ${JSON.stringify(connection.agent)}, ${connection.tls ? "with" : "without"} TLS`,
     );
     const [readyHost, readyPort] = [flags.string("envoy-ready-bind-address"), flags.number("envoy-ready-bind-port")];
-    // As in Consul, a key may have any case.
-    const settings = Object.entries(proxy.Proxy?.Config ?? {});
+    const settings = flags.bool("no-central-config") ? {} : await settingsOf(call, proxy);
     const { bootstrap, warnings } = envoyBootstrap({
       ...connection,
       proxyId: proxy.ID,
@@ -92,8 +94,7 @@ Install Envoy yourself. Options after -- go to it.
       admin,
       adminLogPath: flags.string("admin-access-log-path"),
       config: {
-        ...(!flags.bool("no-central-config") &&
-          Object.fromEntries(settings.map(([key, value]) => [key.toLowerCase(), value]))),
+        ...settings,
         ...(readyHost !== "" && readyPort !== 0 && { envoy_ready_bind_addr: joinHostPort(readyHost, readyPort) }),
       },
       env: io.env,
@@ -126,9 +127,24 @@ async function findProxy(call: Invocation): Promise<AgentService> {
   if (value.Kind === "connect-proxy") return value;
   throw new CliError(
     value.Kind
-      ? `${quote(id)} is a ${value.Kind}, which is unsupported: Proconsul runs sidecars, but no gateways.`
+      ? `${quote(id)} is a ${value.Kind}, which is unsupported: ${NO_GATEWAYS}.`
       : `${quote(id)} is not a proxy. To run its sidecar, use -sidecar-for.`,
   );
+}
+
+/** The proxy's `Config`. Only its agent knows who wrote the raw JSON in it, so that part comes from there. */
+async function settingsOf(call: Invocation, proxy: AgentService): Promise<Record<string, unknown>> {
+  const config = (proxy.Proxy?.Config ?? {}) as Record<string, unknown>;
+  const keys = Object.keys(RAW_IN_BOOTSTRAP);
+  const given = keys.filter((key) => configValue(config, key));
+  if (given.length === 0) return config;
+  const { transport } = await call.client();
+  const { value } = await attempt("Failed to ask the agent for the proxy's raw JSON", () =>
+    transport.read<XdsRawJson | null>(`agent/xds/raw-json/${encodeURIComponent(proxy.ID)}`, undefined, undefined, null),
+  );
+  if (value === null) call.warn(`Warning: the agent is too old for ${given.join(" and ")}, so that is ignored`);
+  for (const key of value?.Ignored ?? []) call.warn(`Warning: ${notTrusted(key)}`);
+  return layeredConfig(config, Object.fromEntries(keys.map((key) => [key, value?.Config[key] ?? ""])));
 }
 
 function sidecarOf(service: string, all: readonly AgentService[]): string {

@@ -17,6 +17,7 @@ import { list, object, string } from "../../../util/decode-json.ts";
 import { fnv1a64 } from "../../../util/fnv.ts";
 import type { Work } from "../../../util/interruptible-work.ts";
 import { parseJsonBodyInSteps } from "../../../util/json.ts";
+import { proxyRawJson } from "../actions/raw-json.ts";
 import { unobeyedEntries, unobeyedProxies } from "../actions/unobeyed.ts";
 import { xdsClient, xdsClients, xdsService } from "../actions/xds-status.ts";
 import { assignmentOf, type InstanceGroup } from "../xds/resources/endpoints.ts";
@@ -46,6 +47,17 @@ export const xdsRoutes: readonly RouteRow[] = [
     params: [],
     summary: "Shows the resources that an xDS client was sent, without secrets; not in Consul",
     handle: showClient,
+  },
+  {
+    method: "GET",
+    path: "/v1/agent/xds/raw-json/*",
+    tail: "proxy",
+    params: [],
+    summary: "Shows the raw Envoy JSON that applies to a proxy of this agent; not in Consul",
+    async handle(c) {
+      const { Config, Ignored } = await c.act(proxyRawJson, c.requireTail("Missing proxy ID"));
+      return c.reply({ Config, Ignored });
+    },
   },
   {
     method: "GET",

@@ -62,7 +62,7 @@ function afterLoading(agent: Agent, call: GrpcCall): GrpcHandler {
 function startHost(agent: Agent, wire: Wire): Host {
   const { metrics, tokens } = agent;
   const sessions = new Set<Session>();
-  const feed = new Feed(agent, wire.encodeInSteps);
+  const feed = new Feed(agent, wire.encodeInSteps, wire.canonical);
   const kept = new KeptClients(feed);
   const pushes = metrics.counter("xds.server.pushes", "Counts the responses that were sent to xDS clients");
   const rejections = metrics.counter("xds.server.rejections", "Counts the responses that xDS clients rejected");

@@ -111,7 +111,7 @@ test("a gateway mode is named once", () => {
     { Kind: "proxy-defaults", Name: "global" },
   ])
     assert.deepEqual(said({ ...entry, MeshGateway }), [
-      "MeshGateway.Mode is not supported, so other datacenters are called directly",
+      "MeshGateway.Mode is not supported, so other datacenters are called directly (see docs/way-in.md)",
     ]);
   const UpstreamConfig = { Overrides: [{ Name: "db", MeshGateway }] };
   assert.match(said({ Kind: "service-defaults", Name: "web", UpstreamConfig }).join("\n"), /^.*"db".*MeshGateway.*$/);

@@ -4,7 +4,7 @@ import type { Logger } from "../../../../agent/telemetry/logger.ts";
 import { WorkQueue } from "../../../../host/work-queue.ts";
 import type { Work } from "../../../../util/interruptible-work.ts";
 import type { Item } from "../offer.ts";
-import type { Resource } from "../resources/source.ts";
+import type { Mesh, Resource } from "../resources/source.ts";
 import { Budget, BYTES, LimitReached } from "./budget.ts";
 import { LiveReading, type Question } from "./live-reading.ts";
 import { type Encode, RecentWork } from "./recent-work.ts";
@@ -25,13 +25,15 @@ export class Feed {
   readonly queue: WorkQueue;
   readonly budget: Budget;
   readonly recent: RecentWork;
+  readonly canonical: Mesh["canonical"];
   /** The sources and readings of all tokens. */
   size = 0;
   readonly #tokens = new Map<string, TokenFeed>();
   readonly #public = { readings: new Map<string, LiveReading<unknown>>(), bytes: 0 };
   readonly #logged = new Map<string, { sinceMs: number; lines: number; more: number }>();
 
-  constructor(agent: Agent, encode: Encode) {
+  constructor(agent: Agent, encode: Encode, canonical?: Mesh["canonical"]) {
+    this.canonical = canonical;
     this.agent = agent;
     this.log = agent.logs.logger("agent.xds");
     this.queue = new WorkQueue(agent.timers, { costMax: TURN_ROWS });

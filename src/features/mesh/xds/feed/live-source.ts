@@ -155,7 +155,7 @@ export class LiveSource implements Reader, ReadingUser {
     feed.agent.timers.cancel(this.#stall);
     let limit: LimitReached | null = null;
     try {
-      const mesh = meshFor(feed.agent, feed.recent, this.#token, this);
+      const mesh = meshFor(feed, this.#token, this);
       const built = yield* this.#source.build(mesh, result?.memory);
       if (built === null) this.#wait(using);
       else yield* this.#take(built, using);

@@ -13,19 +13,23 @@ import { isSilence } from "../../../../rpc/answer-cache-entry.ts";
 import type { Answer } from "../../../../rpc/answer.ts";
 import { askedBy, newRequest } from "../../../../rpc/request.ts";
 import type { DiscoveryChain } from "../../../../types/discovery-chain.ts";
+import { OperationalError } from "../../../../types/error.ts";
 import type { NodeService } from "../../../../types/records.ts";
 import { quote } from "../../../../util/quote.ts";
 import { caFirstTrustDomain, caLeaf, readRoots } from "../../../ca/actions.ts";
 import { caRoots } from "../../../ca/endpoints.ts";
+import { isTrusted, rawKeysIn, withoutRawJson } from "../../actions/raw-json.ts";
 import { meshSettings, sidecarsAllow } from "../../actions/settings.ts";
 import { type ProxyDefaults, proxyNames, withProxyDefaults } from "../../config-entry/proxy-merge.ts";
 import { proxyDefaultsGet } from "../../endpoints/central-config.ts";
 import { discoveryChain } from "../../endpoints/chains-and-exports.ts";
 import { configEntryGet } from "../../endpoints/config-entry.ts";
 import { intentionMatch } from "../../endpoints/intention.ts";
-import type { Mesh, PreparedInstances, Reading } from "../resources/source.ts";
+import { exposedChecksOf } from "../../exposed-checks.ts";
+import { LISTENER_TRACING, notTrusted } from "../resources/raw-json.ts";
+import type { Exposure, Mesh, PreparedInstances, Reading } from "../resources/source.ts";
+import type { Feed } from "./feed.ts";
 import { type Fetched, isUnresolved, type Question } from "./live-reading.ts";
-import type { RecentWork } from "./recent-work.ts";
 import type { TokenFeed } from "./token-feed.ts";
 
 const SETTINGS_POLL_MS = 30_000;
@@ -78,9 +82,27 @@ export const followedDefaults = (
   names: object,
 ): ProxyDefaults | undefined => feed.loadedValue(queryKey(proxyDefaultsGet, names)) as ProxyDefaults | undefined;
 
+/** A registration, without its own tracing of listeners unless that is trusted. */
+function withTrustedJson(agent: Agent, user: ReadingUser, service: NodeService): Reading<NodeService> {
+  if (!rawKeysIn(service).includes(LISTENER_TRACING)) return { state: "loaded", value: service };
+  const record = agent.local.state.services.get(service.ID);
+  // It was registered again, maybe with another token, and its reading is about to say so.
+  if (record?.service !== service) return { state: "loading" };
+  const trust = user.use<boolean>(keyOf("trust", service.ID, record.version), () => ({
+    about: `the token that registered ${quote(service.ID)}`,
+    pollMs: QUERY_POLL_MS,
+    async fetch(_read, last) {
+      const value = (await isTrusted(agent, record)) ?? last ?? false;
+      return { value, index: 1, ...(!value && { warning: `Proxy.Config.${notTrusted(LISTENER_TRACING)}` }) };
+    },
+  }));
+  if (trust.state !== "loaded") return trust;
+  return { state: "loaded", value: trust.value ? service : withoutRawJson(service) };
+}
+
 /** The mesh as one token sees it. */
-export function meshFor(agent: Agent, recent: RecentWork, token: TokenFeed, user: ReadingUser): Mesh {
-  const { asker } = token;
+export function meshFor(feed: Pick<Feed, "agent" | "recent" | "canonical">, token: TokenFeed, user: ReadingUser): Mesh {
+  const [{ agent, recent, canonical }, { asker }] = [feed, token];
   const { route, config, datacenter: home } = agent;
   const local = askedBy(asker);
   const anybody = askedBy("");
@@ -130,12 +152,26 @@ export function meshFor(agent: Agent, recent: RecentWork, token: TokenFeed, user
 
   return {
     datacenter: home,
+    canonical,
+    agentAddress: config.advertiseAddress,
+    exposure: (id) =>
+      user.use<Exposure | null>(keyOf("exposure", id), () => ({
+        about: `the checks of the proxy ${quote(id)}`,
+        async fetch(read, last) {
+          const checks = exposedChecksOf.get(agent);
+          if (checks === undefined) throw new OperationalError("unsupported", "This agent exposes no checks");
+          const hasChanged = (): boolean => checks.of(id) !== last;
+          if (read.waitMs > 0 && !hasChanged())
+            await untilChanged(agent.timers, read, (changed) => checks.subscribe(changed), hasChanged);
+          return { value: checks.of(id), index: read.index + Number(hasChanged()) };
+        },
+      })),
     names: {
       domains: token.domains,
       mayRead: (service) => token.rights?.meets(toRead("service", service)) === true,
       exists(service) {
         // The status must not list a name that is only tried.
-        const quiet = meshFor(agent, recent, token, { use: user.use.bind(user), follows() {}, shows() {} });
+        const quiet = meshFor(feed, token, { use: user.use.bind(user), follows() {}, shows() {} });
         const chain = quiet.chain(service);
         const found = quiet.instances({ service, datacenter: home, filter: "", connect: false });
         if (chain.state === "loading" || found.state === "loading") return null;
@@ -213,12 +249,13 @@ export function meshFor(agent: Agent, recent: RecentWork, token: TokenFeed, user
         },
       }));
       if (found.state !== "loaded" || found.value === null) return found;
+      const own = withTrustedJson(agent, user, found.value);
       const names = config.enableCentralServiceConfig ? proxyNames(found.value) : null;
-      if (names === null) return found;
+      if (names === null || own.state !== "loaded") return own;
       // The defaults hold the protocol, so a sidecar must not be built without them.
       const defaults = query(`the defaults of ${quote(names.service)}`, proxyDefaultsGet, names, same);
       if (defaults.state !== "loaded") return defaults;
-      return { state: "loaded", value: withProxyDefaults(found.value, defaults.value) };
+      return { state: "loaded", value: withProxyDefaults(own.value, defaults.value) };
     },
     intentions(destination) {
       const args = { by: "destination", names: [destination] } as const;

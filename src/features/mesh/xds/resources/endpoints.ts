@@ -71,7 +71,7 @@ export function* endpointsOf(
     }
     const isRemote = datacenter !== mesh.datacenter;
     if (isRemote && ["local", "remote"].includes(target.MeshGateway.Mode ?? ""))
-      warn("MeshGateway.Mode is not supported, so instances are called directly");
+      warn("MeshGateway.Mode is not supported, so instances are called directly (see docs/way-in.md)");
     const reading = mesh.instances({ service, datacenter, filter: Subset.Filter ?? "", connect: options.connect });
     if (reading.state === "loaded") {
       // Only the targets before the first slow one count, so that none takes over out of turn.

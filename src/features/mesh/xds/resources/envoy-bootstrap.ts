@@ -4,6 +4,8 @@ import { invalid } from "../../../../types/error.ts";
 import { parseDuration } from "../../../../util/duration.ts";
 import { parseIp } from "../../../../util/ip-address.ts";
 import { quote } from "../../../../util/quote.ts";
+import { configValue } from "../../config-entry/opaque-config.ts";
+import { type RawKey, rawObjects } from "./raw-json.ts";
 import type { EnvoyJson } from "./source.ts";
 
 /** A host and a port, or a Unix socket. */
@@ -27,7 +29,7 @@ export interface BootstrapInput {
   readonly admin: { readonly host: string; readonly port: number };
   /** "" for none. */
   readonly adminLogPath: string;
-  /** The proxy's `Config`. */
+  /** The proxy's `Config`. Its raw JSON must be trusted. */
   readonly config: Readonly<Record<string, unknown>>;
   /** For variables in the address of a statistics sink. */
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -42,15 +44,7 @@ export interface BootstrapInput {
 const AGENT = "local_agent";
 const ADMIN = "self_admin";
 const BACKEND = "prometheus_backend";
-const IGNORED = [
-  "envoy_bootstrap_json_tpl",
-  "envoy_extra_static_clusters_json",
-  "envoy_extra_static_listeners_json",
-  "envoy_extra_stats_sinks_json",
-  "envoy_stats_config_json",
-  "envoy_tracing_json",
-  "envoy_telemetry_collector_bind_socket_dir",
-];
+const IGNORED = ["envoy_bootstrap_json_tpl", "envoy_telemetry_collector_bind_socket_dir"];
 /** The names of an upstream's cluster and listener, as statistics have them. Each `<part>` becomes a tag. */
 const NAME_FORMS = [
   [
@@ -103,7 +97,11 @@ export function envoyBootstrap(input: BootstrapInput): { bootstrap: EnvoyJson; w
     },
     // Envoy's default refuses ordinary regular expressions of routes and intentions.
     layered_runtime: { layers: [{ name: "base", static_layer: { "re2.max_program_size.error_level": 1_048_576 } }] },
-    static_resources: { clusters, listeners },
+    static_resources: {
+      clusters: withExtra(clusters, config, "envoy_extra_static_clusters_json"),
+      listeners: withExtra(listeners, config, "envoy_extra_static_listeners_json"),
+    },
+    tracing: rawObjects(config, "envoy_tracing_json")[0],
     dynamic_resources: {
       lds_config: fromAgent,
       cds_config: fromAgent,
@@ -114,19 +112,32 @@ export function envoyBootstrap(input: BootstrapInput): { bootstrap: EnvoyJson; w
         grpc_services: [{ envoy_grpc: { cluster_name: AGENT }, initial_metadata }],
       },
     },
-    stats_config: { stats_tags: statsTags(input) },
+    stats_config: rawObjects(config, "envoy_stats_config_json")[0] ?? { stats_tags: statsTags(input) },
     stats_sinks: [
       ...sink(input, "envoy_statsd_url", "statsd", "StatsdSink"),
       ...sink(input, "envoy_dogstatsd_url", "dog_statsd", "DogStatsdSink"),
+      ...rawObjects(config, "envoy_extra_stats_sinks_json"),
     ],
     stats_flush_interval: flushInterval(textOf(config, "envoy_stats_flush_interval")),
   };
-  const warnings = IGNORED.filter((key) => config[key]).map((key) => `${key} is not supported, and is ignored`);
+  const warnings = IGNORED.filter((key) => configValue(config, key)).map(
+    (key) => `${key} is not supported, and is ignored`,
+  );
   return { bootstrap, warnings };
 }
 
+function withExtra(own: readonly EnvoyJson[], config: BootstrapInput["config"], key: RawKey): EnvoyJson[] {
+  const all = [...own, ...rawObjects(config, key)];
+  const names = new Set<unknown>();
+  for (const { name } of all) {
+    if (name && names.has(name)) throw invalid(`${key} has the name ${quote(String(name))}, which is taken: rename it`);
+    names.add(name);
+  }
+  return all;
+}
+
 function textOf(config: BootstrapInput["config"], key: string): string {
-  const value = config[key] ?? "";
+  const value = configValue(config, key) ?? "";
   if (typeof value !== "string") throw invalid(`${key} must be a string`);
   return value;
 }
@@ -238,7 +249,7 @@ function statsTags({ config, service, datacenter }: BootstrapInput): EnvoyJson[]
     ["consul.source.partition", "default"],
     ["consul.source.datacenter", datacenter],
   ]);
-  for (const tag of [config.envoy_stats_tags ?? []].flat()) {
+  for (const tag of [configValue(config, "envoy_stats_tags") ?? []].flat()) {
     const [, name, value = "1"] = (typeof tag === "string" && /^([^=]+)(?:=(.*))?$/s.exec(tag)) || [];
     if (name === undefined) throw invalid('envoy_stats_tags must be a list such as ["team=shop", "canary"]');
     fixed.set(name.toLowerCase(), value);

@@ -83,6 +83,12 @@ export interface Mesh {
   datacenters(): Reading<readonly string[]>;
   roots(datacenter: string): Reading<CaRoots>;
   leaf(service: string): Reading<LeafCertificate>;
+  /** The checks that go through a proxy of this agent, or null. */
+  exposure?(proxyId: string): Reading<Exposure | null>;
+  /** The address from which the agent calls other machines. */
+  readonly agentAddress?: string;
+  /** See `Wire.canonical`. It is absent where the descriptors are not loaded, and nothing is sent. */
+  readonly canonical?: ((typeName: string, json: EnvoyJson) => EnvoyJson) | undefined;
   /** For choosing among the meanings of a gRPC target. */
   readonly names?: {
     /** The agent's DNS domains. */
@@ -94,6 +100,15 @@ export interface Mesh {
   };
   /** Does work once for all tokens that need it at about the same time. It may depend only on `key` and `inputs`. */
   share?<T>(key: string, inputs: readonly object[], work: () => Work<T>): Work<T>;
+}
+
+/** What `Expose.Checks` asks of one sidecar. */
+export interface Exposure {
+  /** Where the agent calls it. */
+  readonly host: string;
+  readonly paths: readonly { Path: string; LocalPathPort: number; ListenerPort: number; Protocol: string }[];
+  /** Each names a check that does not go through it, and says why. */
+  readonly direct: readonly string[];
 }
 
 /** The result of a prepared query, which may have failed over to another datacenter. */

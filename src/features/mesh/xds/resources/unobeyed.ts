@@ -1,6 +1,7 @@
 // What sidecars would not obey in one config entry or registration. It builds a sidecar from that alone, so it says
 // the same as `xds status` without a list of its own, and before any Envoy runs.
 import type { Intention } from "../../../../types/intention.ts";
+import { NO_GATEWAYS } from "../../../../types/no-gateways.ts";
 import type { ConfigEntry, ConfigEntryInput, NodeService } from "../../../../types/records.ts";
 import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { stringifyJson } from "../../../../util/json.ts";
@@ -14,7 +15,6 @@ import type { Mesh, Problem, Reading } from "./source.ts";
 
 const OVERRIDES_MAX = 200;
 const PROBLEMS_MAX = 20;
-const NO_GATEWAYS = "there are no gateways";
 /** Why nothing obeys the entries of these kinds. */
 const ONLY_STORED: ReadonlyMap<string, string> = new Map([
   ...["ingress-gateway", "terminating-gateway", "api-gateway", "http-route", "tcp-route"].map(

@@ -1,12 +1,13 @@
 // xDS messages as protobuf. Resources are encoded from Envoy's own descriptors, with no generated classes.
 import type { DescMessage, JsonValue, Registry } from "@bufbuild/protobuf";
+import type { DescriptorProto } from "@bufbuild/protobuf/wkt";
 import { gunzipChunks } from "../../../../server/snapshots/gzip-chunks.ts";
 import { decodeBase64 } from "../../../../util/base64.ts";
 import { utf8 } from "../../../../util/bytes.ts";
 import { gathered } from "../../../../util/chunks.ts";
 import { finish, type Work } from "../../../../util/interruptible-work.ts";
 import { lazy } from "../../../../util/lazy.ts";
-import { type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
+import { type EnvoyJson, type Resource, type ResourceKind, TYPE_URLS } from "../resources/source.ts";
 import { messageOf, PieceEncoder } from "./pieces.ts";
 import { decodeNode, decodeRequest } from "./requests.ts";
 
@@ -32,13 +33,18 @@ export interface Wire {
   readonly encodeResource: (resource: Pick<Resource, "kind" | "body">) => Uint8Array;
   readonly encodeInSteps: (resource: Pick<Resource, "kind" | "body">) => Work<Uint8Array>;
   readonly encodeResponse: (response: DiscoveryResponse) => Uint8Array;
+  /**
+   * Takes a person's JSON of a message, whose fields may be in camel case, and returns it as `encodeResource` needs it.
+   * @throws Error that names a wrong field or an unknown type
+   */
+  readonly canonical: (typeName: string, json: EnvoyJson) => EnvoyJson;
   /** Every message type that is known. */
   readonly registry: Registry;
 }
 
 /** Loads the protobuf library and the descriptors, once. */
 export const loadWire: () => Promise<Wire> = lazy(async () => {
-  const { createFileRegistry, fromBinary, fromJson, toBinary, FileDescriptorSetSchema, DESCRIPTORS } =
+  const { createFileRegistry, fromBinary, fromJson, toBinary, toJson, FileDescriptorSetSchema, DESCRIPTORS } =
     await import("./protobuf.ts");
   const descriptors = await gathered(gunzipChunks(decodeBase64(DESCRIPTORS)));
   const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, descriptors));
@@ -54,8 +60,27 @@ export const loadWire: () => Promise<Wire> = lazy(async () => {
     ]);
   };
   const encodeResource: Wire["encodeResource"] = (resource) => finish(encodeInSteps(resource));
-  return { decodeRequest, decodeNode, encodeResource, encodeInSteps, encodeResponse, registry };
+  let lenient: Registry | undefined;
+  const canonical: Wire["canonical"] = (typeName, json) => {
+    if (lenient === undefined) {
+      const set = fromBinary(FileDescriptorSetSchema, descriptors);
+      for (const file of set.file) addJsonNames(file.messageType);
+      lenient = createFileRegistry(set);
+    }
+    const type = lenient.getMessage(typeName)!;
+    const message = fromJson(type, json as JsonValue, { registry: lenient });
+    return toJson(type, message, { registry: lenient, useProtoFieldName: true }) as EnvoyJson;
+  };
+  return { decodeRequest, decodeNode, encodeResource, encodeInSteps, encodeResponse, canonical, registry };
 });
+
+/** The descriptors leave these out, to save space. */
+function addJsonNames(messages: readonly DescriptorProto[]): void {
+  for (const { field, nestedType } of messages) {
+    for (const each of field) each.jsonName = each.name.replace(/_(.)/g, (_, next: string) => next.toUpperCase());
+    addJsonNames(nestedType);
+  }
+}
 
 const TYPE_URL_BYTES = Object.fromEntries(Object.entries(TYPE_URLS).map(([kind, url]) => [kind, utf8(url)]));
 

@@ -1,5 +1,6 @@
 // The way into a service: the public listener, the exposed paths, and the clusters of the local application.
 import type { Work } from "../../../../../util/interruptible-work.ts";
+import { formatIp, isUnspecified, parseIp } from "../../../../../util/ip-address.ts";
 import { quote } from "../../../../../util/quote.ts";
 import type { EnvoyJson } from "../source.ts";
 import { type Destination, intentionsSource, RBAC_FILTERS } from "./intentions.ts";
@@ -79,7 +80,7 @@ function addApp({ proxy, config, resources }: Sidecar, name: string, port: numbe
   return typeof address === "string" ? address : null;
 }
 
-function httpFields({ config, meshEntry: { HTTP = {} } }: Sidecar, protocol: string): EnvoyJson {
+function httpFields({ config, tracing, meshEntry: { HTTP = {} } }: Sidecar, protocol: string): EnvoyJson {
   const normalization = HTTP.Incoming?.RequestNormalization ?? {};
   const route = {
     cluster: APP,
@@ -88,6 +89,7 @@ function httpFields({ config, meshEntry: { HTTP = {} } }: Sidecar, protocol: str
   };
   return {
     route_config: routeTable(PUBLIC, [{ match: { prefix: "/" }, route }]),
+    ...(tracing && { tracing }),
     // Envoy does this before any filter runs. Otherwise "/public/../admin" would pass a permission on "/admin".
     normalize_path: normalization.InsecureDisablePathNormalization !== true,
     merge_slashes: normalization.MergeSlashes,
@@ -106,8 +108,12 @@ function httpFields({ config, meshEntry: { HTTP = {} } }: Sidecar, protocol: str
 
 /** Each path gets a listener without TLS or intentions, for health checks and metrics. */
 function* addExposedPaths(sidecar: Sidecar, host: string): Work<void> {
-  const { proxy, report, listeners, resources } = sidecar;
-  for (const [at, exposed] of (proxy.Expose?.Paths ?? []).entries()) {
+  const { proxy, report, listeners, resources, exposure } = sidecar;
+  const listed = proxy.Expose?.Paths ?? [];
+  const ofChecks = (exposure?.paths ?? []).map((path) => ({ ...path, ParsedFromCheck: true }));
+  const onlyAgent = { filter_chain_match: { source_prefix_ranges: agentRanges(sidecar, host) } };
+  for (const check of exposure?.direct ?? []) report.warn("Expose.Checks", `leaves out ${check}. It runs directly`);
+  for (const [at, exposed] of [...listed, ...ofChecks].entries()) {
     const { Path: path = "", ListenerPort: port = 0, LocalPathPort = 0, Protocol = "http" } = exposed;
     const protocol = Protocol.toLowerCase();
     const cluster = `exposed_cluster_${LocalPathPort}${protocol === "http2" ? "_http2" : ""}`;
@@ -115,16 +121,29 @@ function* addExposedPaths(sidecar: Sidecar, host: string): Work<void> {
     const add = (): string | null => {
       if (!path.startsWith("/")) return 'has a Path that does not start with "/"';
       if (protocol !== "http" && protocol !== "http2") return `has the Protocol ${quote(Protocol)}`;
-      // In Consul, such a path is open only to the agent's own address.
-      if (exposed.ParsedFromCheck) return "has ParsedFromCheck, which is not supported";
-      const route_config = routeTable(label, [{ match: { path }, route: { cluster } }]);
+      // A check has its own time limit, which may be longer than Envoy's.
+      const route = { cluster, ...(exposed.ParsedFromCheck && { timeout: "0s" }) };
+      const route_config = routeTable(label, [{ match: { path }, route }]);
       const filters = [listeners.httpProxy(`${label}_${port}`, protocol, { route_config })];
       const fault = addApp(sidecar, cluster, LocalPathPort, protocol === "http2" ? http2Options(false) : {});
       if (fault !== null) resources.delete(`cluster ${cluster}`);
-      return fault ?? listeners.add(label, { host, port }, { filters }, { isInbound: true });
+      const chain = { filters, ...(exposed.ParsedFromCheck && onlyAgent) };
+      return fault ?? listeners.add(label, { host, port }, chain, { isInbound: true });
     };
     yield PATH_ROWS;
     const refusal = add();
-    if (refusal !== null) report.deny(`Expose.Paths[${at}]`, `${refusal}, so it is not exposed`);
+    const field = at < listed.length ? `Expose.Paths[${at}]` : `Expose.Checks: the check of ${quote(path)}`;
+    if (refusal !== null) report.deny(field, `${refusal}, so it is not exposed`);
   }
+}
+
+/**
+ * Where the agent's calls come from. A call within one machine has the address that it goes to, or that of loopback.
+ */
+function agentRanges({ mesh, exposure }: Sidecar, host: string): EnvoyJson[] {
+  const ips = ["127.0.0.1", "::1", mesh.agentAddress, exposure?.host, host].flatMap(
+    (each) => parseIp(each ?? "") ?? [],
+  );
+  const lengths = new Map(ips.filter((ip) => !isUnspecified(ip)).map((ip) => [formatIp(ip), ip.bytes.length * 8]));
+  return Array.from(lengths, ([address_prefix, prefix_len]) => ({ address_prefix, prefix_len }));
 }

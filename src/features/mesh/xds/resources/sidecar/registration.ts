@@ -3,7 +3,7 @@
 import type { ProxyDefinition, UpstreamDefinition } from "../../../../../config/definitions/proxy-definition.ts";
 import type { NodeService } from "../../../../../types/records.ts";
 import { quote } from "../../../../../util/quote.ts";
-import type { EnvoyJson, Mesh, Resource, Source } from "../source.ts";
+import type { EnvoyJson, Exposure, Mesh, Resource, Source } from "../source.ts";
 import type { Listeners } from "./listeners.ts";
 import type { Report, Settings } from "./settings.ts";
 import type { TlsSettings } from "./tls.ts";
@@ -49,6 +49,9 @@ export interface Sidecar {
   /** For fields below `Proxy`. */
   readonly report: Report;
   readonly meshReport: Report;
+  /** For the public listener and the upstreams, if they speak HTTP. */
+  readonly tracing: EnvoyJson | undefined;
+  readonly exposure: Exposure | null;
   readonly listeners: Listeners;
   /** All resources but the listeners, by kind and name. */
   readonly resources: Map<string, Resource>;
@@ -104,7 +107,6 @@ export function warnOfUnsupported(
   if (proxy.Mode === "transparent") report.warn("Mode", 'cannot be "transparent", so only the listed upstreams work');
   if (proxy.MutualTLSMode === "permissive") report.warn("MutualTLSMode", 'is always "strict"');
   if (isGatewayMode(proxy.MeshGateway?.Mode)) report.warn("MeshGateway.Mode", DIRECTLY);
-  if (proxy.Expose?.Checks) report.warn("Expose.Checks", `${NO_EFFECT}: list the paths in Expose.Paths`);
   for (const field of ["TransparentProxy", "LocalServicePorts"] as const)
     if (isUsed(proxy[field])) report.warn(field, NO_EFFECT);
   for (const field of ["TransparentProxy", "AllowEnablingPermissiveMutualTLS", "ValidateClusters", "Peering"] as const)
@@ -116,4 +118,4 @@ export function warnOfUnsupported(
 export const isGatewayMode = (mode: string | undefined): boolean => mode === "local" || mode === "remote";
 
 /** What happens instead. */
-export const DIRECTLY = "is not supported, so other datacenters are called directly";
+export const DIRECTLY = "is not supported, so other datacenters are called directly (see docs/way-in.md)";

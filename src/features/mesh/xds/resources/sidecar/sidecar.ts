@@ -1,5 +1,6 @@
 // Everything that one Envoy sidecar needs. The intentions, the certificates and the endpoints are parts of their own,
 // so each keeps changing whatever happens to the others. See ../../DESIGN.md.
+import { NO_GATEWAYS } from "../../../../../types/no-gateways.ts";
 import type { NodeService } from "../../../../../types/records.ts";
 import type { Work } from "../../../../../util/interruptible-work.ts";
 import { quote } from "../../../../../util/quote.ts";
@@ -10,13 +11,14 @@ import { Listeners } from "./listeners.ts";
 import { closedDirections, type MeshEntry, type Proxy, type Sidecar, warnOfUnsupported } from "./registration.ts";
 import { Report, Settings } from "./settings.ts";
 import { leafSource } from "./tls.ts";
+import { listenerTracing } from "./tracing.ts";
 import { addUpstreams } from "./upstreams.ts";
 
 /** Envoy's limit. */
 const HEADERS_KB_MAX = 8192;
-/** The keys of `Config` that are for `connect envoy`, which reports on them. */
+/** The keys of `Config` that `connect envoy` or tracing.ts reports on. */
 const BOOTSTRAP_KEYS =
-  /^envoy_(?:(?:dog)?statsd_url|stats_\w+|(?:prometheus|ready)_bind_addr|extra_\w+|tracing_json|bootstrap_json_tpl)$/i;
+  /^envoy_(?:(?:dog)?statsd_url|stats_\w+|(?:prometheus|ready)_bind_addr|extra_\w+|(?:listener_)?tracing_json|bootstrap_json_tpl)$/i;
 
 const nothing = (why: string): Built => ({
   resources: [],
@@ -27,12 +29,16 @@ const nothing = (why: string): Built => ({
 /** The resources of a proxy with its central defaults, or null while something is loading. */
 export function* sidecarOf(mesh: Mesh, instance: NodeService): Work<Built | null> {
   if (instance.Kind !== "connect-proxy")
-    return nothing(`Kind is ${quote(instance.Kind)}, and only "connect-proxy" is supported`);
+    return nothing(
+      `Kind is ${quote(instance.Kind)}, and only "connect-proxy" is supported${instance.Kind.endsWith("-gateway") ? `: ${NO_GATEWAYS}` : ""}`,
+    );
   const entry = mesh.entry("mesh", "mesh");
   if (entry.state === "loading") return null;
   if (entry.state === "failed") return nothing(`The mesh entry cannot be read: ${entry.error.message}`);
   const proxy = instance.Proxy as Proxy;
   const service = proxy.DestinationServiceName!;
+  const exposure = proxy.Expose?.Checks ? mesh.exposure?.(instance.ID) : undefined;
+  if (exposure?.state === "loading") return null;
   const all = new Report();
   const report = all.at("Proxy.");
   const config = new Settings(proxy.Config, report.at("Config."));
@@ -45,6 +51,8 @@ export function* sidecarOf(mesh: Mesh, instance: NodeService): Work<Built | null
     meshEntry: (entry.value ?? {}) as MeshEntry,
     stream: { ...SAME_STREAM, initial_fetch_timeout: config.milliseconds("xds_fetch_timeout_ms") },
     report,
+    tracing: listenerTracing(mesh, proxy.Config, config.report),
+    exposure: exposure?.state === "loaded" ? exposure.value : null,
     meshReport: all.at("mesh entry: "),
     listeners: new Listeners(proxy.AccessLogs ?? {}, config.count("max_request_headers_kb", HEADERS_KB_MAX), report),
     resources: new Map(),

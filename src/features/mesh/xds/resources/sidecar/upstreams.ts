@@ -40,7 +40,7 @@ function* addUpstream(
   parameters: EnvoyJson,
   room: { chars: number },
 ): Work<boolean> {
-  const { mesh, listeners, stream } = sidecar;
+  const { mesh, listeners, stream, tracing } = sidecar;
   const { DestinationName: service = "", DestinationType: type } = upstream;
   const datacenter = upstream.Datacenter || mesh.datacenter;
   const isQuery = type === "prepared_query";
@@ -85,7 +85,10 @@ function* addUpstream(
   // The routes are a resource of their own, so that a change to them closes no connection.
   const proxy = isTcp
     ? listeners.tcpProxy(statPrefix, clusters.get(chain.StartNode)!)
-    : listeners.httpProxy(statPrefix, chain.Protocol, { rds: { route_config_name: id, config_source: stream } });
+    : listeners.httpProxy(statPrefix, chain.Protocol, {
+        rds: { route_config_name: id, config_source: stream },
+        ...(tracing && { tracing }),
+      });
   const place = {
     host: upstream.LocalBindAddress ?? "127.0.0.1",
     port: upstream.LocalBindPort ?? 0,

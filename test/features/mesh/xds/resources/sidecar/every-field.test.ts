@@ -1,4 +1,5 @@
-// Each field that can concern a sidecar either changes its resources or is reported. A new field fails here until it does.
+// Each field that can concern a sidecar either changes its resources or is reported. A new field fails here until it
+// does.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as kinds from "../../../../../../src/features/mesh/config-entry/service-fields.ts";
@@ -12,7 +13,7 @@ const DESCRIPTIVE =
   /^[\w-]+\.(?:Kind|Name|Meta)$|Sources\.0\.(?:Precedence|Legacy\w+|Type|Description)$|Defaults\.(?:Name|Peer)$|\.(?:DestinationServiceID|CentrallyConfigured|Expose\.Port)$/;
 /** A problem must name the first of these in a field's path. */
 const REPORTED =
-  /\b(?:JWT|EnvoyExtensions|TransparentProxy|MutualTLSMode|MeshGateway|RateLimits|Destination|Expose\.Checks|ParsedFromCheck|LocalServicePorts|Envoy\w+JSON|(?<=Limits\.)PassiveHealthCheck|(?<!Overrides\.0\.)Peer|Destination(?:Peer|Namespace|Partition)|AllowEnablingPermissiveMutualTLS|ValidateClusters|Peering|PrioritizeByLocality|FailoverPolicy|Mode)\b/;
+  /\b(?:JWT|EnvoyExtensions|TransparentProxy|MutualTLSMode|MeshGateway|RateLimits|Destination|LocalServicePorts|Envoy\w+JSON|(?<=Limits\.)PassiveHealthCheck|(?<!Overrides\.0\.)Peer|Destination(?:Peer|Namespace|Partition)|AllowEnablingPermissiveMutualTLS|ValidateClusters|Peering|PrioritizeByLocality|FailoverPolicy|Mode)\b/;
 
 /** Values for the fields that take only certain ones. The first match counts. */
 const VALUES: [RegExp, unknown][] = [

@@ -234,8 +234,12 @@ test("each key of a proxy's Config has its effect, in any case and as text", () 
       assert.equal(JSON.stringify(set(wrong).resources), plain);
     }
   }
-  const { said } = build({ Config: { envoy_stats_tags: ["a"], envoy_listener_tracing_json: "{}" } })!;
-  assert.equal(said, "warning: Proxy.Config.envoy_listener_tracing_json is not supported, and has no effect");
+  const { said } = build({ Config: { envoy_stats_tags: ["a"], envoy_listener_tracing_json: "{}", envoy_odd: 1 } })!;
+  assert.equal(said, "warning: Proxy.Config.envoy_odd is not supported, and has no effect");
+  assert.match(
+    build({ Config: { envoy_tracing_json: "{" } })!.said,
+    /^warning: Proxy.Config.envoy_tracing_json keeps Envoy from starting: it must be a string with one JSON object: /,
+  );
 });
 
 test("two upstreams with different limits get a cluster each", () => {

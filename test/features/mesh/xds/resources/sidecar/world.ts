@@ -18,7 +18,9 @@ export const LOADING = { state: "loading" } as const;
 export const failed = (code: OperationalError["code"]) =>
   ({ state: "failed", error: new OperationalError(code, "no") }) as const;
 
-/** The sidecar of "web" in dc1, with all its parts. It is null if it cannot be built; parts that cannot are left out. */
+/**
+ * The sidecar of "web" in dc1, with all its parts. It is null if it cannot be built; parts that cannot are left out.
+ */
 export function build(proxy: Loose, entries: readonly Loose[] = [], reads: Partial<Mesh> = {}) {
   const entry = (kind: string, name: string): Loose =>
     entries.find(({ Kind, Name }) => Kind === kind && Name === name) ?? null;
@@ -45,6 +47,8 @@ export function build(proxy: Loose, entries: readonly Loose[] = [], reads: Parti
     roots: (datacenter) =>
       loaded({ TrustDomain: `${datacenter}.consul`, Roots: [{ RootCert: `root of ${datacenter}` }] }),
     leaf: (service) => loaded({ CertPEM: service, PrivateKeyPEM: "key" }),
+    exposure: () =>
+      loaded({ host: "127.0.0.1", paths: [{ Path: "/up", LocalPathPort: 80, ListenerPort: 21_500 }], direct: [] }),
     ...reads,
   };
   const Proxy = { DestinationServiceName: "web", LocalServicePort: 80, ...proxy };

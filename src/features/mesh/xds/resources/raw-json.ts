@@ -1,0 +1,47 @@
+// The keys of a proxy's `Config` whose values are Envoy's own JSON. Such JSON can read files, run Lua and reach any
+// host from the proxy's machine. ../../actions/raw-json.ts decides whose is obeyed.
+import { invalid } from "../../../../types/error.ts";
+import { configValue } from "../../config-entry/opaque-config.ts";
+import type { EnvoyJson } from "./source.ts";
+
+/** The keys for the bootstrap, and whether each holds one object or several. */
+export const RAW_IN_BOOTSTRAP = {
+  envoy_tracing_json: "one",
+  envoy_stats_config_json: "one",
+  envoy_extra_static_clusters_json: "several",
+  envoy_extra_static_listeners_json: "several",
+  envoy_extra_stats_sinks_json: "several",
+} as const;
+
+/** The key that goes into the HTTP listeners. */
+export const LISTENER_TRACING = "envoy_listener_tracing_json";
+
+/** One of those keys. */
+export type RawKey = keyof typeof RAW_IN_BOOTSTRAP | typeof LISTENER_TRACING;
+
+/** All of them. */
+export const RAW_KEYS = [...Object.keys(RAW_IN_BOOTSTRAP), LISTENER_TRACING] as readonly RawKey[];
+
+const REASON_CHARS_MAX = 200;
+
+/** Why a key of a registration is left out, and what to do. */
+export const notTrusted = (key: string): string =>
+  `${key} is ignored, because the token that registered the proxy lacks mesh:write, or cannot be checked. Raw JSON controls the proxy's machine: put it in proxy-defaults, or in the agent's configuration`;
+
+/** The objects of a key, or none if it is not set. @throws OperationalError that starts with the key */
+export function rawObjects(config: unknown, key: RawKey): EnvoyJson[] {
+  const text = configValue(config, key) ?? "";
+  const isList = key !== LISTENER_TRACING && RAW_IN_BOOTSTRAP[key] === "several";
+  const expected = `${key} must be a string with ${isList ? "JSON objects between commas" : "one JSON object"}`;
+  if (typeof text !== "string") throw invalid(expected);
+  if (text.trim() === "") return [];
+  let objects: unknown[];
+  try {
+    // As in Consul, a list has no brackets. They do no harm, though.
+    objects = isList ? JSON.parse(text.trimStart().startsWith("[") ? text : `[${text}]`) : [JSON.parse(text)];
+  } catch (error) {
+    throw invalid(`${expected}: ${(error as Error).message.replace(/\s+/g, " ").slice(0, REASON_CHARS_MAX)}`);
+  }
+  if (objects.some((each) => typeof each !== "object" || each === null || Array.isArray(each))) throw invalid(expected);
+  return objects as EnvoyJson[];
+}

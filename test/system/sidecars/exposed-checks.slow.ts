@@ -1,0 +1,81 @@
+// `Expose.Checks` with a real Envoy. The checks name a host that does not listen, so only the sidecar can pass them.
+import assert from "node:assert/strict";
+import { createServer } from "node:http2";
+import { connect } from "node:net";
+import { test } from "node:test";
+import type { HealthCheck } from "../../../src/types/records.ts";
+import { envoyUnavailable } from "../../support/envoy.ts";
+import { eventually } from "../../support/eventually.ts";
+import { freePorts } from "../../support/ports.ts";
+import { call, firstBytes, httpApp, rawRequest, Site, speaks, statusIn } from "./mesh.ts";
+
+/** Answers every call as a gRPC server that is serving. */
+const grpcApp = () =>
+  createServer().on("stream", (stream) => {
+    stream.on("error", () => {}).resume();
+    stream.respond({ ":status": 200, "content-type": "application/grpc" }, { waitForTrailers: true });
+    stream.on("wantTrailers", () => stream.sendTrailers({ "grpc-status": 0 }));
+    stream.end(Buffer.from([0, 0, 0, 0, 2, 8, 1]));
+  });
+
+/** Two free ports in a row. */
+async function portRange(): Promise<number> {
+  for (;;) {
+    const ports = await freePorts(8);
+    const first = ports.find((port) => ports.includes(port + 1));
+    if (first !== undefined) return first;
+  }
+}
+
+test(
+  "the agent's checks go through the sidecar, which lets nobody else in",
+  { skip: envoyUnavailable() },
+  async (t) => {
+    const first = await portRange();
+    const site = await Site.start({ config: { ports: { expose_min_port: first, expose_max_port: first + 1 } } });
+    t.after(() => site.stop());
+    const [http, grpc] = [await site.serve(httpApp("api")), await site.serve(grpcApp())];
+    const Checks = [
+      { CheckID: "http", HTTP: `http://127.0.0.3:${http}/health?deep=1` },
+      { CheckID: "grpc", GRPC: `127.0.0.3:${grpc}/api` },
+      { CheckID: "tls", HTTP: `https://127.0.0.3:${http}/` },
+    ].map((check) => ({ ...check, Interval: "1s" }));
+    const service = { Name: "api", Port: http, Checks };
+    const shows = (expected: string) =>
+      eventually(
+        `the catalog has ${expected}`,
+        async () => {
+          const checks: HealthCheck[] = await site.ask("GET", "health/checks/api");
+          const [a, b] = ["http", "grpc"].map((id) => checks.find(({ CheckID }) => CheckID === id));
+          return [a, b].map((each) => `${each?.Status} ${each?.ExposedPort}`).join() === expected;
+        },
+        60_000,
+      );
+    const [exposed, direct] = [`passing ${first},passing ${first + 1}`, "critical 0,critical 0"];
+
+    const { port } = await site.sidecar(service, { Expose: { Checks: true } });
+    await shows(exposed);
+    assert.match((await site.ask("GET", "agent/checks")).http.Output, /"url":"\/health\?deep=1"/);
+    assert.equal((await call(first, "/admin")).status, 404);
+    const from = async (localAddress: string) =>
+      statusIn(await firstBytes(connect({ host: "127.0.0.1", port: first, localAddress }), rawRequest("/health")));
+    assert.deepEqual([await from("127.0.0.1"), await from("127.0.0.2")], [200, 0]);
+    await site.reports("api", "warning", /Expose.Checks leaves out the check "tls", because it uses TLS/);
+    await site.ask("PUT", "agent/check/register", { ...Checks[0], CheckID: undefined, Name: "late", ServiceID: "api" });
+    await site.reports("api", "warning", /the check "late", because no port up to ports.expose_max_port is free/);
+    await site.ask("PUT", "agent/check/deregister/late");
+
+    // A proxy of another service must not get these checks, with their headers.
+    const Proxy = { DestinationServiceName: "other", DestinationServiceID: "api", Expose: { Checks: true } };
+    await site.ask("PUT", "agent/service/register", { Kind: "connect-proxy", Name: "other-proxy", Port: 1, Proxy });
+    await site.register(service, {}, port);
+    await shows(direct);
+    await eventually("the listener is gone", async () => (await call(first, "/health")).status === 0, 60_000);
+
+    await site.write(speaks("api", "http", { Expose: { Checks: true } }));
+    await shows(exposed);
+    await site.assertNothingRejected();
+    await site.ask("PUT", "agent/service/deregister/api-sidecar-proxy");
+    await shows(direct);
+  },
+);
