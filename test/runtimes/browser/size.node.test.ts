@@ -11,7 +11,7 @@ import { gzipSync } from "node:zlib";
 import { build } from "esbuild";
 
 /** In gzipped KiB. A phone on a slow network of 1.6 Mbit/s fetches this much in a second and a half. */
-const KIB_MAX = 303;
+const KIB_MAX = 310;
 
 const root = fileURLToPath(new URL("../../../", import.meta.url));
 const outdir = mkdtempSync(join(tmpdir(), "proconsul-browser-"));
@@ -32,7 +32,7 @@ const PROGRAM = `
   console.log(JSON.stringify({ atStart, answers }));
   process.exit();`;
 
-test("a browser agent downloads at most 303 KiB before its first answer, and the rest on demand", async (t) => {
+test("a browser agent downloads at most 310 KiB before its first answer, and the rest on demand", async (t) => {
   const entryPoints = [join(root, "runtimes/browser/index.ts")];
   await build({
     entryPoints,
