@@ -4,8 +4,9 @@
 import { parseArgs } from "node:util";
 import { RUNTIMES } from "../test/system/conformance/agent-process.ts";
 import { type Comparison, consulOnPath } from "./compare-consul/agents.ts";
+import { compareChecks } from "./compare-consul/checks.ts";
 
-const COMPARISONS = new Map<string, Comparison>();
+const COMPARISONS = new Map<string, Comparison>([["checks", compareChecks]]);
 
 function refuse(message: string): never {
   console.error(message);

@@ -96,6 +96,8 @@ export interface Platform {
   systemCheck?(spec: SystemCheckSpec, signal: AbortSignal): Promise<CheckOutcome>;
   /** Returns why a check can never run here, or null. If absent, such checks are accepted and turn critical. */
   checkRefusal?(spec: CheckSpec): string | null;
+  /** The TCP port with a name such as "ssh". */
+  readonly portNamed?: (name: string) => number | undefined;
   /** Forwards DNS questions for names outside the agent's domain. Absent if the runtime has no UDP. */
   readonly dns?: DnsClient;
   /** Runs programs for script checks and watch handlers. Absent if the runtime cannot. */
@@ -338,6 +340,8 @@ export interface HttpProbeRequest extends CheckTls {
   followRedirects: boolean;
   /** The request is for a watch handler or a login, so `enable_agent_tls_for_checks` does not apply. */
   withoutAgentTls?: boolean;
+  /** The request may be repeated in another spelling or protocol if it fails. */
+  isCheck?: boolean;
   /** The CA certificates to trust instead of the system's, in PEM. Set it only if the probe has `takesCaCert`. */
   caCert?: string;
   /** Aborts the request, including the reading of the reply. */

@@ -3,8 +3,7 @@ import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
 import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { connect, type Socket as NetSocket } from "node:net";
-import { connect as connectTls, type ConnectionOptions } from "node:tls";
+import type { ConnectionOptions } from "node:tls";
 import { hostname } from "node:os";
 import { TIMER_MS_MAX } from "../../src/util/duration.ts";
 import type {
@@ -28,8 +27,8 @@ import type {
 } from "../../src/platform.ts";
 import { readableError } from "./file-error.ts";
 import { hostFacts, ownAddresses, runtimeFacts } from "./host-facts.ts";
-import { checkLookup } from "./checks/check-lookup.ts";
-import { checkTlsOptions } from "./checks/check-tls.ts";
+import { dialCheck } from "./checks/check-dial.ts";
+import { checkTlsOptions, widened } from "./checks/check-tls.ts";
 import { cipher } from "./cipher.ts";
 import { cloudLookup } from "./cloud-lookup.ts";
 import { compression, gzip } from "./compression.ts";
@@ -43,6 +42,7 @@ import { recurse } from "./dns.ts";
 import { forwardingAddresses } from "./forwarding-addresses.ts";
 import { cacheBytes, heapUse } from "./heap-watch.ts";
 import { runProgram } from "./checks/run-program.ts";
+import { portNamed } from "./checks/service-ports.ts";
 import { checkRefusal, systemCheck } from "./checks/system-checks.ts";
 import { engineFacts, hostUsage } from "./host-usage.ts";
 import { acceptedCount } from "./open-port.ts";
@@ -50,7 +50,6 @@ import { LogFile } from "./log-file.ts";
 import { httpPeers } from "./peers.ts";
 import type { NodeTls } from "./tls/agent-tls.ts";
 import { verifiedFetch } from "./tls/outside-fetch.ts";
-import { openTrusted } from "./tls/trust.ts";
 import { openWebSocket } from "./web-socket.ts";
 import { OperationalError } from "../../src/types/error.ts";
 
@@ -112,6 +111,7 @@ export class NodePlatform implements Platform {
   readonly knock: typeof knock = knock;
   readonly accepted: () => number = acceptedCount;
   readonly systemCheck: typeof systemCheck = systemCheck;
+  readonly portNamed: typeof portNamed = portNamed;
   readonly checkRefusal: typeof checkRefusal = checkRefusal;
   readonly discover: NonNullable<Platform["discover"]> = cloudLookup;
   readonly sendStatsd: NonNullable<Platform["sendStatsd"]> = async (...args) =>
@@ -143,7 +143,7 @@ export class NodePlatform implements Platform {
     this.http = httpProbeBy(process.env, tlsOptions);
     this.http2 = http2ProbeBy(tlsOptions);
     this.tcp = {
-      connect: (host, port, timeoutMs, tls) => connectTcp(host, port, timeoutMs, tls && tlsOptions(tls, host)),
+      connect: (host, port, timeoutMs, tls) => connectTcp(host, port, timeoutMs, tls && widened(tlsOptions(tls, host))),
     };
   }
 
@@ -215,24 +215,13 @@ export class NodePlatform implements Platform {
 
 async function connectTcp(host: string, port: number, timeoutMs: number, tls?: ConnectionOptions): Promise<void> {
   const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-  const to = { host, port, autoSelectFamily: true, lookup: checkLookup };
-  const sockets: NetSocket[] = [];
-  const open = (options?: ConnectionOptions): Promise<NetSocket> =>
-    new Promise((resolve, reject) => {
-      const socket = options === undefined ? connect(to) : connectTls({ ...to, ...options });
-      sockets.push(socket);
-      // There may be several errors, since the connection can be reset while it closes.
-      socket.on("error", reject).once(options === undefined ? "connect" : "secureConnect", () => resolve(socket));
-    });
-  let timer: ReturnType<typeof setTimeout> | undefined;
+  const late = new AbortController();
+  const timer = setTimeout(() => late.abort(), timeoutMs);
   try {
-    await new Promise((resolve, reject) => {
-      timer = setTimeout(() => reject(dialTimeout(address)), timeoutMs);
-      const opening = tls === undefined ? open() : openTrusted(tls, host, open);
-      opening.then(resolve, (error: NodeJS.ErrnoException) => reject(dialError(address, error)));
-    });
+    (await dialCheck({ host, port }, tls, late.signal)).destroy();
+  } catch (error) {
+    throw late.signal.aborted ? dialTimeout(address) : dialError(address, error as Error);
   } finally {
     clearTimeout(timer);
-    for (const socket of sockets) socket.destroy();
   }
 }

@@ -41,8 +41,29 @@ export function healthOutcome(
   const { ":status": http = "", "grpc-status": code, "grpc-message": message = "" } = headers;
   if (code === undefined) return failed(`no gRPC server: HTTP status ${http}`);
   if (code !== "0") return failed(`error ${code}${message === "" ? "" : `: ${message}`}`);
-  // Protobuf omits fields whose value is zero.
-  const status = body[HEAD_BYTES] === STATUS_FIELD ? (body[HEAD_BYTES + 1] ?? 0) : 0;
+  const status = statusIn(body);
   if (status !== SERVING) return failed(STATUSES[status] ?? `status ${status}`);
   return { status: "passing", output: `gRPC check ${target}: success` };
+}
+
+/** Finds the status among any other fields. Protobuf omits it if it is zero. */
+function statusIn(body: Uint8Array): number {
+  let at = HEAD_BYTES;
+  const number = (): number => {
+    let value = 0;
+    for (let shift = 0, byte = 0x80; byte >= 0x80 && shift < 70; shift += 7) {
+      byte = body[at++] ?? 0;
+      value += (byte & 0x7f) * 2 ** shift;
+    }
+    return value;
+  };
+  let status = 0;
+  // A second message starts with a zero, which is no tag.
+  for (let tag = number(); tag !== 0; tag = number()) {
+    const type = tag % 8;
+    const value = type === 0 || type === 2 ? number() : 0;
+    if (tag === STATUS_FIELD) status = value;
+    at += [0, 8, value, 0, 0, 4][type] ?? body.length;
+  }
+  return status;
 }

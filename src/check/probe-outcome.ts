@@ -84,7 +84,10 @@ export function scriptTimeout(timeoutMs: number, tail: Uint8Array, total: number
 }
 
 /** Splits "host:port", where an IPv6 host is in brackets. Returns an error message if the address is invalid. */
-export function splitAddress(address: string): { host: string; port: number } | string {
+export function splitAddress(
+  address: string,
+  portNamed?: (name: string) => number | undefined,
+): { host: string; port: number } | string {
   const colon = address.lastIndexOf(":");
   const bracket = address.lastIndexOf("]");
   if (colon < 0 || colon < bracket) return "missing port in address";
@@ -94,7 +97,7 @@ export function splitAddress(address: string): { host: string; port: number } | 
     host = host.slice(1, -1);
   } else if (host.includes(":")) return "too many colons in address";
   const digits = address.slice(colon + 1);
-  const port = /^\d{1,5}$/.test(digits) ? Number(digits) : 0;
+  const port = /^\+?\d+$/.test(digits) ? Number(digits) : (portNamed?.(digits) ?? 0);
   if (port < 1 || port > 65_535) return `invalid port ${JSON.stringify(digits)}`;
   // Go dials the local host when none is given.
   return { host: host === "" ? "localhost" : host, port };

@@ -1,68 +1,139 @@
-// HTTP checks using `node:http`, on Node, Bun and Deno. Unlike `fetch`, it allows a custom Host header, a body with any
-// method, any port, a dedicated connection and TLS options.
-import type { IncomingMessage } from "node:http";
-import { Readable } from "node:stream";
+// HTTP checks on Node, Bun and Deno. What Go's client takes, they take. Unlike `fetch`, they allow a custom Host
+// header, a body with any method, any port, a dedicated connection and TLS options.
+import { pipeline, Readable } from "node:stream";
+import type { ConnectionOptions, TLSSocket } from "node:tls";
+import { createGunzip } from "node:zlib";
 import { followRedirects, type Redirectable } from "../../../src/agent/local/probe-redirects.ts";
-import type { HttpProbe, HttpProbeRequest } from "../../../src/platform.ts";
-import { httpCall } from "../http-client.ts";
-import { checkLookup } from "./check-lookup.ts";
-import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
+import type { HttpProbe, HttpProbeAnswer, HttpProbeRequest } from "../../../src/platform.ts";
+import { isOldBun } from "../old-bun.ts";
+import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";
+import { connectFor, type Incoming, type Outgoing, outgoing, sendHttp1 } from "./http1-request.ts";
+import { sendHttp2 } from "./http2-request.ts";
+import { sendOnOldBun } from "./old-bun-requests.ts";
 import { type Environment, proxyFor } from "./proxy-environment.ts";
+import { escaped, originOf, type RequestTarget, tidiedTarget, writtenTarget } from "./request-target.ts";
+
+/** The statuses with which servers of HTTP/2 turn down HTTP/1.1. */
+const WRONG_PROTOCOL = new Set([400, 403, 421, 426, 505]);
+
+type Send = (asked: HttpProbeRequest, target: RequestTarget | null) => Promise<Redirectable>;
 
 /** Creates an HTTP probe that uses the proxies named in `environment`. */
-export const httpProbeBy = (environment: Environment, tlsOptions: CheckTlsOptions = checkTlsOptions): HttpProbe => ({
-  takesCaCert: true,
-  request: (asked) =>
-    followRedirects(asked, (next) => answered(next, environment, asked.withoutAgentTls ? checkTlsOptions : tlsOptions)),
-});
-
-async function answered(
-  asked: HttpProbeRequest,
-  environment: Environment,
-  tlsOptions: CheckTlsOptions,
-): Promise<Redirectable> {
-  const answer = await send(asked, environment, tlsOptions);
-  const { statusCode = 0, statusMessage = "", headers } = answer;
-  const body = Readable.toWeb(answer) as ReadableStream<Uint8Array>;
+export function httpProbeBy(environment: Environment, tlsOptions: CheckTlsOptions = checkTlsOptions): HttpProbe {
+  const send: Send = async (asked, target) => {
+    if (target === null) throw new Error("Invalid URL: write it like http://localhost:8080/health");
+    const request = outgoing(asked, target, proxyFor(originOf(target), environment));
+    const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
+    const optionsOf = asked.withoutAgentTls ? checkTlsOptions : tlsOptions;
+    const tls = target.isSecure ? { ...optionsOf(asked, target.host), ...trusted } : {};
+    if (isOldBun) return answerOf(await sendOnOldBun(request, tls), request);
+    if (target.isSecure && asked.isCheck) return answerOf(await inEitherProtocol(request, widened(tls)), request);
+    return answerOf(await sendHttp1(await connectFor(request, tls), request), request);
+  };
   return {
-    status: statusCode,
-    reason: statusMessage,
-    body,
-    location: headers.location ?? null,
-    retryAfter: headers["retry-after"],
+    takesCaCert: true,
+    request: (asked) => (asked.isCheck ? inEitherSpelling(asked, send) : inTidySpelling(asked, send)),
   };
 }
 
-async function send(
-  asked: HttpProbeRequest,
-  environment: Environment,
-  tlsOptions: CheckTlsOptions,
-): Promise<IncomingMessage> {
-  const url = new URL(asked.url);
-  const isSecure = url.protocol === "https:";
-  if (!isSecure && url.protocol !== "http:")
-    throw new Error(`unsupported protocol scheme "${url.protocol.slice(0, -1)}"`);
-  const trusted = asked.caCert === undefined ? {} : { ca: asked.caCert };
-  return httpCall({
-    url,
-    method: asked.method,
-    headers: headersOf(asked),
-    body: asked.body === "" ? undefined : asked.body,
-    proxy: proxyFor(url, environment),
-    tls: isSecure ? { ...tlsOptions(asked, url.hostname), ...trusted } : {},
-    // Use a dedicated connection and close it afterwards.
-    agent: false,
-    // Lenient parsing is only dangerous on connections that are reused.
-    insecureHTTPParser: true,
-    lookup: checkLookup,
-    signal: asked.signal,
+const inTidySpelling = (asked: HttpProbeRequest, send: Send): Promise<HttpProbeAnswer> =>
+  followRedirects(asked, async (next) => send(next, tidiedTarget(next.url) ?? writtenTarget(next.url)));
+
+/** Sends the URL as Go does. If that fails and `URL` spells it differently, a server may depend on that spelling. */
+function inEitherSpelling(asked: HttpProbeRequest, send: Send): Promise<HttpProbeAnswer> {
+  let differs = false;
+  const first = followRedirects(asked, async (next) => {
+    const [written, tidied] = [writtenTarget(next.url), tidiedTarget(next.url)];
+    if (written !== null && tidied !== null) differs ||= JSON.stringify(written) !== JSON.stringify(tidied);
+    return send(next, written ?? tidied);
   });
+  return better(
+    first,
+    (answer) => (differs && !isHealthy(answer?.status ?? 0) ? inTidySpelling(asked, send) : null),
+    (answer) => void answer.body?.cancel().catch(() => {}),
+  );
 }
 
-function headersOf({ headers }: HttpProbeRequest): Record<string, string | string[]> {
-  const byName = new Map<string, string[]>();
-  for (const [name, value] of headers) byName.set(name, [...(byName.get(name) ?? []), value]);
-  return Object.fromEntries(
-    Array.from(byName, ([name, values]) => [name, values.length === 1 ? (values[0] as string) : values]),
+/**
+ * Go prefers HTTP/2 over TLS. Here it is the second choice, because the runtimes' HTTP/2 has lower limits, and costs
+ * more for one request.
+ */
+function inEitherProtocol(request: Outgoing, tls: ConnectionOptions): Promise<Incoming> {
+  let isConnected = false;
+  const first = connectFor(request, tls).then((socket) => {
+    isConnected = true;
+    return sendHttp1(socket, request);
+  });
+  const second = async (): Promise<Incoming> => {
+    const socket = await connectFor(request, { ...tls, ALPNProtocols: ["h2", "http/1.1"] });
+    if ((socket as TLSSocket).alpnProtocol === "h2") return sendHttp2(socket, request);
+    if (!isConnected) return sendHttp1(socket, request);
+    socket.destroy();
+    throw new Error("the server has no HTTP/2");
+  };
+  const mayHelp = (reply: Incoming | null, error: unknown): boolean =>
+    reply === null
+      ? isConnected || /alert|ECONNRESET|closed|disconnected/i.test(`${(error as NodeJS.ErrnoException).code} ${error}`)
+      : WRONG_PROTOCOL.has(reply.status);
+  return better(
+    first,
+    (reply, error) => (mayHelp(reply, error) ? second() : null),
+    (reply) => reply.close(),
   );
+}
+
+const isHealthy = (status: number): boolean => status >= 200 && status < 300;
+
+/** The outcome of `first`, unless `again` starts a second attempt that gets further. The other reply is dropped. */
+async function better<T extends { status: number }>(
+  first: Promise<T>,
+  again: (reply: T | null, error: unknown) => Promise<T> | null,
+  drop: (reply: T) => void,
+): Promise<T> {
+  let error: unknown;
+  const reply = await first.catch((thrown: unknown) => ((error = thrown), null));
+  const other = (await again(reply, error)?.catch(() => null)) ?? null;
+  if (other === null || reply === null) return other ?? first;
+  const isBetter = other.status < 400 || other.status === 429;
+  drop(isBetter ? reply : other);
+  return isBetter ? other : reply;
+}
+
+function answerOf(reply: Incoming, { method, signal }: Outgoing): Redirectable {
+  const { status, headers } = reply;
+  const location = headers.get("location")?.[0];
+  const isEmpty = method === "HEAD" || status < 200 || status === 204 || status === 304;
+  if (isEmpty) reply.close();
+  return {
+    status,
+    reason: Buffer.from(reply.reason, "latin1").toString(),
+    body: isEmpty ? new Blob([]).stream() : bodyOf(reply, signal),
+    location: location === undefined ? null : escaped(location, /[\u0080-\u00ff]/g),
+    retryAfter: headers.get("retry-after")?.[0],
+  };
+}
+
+/** Reads and unpacks only as much as is asked for, and then closes the connection. */
+function bodyOf({ body, headers, close }: Incoming, signal: AbortSignal): ReadableStream<Uint8Array> {
+  const isPacked = headers.get("content-encoding")?.[0]?.toLowerCase() === "gzip";
+  const unpacked = isPacked ? pipeline(Readable.from(body, { objectMode: false }), createGunzip(), () => {}) : null;
+  const chunks = ((unpacked ?? body) as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]();
+  const end = (): void => {
+    close();
+    unpacked?.destroy();
+  };
+  return new ReadableStream({
+    async pull(controller) {
+      try {
+        const next = await chunks.next();
+        signal.throwIfAborted();
+        if (next.done !== true) return controller.enqueue(next.value);
+        controller.close();
+      } catch (error) {
+        controller.error(error);
+      }
+      end();
+    },
+    cancel: end,
+  });
 }

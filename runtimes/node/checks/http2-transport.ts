@@ -1,15 +1,24 @@
 // gRPC and H2PING checks using `node:http2`, on Node, Bun and Deno.
-import { type ClientHttp2Session, connect } from "node:http2";
-import type { ConnectionOptions, TLSSocket } from "node:tls";
+import { type ClientHttp2Session, type ClientSessionOptions, connect } from "node:http2";
+import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { Http2Place, Http2Probe } from "../../../src/platform.ts";
 import { concat } from "../../../src/util/bytes.ts";
 import { surviveGoaway } from "../deno-goaway.ts";
-import { openTrusted } from "../tls/trust.ts";
-import { checkLookup } from "./check-lookup.ts";
-import { type CheckTlsOptions, checkTlsOptions } from "./check-tls.ts";
+import { isOldBun } from "../old-bun.ts";
+import { dialCheck } from "./check-dial.ts";
+import { type CheckTlsOptions, checkTlsOptions, widened } from "./check-tls.ts";
+import { sessionOnOldBun } from "./old-bun-requests.ts";
+import { originOf } from "./request-target.ts";
+import { portNamed } from "./service-ports.ts";
 
-/** Longer responses are rejected. */
-const BODY_BYTES_MAX = 65_536;
+/** Longer responses are rejected, as by gRPC's clients. */
+const BODY_BYTES_MAX = (4 << 20) + 5;
+
+/** The runtimes' defaults are 128 headers and 64 KiB. */
+export const HTTP2_LIMITS: ClientSessionOptions = {
+  maxHeaderListPairs: 10_000,
+  settings: { maxHeaderListSize: 1 << 20 },
+};
 
 /** Creates the HTTP/2 probe for checks. */
 export const http2ProbeBy = (tlsOptions: CheckTlsOptions = checkTlsOptions): Http2Probe => ({
@@ -46,33 +55,32 @@ async function withSession<T>(
   tlsOptions: CheckTlsOptions,
   use: (session: ClientHttp2Session, resolve: (value: T) => void, reject: (error: Error) => void) => void,
 ): Promise<T> {
-  const url = new URL(`${tls === null ? "http" : "https"}://${address}`);
-  const sessions: ClientHttp2Session[] = [];
-  const until = <R>(
-    session: ClientHttp2Session,
-    start: (resolve: (value: R) => void, reject: (error: Error) => void) => void,
-  ): Promise<R> =>
-    new Promise((resolve, reject) => {
+  const place = splitAddress(address, portNamed);
+  if (typeof place === "string") throw new Error(place);
+  // gRPC reads its target as a URL, so a zone follows "%25" there.
+  const host = place.host.replace(/%25(?=.)/, "%");
+  const secured = tls === null ? undefined : widened(tlsOptions(tls, host));
+  const url = originOf({ isSecure: tls !== null, host, port: place.port });
+  const socket = isOldBun
+    ? null
+    : await dialCheck({ ...place, host }, secured && { ...secured, ALPNProtocols: ["h2"] }, signal);
+  const session =
+    socket === null
+      ? await sessionOnOldBun(url, host, secured, signal)
+      : connect(url, { ...HTTP2_LIMITS, createConnection: () => socket });
+  surviveGoaway(session);
+  try {
+    return await new Promise<T>((resolve, reject) => {
       signal.addEventListener("abort", () => reject(new Error("aborted")), { once: true });
       if (signal.aborted) reject(new Error("aborted"));
       // There may be several errors.
       session.on("error", reject);
       session.on("close", () => reject(new Error("the connection was closed before the answer")));
-      start(resolve, reject);
+      const connected = socket === null ? Promise.resolve() : new Promise((done) => session.once("connect", done));
+      connected.then(() => use(session, resolve, reject)).catch(reject);
     });
-  const open = (options: ConnectionOptions): Promise<ClientHttp2Session> => {
-    const session = connect(url, { lookup: checkLookup, ...options });
-    surviveGoaway(session);
-    sessions.push(session);
-    return until(session, (resolve) => session.once("connect", () => resolve(session)));
-  };
-  try {
-    const host = url.hostname.replace(/[[\]]/g, "");
-    const session = await (tls === null
-      ? open({})
-      : openTrusted(tlsOptions(tls, host), host, open, ({ socket }) => socket as TLSSocket));
-    return await until<T>(session, (resolve, reject) => use(session, resolve, reject));
   } finally {
-    for (const session of sessions) session.destroy();
+    session.destroy();
+    socket?.destroy();
   }
 }

@@ -6,6 +6,7 @@ import { splitAddress } from "../../../src/check/probe-outcome.ts";
 import type { CheckSpec } from "../../../src/check/spec.ts";
 import { dialReason } from "../dial-error.ts";
 import { sendDatagram, withUdpSocket } from "../udp-socket.ts";
+import { portNamed } from "./service-ports.ts";
 
 /** Runs the check once. */
 export async function probeUdp(
@@ -13,7 +14,7 @@ export async function probeUdp(
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
   const failed = (why: string): CheckOutcome => ({ status: "critical", output: `dial udp ${address}: ${why}` });
-  const target = splitAddress(address);
+  const target = splitAddress(address, (name) => portNamed(name, "udp"));
   if (typeof target === "string") return failed(target);
   const timeout = AbortSignal.timeout(Math.ceil(timeoutMs));
   let isConnected = false;

@@ -39,8 +39,8 @@ export function withTrust(options: ConnectionOptions): ConnectionOptions {
 
 /** The context of `withTrust`. */
 function trustingContext(options: ConnectionOptions): SecureContext {
-  const { ca, cert, key, ciphers, minVersion, ecdhCurve } = options;
-  const name = JSON.stringify([ca, cert, key, ciphers, minVersion, ecdhCurve]);
+  const { ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions } = options;
+  const name = JSON.stringify([ca, cert, key, ciphers, minVersion, ecdhCurve, secureOptions]);
   let context = contexts.get(name);
   if (context !== undefined) return context;
   context = createSecureContext({ ...options, ca: ca ?? machineRoots().map(String), allowPartialTrustChain: true });

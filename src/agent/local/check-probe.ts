@@ -30,7 +30,7 @@ export interface ProbeOutcome extends CheckOutcome {
 
 /** Dependencies of `probe`. */
 export interface ProbeMeans {
-  platform: Pick<Platform, "fetch" | "http" | "http2" | "tcp" | "exec" | "systemCheck">;
+  platform: Pick<Platform, "fetch" | "http" | "http2" | "tcp" | "exec" | "systemCheck" | "portNamed">;
   timers: Timers;
 }
 
@@ -77,6 +77,7 @@ async function probeHttp(spec: HttpSpec, means: ProbeMeans, signal: AbortSignal)
     followRedirects: !disableRedirects,
     tlsServerName,
     tlsSkipVerify,
+    isCheck: true,
   };
   try {
     const answer = await exchange(asked, { timeoutMs, bodyBytesMax }, means, signal);
@@ -91,6 +92,8 @@ function probeHeaders(spec: HttpSpec): [string, string][] {
   const headers: [string, string][] = [];
   const names = new Set<string>();
   for (const [name, values] of Object.entries(spec.headers)) {
+    // An empty value means the default.
+    if (/^(user-agent|accept)$/i.test(name) && !values[0]) continue;
     names.add(name.toLowerCase());
     for (const value of values) headers.push([name, value]);
   }
@@ -107,7 +110,7 @@ async function probeTcp(
   signal: AbortSignal,
 ): Promise<CheckOutcome> {
   if (platform.tcp === undefined) return tcpFailure("TCP checks cannot be run: this runtime has no sockets");
-  const address = splitAddress(spec.address);
+  const address = splitAddress(spec.address, platform.portNamed);
   if (typeof address === "string") return tcpFailure(`dial tcp: address ${spec.address}: ${address}`);
   const { tcp } = platform;
   const late = `dial tcp ${spec.address}: i/o timeout`;
@@ -132,7 +135,7 @@ async function probeHttp2(
   const failed = (why: string): CheckOutcome => ({ status: "critical", output: `${kind} check ${target}: ${why}` });
   const { http2 } = platform;
   if (http2 === undefined) return failed("this runtime has no HTTP/2 client");
-  const place = splitAddress(address);
+  const place = splitAddress(address, platform.portNamed);
   if (typeof place === "string") return failed(place);
   try {
     return await inTime(timers, timeoutMs, signal, async (inner) => {

@@ -5,7 +5,10 @@ import type { HttpProbeAnswer, HttpProbeRequest } from "../../platform.ts";
 /** The request fails on the tenth redirect. */
 const REDIRECTS_MAX = 10;
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
-const SECRET = /^(host|authorization|cookie|www-authenticate)$/i;
+const SECRET = /^(cookie2?|(proxy-)?authorization|(www|proxy)-authenticate)$/i;
+const OF_BODY = /^content-(type|encoding|language|location)$/i;
+/** A URL's scheme with its login, and its host with its port. */
+const ORIGIN = /^((?:https?:)?\/\/(?:[^/?#]*@)?)([^/?#]*)/i;
 
 /** A reply with its Location header. */
 export interface Redirectable extends HttpProbeAnswer {
@@ -24,24 +27,49 @@ export async function followRedirects(
   for (let left = REDIRECTS_MAX - 1; ; left--) {
     const answer = await send(next);
     const { location } = answer;
-    if (!asked.followRedirects || location === null || !REDIRECTS.has(answer.status)) return answer;
+    if (!asked.followRedirects || !location || !REDIRECTS.has(answer.status)) return answer;
     // Do not wait for the connection to close.
     void answer.body?.cancel().catch(() => {});
     if (left === 0) throw new Error(`stopped after ${REDIRECTS_MAX} redirects`);
-    next = redirected(next, location, answer.status);
+    next = redirected(asked, next, location, answer.status);
   }
 }
 
 /** Builds the request that follows a redirect. 301, 302 and 303 turn it into a GET without a body. */
-function redirected(asked: HttpProbeRequest, location: string, status: number): HttpProbeRequest {
-  const from = new URL(asked.url);
-  const url = new URL(location, from);
+function redirected(
+  first: HttpProbeRequest,
+  asked: HttpProbeRequest,
+  location: string,
+  status: number,
+): HttpProbeRequest {
+  const [from, base] = parsed(asked.url);
+  const [to, written] = parsed(location, from);
+  const place = written ?? (ORIGIN.test(location) ? undefined : base);
   const keeps = status === 307 || status === 308 || /^(get|head)$/i.test(asked.method);
-  return {
-    ...asked,
-    url: url.href,
-    method: keeps ? asked.method : "GET",
-    body: keeps ? asked.body : "",
-    headers: url.host === from.host ? asked.headers : asked.headers.filter(([name]) => !SECRET.test(name)),
-  };
+  const isSameHost = to.host === from.host && place === base;
+  const [origin, firstPlace] = parsed(first.url);
+  const isTrusted = place === firstPlace && `.${to.hostname}`.endsWith(`.${origin.hostname}`);
+  const isReferer = (name: string): boolean => /^referer$/i.test(name);
+  const hasOwnReferer = first.headers.some(([name]) => isReferer(name));
+  const headers = asked.headers.filter(([name]) => {
+    if (/^host$/i.test(name)) return isSameHost;
+    if (SECRET.test(name)) return isTrusted;
+    return isReferer(name) ? hasOwnReferer : keeps || !OF_BODY.test(name);
+  });
+  // A watch handler's URL may itself be a secret.
+  if (first.isCheck && !hasOwnReferer && (from.protocol === "http:" || to.protocol === "https:"))
+    headers.push(["Referer", `${from.protocol}//${base ?? from.host}${from.pathname}${from.search}`]);
+  const url = place === undefined ? to.href : to.href.replace(ORIGIN, (_all, start: string) => start + place);
+  return { ...asked, url, method: keeps ? asked.method : "GET", body: keeps ? asked.body : "", headers };
+}
+
+/** Parses a URL. A host that only Go takes, such as ":8080", is returned beside a URL with a stand-in. */
+function parsed(url: string, base?: URL): [url: URL, place?: string] {
+  const place = ORIGIN.exec(url)?.[2];
+  try {
+    return [new URL(url, base)];
+  } catch (error) {
+    if (!place) throw error;
+    return [new URL(url.replace(ORIGIN, "$1host.invalid"), base), place];
+  }
 }

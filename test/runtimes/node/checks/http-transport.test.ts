@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import { connect, createServer as createTcpServer, type AddressInfo, type Socket } from "node:net";
+import { Readable } from "node:stream";
 import { after, before, test } from "node:test";
 import { httpProbeBy } from "../../../../runtimes/node/checks/http-transport.ts";
 import { proxyFor } from "../../../../runtimes/node/checks/proxy-environment.ts";
+import { ReplyReader } from "../../../../runtimes/node/checks/reply-reader.ts";
 import type { HttpProbeRequest } from "../../../../src/platform.ts";
 import { certificate } from "../../../support/certificate.ts";
 
@@ -302,4 +304,32 @@ test("HTTP check proxies: plain requests are sent to the proxy, and TLS requests
     `POST http://web.test:81/a?b ${basic}`,
     ...["web", "closed", "web"].map((name) => `CONNECT ${name}.test:443 ${basic}`),
   ]);
+});
+
+test("HTTP check: only a check is repeated in another spelling, and only if it fails", async () => {
+  const seen: string[] = [];
+  const server = createServer(({ url = "" }, response) => {
+    seen.push(url);
+    response.writeHead(url.endsWith("well") ? 200 : 503).end();
+  });
+  const base = `http://127.0.0.1:${await listening(server)}`;
+  for (const [path, isCheck, status, sent] of [
+    ["/ill", true, 503, ["/ill"]],
+    ["/./well", true, 200, ["/./well"]],
+    ["/./ill", true, 503, ["/./ill", "/ill"]],
+    ["/./ill", false, 503, ["/ill"]],
+  ] as const) {
+    assert.equal((await ask(base + path, { isCheck })).status, status);
+    assert.deepEqual(seen.splice(0), sent);
+  }
+});
+
+test("HTTP check: a reply is read alike in pieces of one byte", async () => {
+  const reply =
+    "HTTP/1.1 100 Go\r\n\r\nHTTP/1.1 200 OK\r\nTransfer-Encoding:\r\n chunked\r\n\r\n2\r\nwe\r\n2\r\nll\r\n0\r\n\r\n";
+  const reader = new ReplyReader(Readable.from(Array.from(Buffer.from(reply), (byte) => Buffer.of(byte))));
+  const head = await reader.head();
+  let body = "";
+  for await (const piece of reader.body(head)) body += String(piece);
+  assert.deepEqual([head.status, head.reason, body], [200, "OK", "well"]);
 });

@@ -7,7 +7,9 @@ import { after, before, test } from "node:test";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 import { http2ProbeBy } from "../../../../runtimes/node/checks/http2-transport.ts";
+import { portNamed } from "../../../../runtimes/node/checks/service-ports.ts";
 import { NodePlatform } from "../../../../runtimes/node/platform.ts";
+import { splitAddress } from "../../../../src/check/probe-outcome.ts";
 import { MemoryBlobs, MemoryLogStore } from "../../../../src/host/memory-store.ts";
 import type { Http2Place } from "../../../../src/platform.ts";
 
@@ -80,4 +82,11 @@ test("a TCP check with TLS performs a handshake", async () => {
   await platform.tcp.connect("127.0.0.1", secure, 5000, skip);
   await assert.rejects(platform.tcp.connect("127.0.0.1", secure, 5000, verify), Error);
   await assert.rejects(platform.tcp.connect("127.0.0.1", portOf(deaf), 200, skip), /i\/o timeout/);
+});
+
+test("a port may be given by its name", () => {
+  assert.deepEqual(splitAddress(":SSH", portNamed), { host: "localhost", port: 22 });
+  assert.deepEqual(splitAddress("web:https", portNamed), { host: "web", port: 443 });
+  assert.equal(portNamed("domain", "udp"), 53);
+  assert.equal(splitAddress("web:no-such", portNamed), 'invalid port "no-such"');
 });

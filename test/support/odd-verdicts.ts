@@ -1,0 +1,58 @@
+// Runs the checks of `odd-checks.ts` on an agent, Proconsul's or Consul's, through its HTTP API.
+import { setTimeout as sleep } from "node:timers/promises";
+import { ODD_CHECKS } from "./odd-checks.ts";
+import type { OddServers } from "./odd-servers.ts";
+
+/** A check's first result. The status is "refused" if the agent did not take the check. */
+export interface Verdict {
+  Status: string;
+  Output: string;
+}
+
+const WAIT_MS = 180_000;
+/**
+ * On a busy machine, a short timeout can pass before a healthy server's reply. Such a check may run again this long.
+ */
+const PATIENCE_MS = 60_000;
+const HEALTHY = new Set(ODD_CHECKS.filter(({ verdict }) => verdict === "passing").map(({ name }) => name));
+
+/** Starts the servers, and returns the definitions by name. Checks over IPv6 are left out on a machine without it. */
+export async function oddDefinitions(servers: OddServers): Promise<Map<string, object>> {
+  const definitions = new Map<string, object>();
+  for (const { name, start } of ODD_CHECKS) {
+    try {
+      definitions.set(name, await start(servers));
+    } catch (error) {
+      if (!/^(EADDRNOTAVAIL|EAFNOSUPPORT)$/.test((error as NodeJS.ErrnoException).code ?? "")) throw error;
+    }
+  }
+  return definitions;
+}
+
+/** Registers the checks, and removes each when it has a result. @param base the agent's URL */
+export async function verdictsOf(base: string, definitions: Map<string, object>): Promise<Map<string, Verdict>> {
+  const verdicts = new Map<string, Verdict>();
+  const put = async (path: string, body?: object): Promise<string> => {
+    const reply = await fetch(`${base}/v1/agent/check/${path}`, { method: "PUT", body: JSON.stringify(body ?? {}) });
+    const said = await reply.text();
+    return reply.ok ? "" : `${reply.status} ${said}`;
+  };
+  for (const [at, [Name, fields]] of [...definitions].entries()) {
+    const refusal = await put("register", { ID: `odd-${at}`, Name, Interval: "2s", Timeout: "60s", ...fields });
+    if (refusal !== "") verdicts.set(Name, { Status: "refused", Output: refusal });
+  }
+  for (const start = performance.now(); verdicts.size < definitions.size; await sleep(100)) {
+    const missing = [...definitions.keys()].filter((name) => !verdicts.has(name));
+    if (performance.now() > start + WAIT_MS) throw new Error(`these checks have no result: ${missing.join(", ")}`);
+    const reply = await fetch(`${base}/v1/agent/checks`);
+    const checks = (await reply.json()) as Record<string, Verdict & { Name: string }>;
+    for (const [id, { Name, Status, Output }] of Object.entries(checks)) {
+      if (Output === "" || !missing.includes(Name)) continue;
+      const isLate = Status === "critical" && HEALTHY.has(Name) && /no answer within|timeout|deadline/i.test(Output);
+      if (isLate && performance.now() < start + PATIENCE_MS) continue;
+      verdicts.set(Name, { Status, Output });
+      await put(`deregister/${id}`);
+    }
+  }
+  return verdicts;
+}
