@@ -12,6 +12,7 @@ import { AgentInstance, type Runtime } from "./agent-instance.ts";
 import { banner } from "./banner.ts";
 import { interfaceAddresses, readConfig } from "./config-files.ts";
 import { heapWatch } from "./heap-watch.ts";
+import { consulsDataFault, imageDataDir } from "./image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "./image-variables.ts";
 import { invitedConfigDir, takeInvitation } from "./invited-start.ts";
 import { print } from "./log-output.ts";
@@ -29,6 +30,8 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
     return parsed.help ? 0 : 1;
   }
   const flags = backupStore === undefined ? withLocalConfig(parsed, process.env) : parsed;
+  const dataDir = backupStore === undefined ? imageDataDir(flags, process.env, readConfig) : null;
+  if (dataDir !== null) return runAgent([`-data-dir=${dataDir}`, ...args], runtime);
   const invitation = takeInvitation();
   const read = readConfig(flags);
   if ("errors" in read) {
@@ -39,6 +42,11 @@ export async function runAgent(args: readonly string[], runtime: Runtime, backup
   }
   // `backup open` may run in a container that has the variable, and only shows an archive.
   if (backupStore === undefined) {
+    const fault = consulsDataFault(read.config.dataDir, process.env);
+    if (fault !== null) {
+      console.error(`==> ${fault}`);
+      return 1;
+    }
     const dir = await invitedConfigDir(read.config, invitation).catch((error: unknown) => error as Error);
     if (dir instanceof Error) {
       console.error(`==> ${dir.message}`);

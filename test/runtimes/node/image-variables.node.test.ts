@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { readConfig } from "../../../runtimes/node/config-files.ts";
+import { imageDataDir } from "../../../runtimes/node/image-data-dir.ts";
 import { imageWarnings, withLocalConfig } from "../../../runtimes/node/image-variables.ts";
 import { type AgentFlags, parseAgentFlags } from "../../../src/config/agent-flags.ts";
 import { eventually, temporaryDir } from "../../support/eventually.ts";
@@ -55,4 +56,22 @@ test("what else Consul's image would read gets a warning, unless its flag is giv
   assert.deepEqual(named(), ["CONSUL_BIND_INTERFACE", "/consul/config"]);
   assert.deepEqual(named("-bind=10.0.0.1", "-config-dir=/etc/proconsul.d"), ["/consul/config"]);
   assert.deepEqual(named("-bind=10.0.0.1", "-config-dir=/consul/config"), []);
+});
+
+test("a configured data_dir is used if it has data, or if the image's folder is not the user's choice", (t) => {
+  const [own, image] = [temporaryDir(), temporaryDir()];
+  t.after(() => [own, image].map((dir) => dir.remove()));
+  const chosen = { PROCONSUL_IMAGE_DATA_IS_CHOSEN: "1" };
+  const configured = `-hcl=data_dir = "${own.path}"`;
+  const dirWith = (env: object, ...words: string[]) =>
+    imageDataDir(flagsOf("-bind=127.0.0.1", ...words), { PROCONSUL_IMAGE_DATA_DIR: image.path, ...env }, readConfig);
+  assert.deepEqual(
+    [dirWith({}), dirWith({}, configured), dirWith(chosen, configured)],
+    [image.path, own.path, image.path],
+  );
+  assert.deepEqual([dirWith({}, "-dev"), dirWith({}, "-data-dir=/given")], [null, null]);
+  writeFileSync(join(image.path, "node-id"), "");
+  assert.equal(dirWith({}, configured), image.path);
+  writeFileSync(join(own.path, "agent.lock.1"), "");
+  assert.equal(dirWith(chosen, configured), own.path);
 });
