@@ -20,6 +20,9 @@ const PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 const ENTRY = (JSON.parse(captures(FILE, /^ENTRYPOINT (.*)/gm)[0]!) as string[]).at(-1)!;
 const VOLUMES = captures(FILE, /^VOLUME (.*)/gm)[0]!.split(" ");
 const NODE = fs.realpathSync(process.execPath);
+const PROJECT = ["package.json", "dist", "node_modules", "runtimes", "src"].filter((name) =>
+  fs.existsSync(join(root, name)),
+);
 /** Node has to load the agent, on a machine that may be busy. */
 const WAIT_MS = 120_000;
 
@@ -73,7 +76,8 @@ export class Engine {
       ["/dev/null", "/dev/null"],
       ["/dev/urandom", "/dev/urandom"],
       [NODE, "/opt/node:ro"],
-      [root, "/opt/project:ro"],
+      // One by one, because the project's own folder may be closed to other users.
+      ...PROJECT.map((name) => [join(root, name), `/opt/project/${name}:ro`]),
       ...(released === undefined ? [] : [[dirname(released), "/opt/released:ro"]]),
     ];
     const mount = ([from, to]: string[]): string => {
