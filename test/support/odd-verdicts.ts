@@ -9,6 +9,7 @@ export interface Verdict {
   Output: string;
 }
 
+const BATCH = 20;
 const WAIT_MS = 180_000;
 /**
  * On a busy machine, a short timeout can pass before a healthy server's reply. Such a check may run again this long.
@@ -37,11 +38,14 @@ export async function verdictsOf(base: string, definitions: Map<string, object>)
     const said = await reply.text();
     return reply.ok ? "" : `${reply.status} ${said}`;
   };
-  for (const [at, [Name, fields]] of [...definitions].entries()) {
-    const refusal = await put("register", { ID: `odd-${at}`, Name, Interval: "2s", Timeout: "60s", ...fields });
-    if (refusal !== "") verdicts.set(Name, { Status: "refused", Output: refusal });
-  }
-  for (const start = performance.now(); verdicts.size < definitions.size; await sleep(100)) {
+  const unregistered = [...definitions].map(([Name, fields], at) => ({ ID: `odd-${at}`, Name, ...fields }));
+  for (let start = performance.now(); verdicts.size < definitions.size; await sleep(100)) {
+    // In batches, so that the heavy checks do not run again and again meanwhile.
+    for (const definition of unregistered.splice(0, BATCH)) {
+      const refusal = await put("register", { Interval: "2s", Timeout: "60s", ...definition });
+      if (refusal !== "") verdicts.set(definition.Name, { Status: "refused", Output: refusal });
+      start = performance.now();
+    }
     const missing = [...definitions.keys()].filter((name) => !verdicts.has(name));
     if (performance.now() > start + WAIT_MS) throw new Error(`these checks have no result: ${missing.join(", ")}`);
     const reply = await fetch(`${base}/v1/agent/checks`);
