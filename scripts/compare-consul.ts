@@ -5,8 +5,12 @@ import { parseArgs } from "node:util";
 import { RUNTIMES } from "../test/system/conformance/agent-process.ts";
 import { type Comparison, consulOnPath } from "./compare-consul/agents.ts";
 import { compareChecks } from "./compare-consul/checks.ts";
+import { compareIndexes } from "./compare-consul/indexes.ts";
 
-const COMPARISONS = new Map<string, Comparison>([["checks", compareChecks]]);
+const COMPARISONS = new Map<string, Comparison>([
+  ["indexes", compareIndexes],
+  ["checks", compareChecks],
+]);
 
 function refuse(message: string): never {
   console.error(message);
@@ -31,6 +35,9 @@ const chosen = (positionals.length > 0 ? positionals : known).map((name) => ({
   compare: COMPARISONS.get(name) ?? refuse(`There is no comparison "${name}". Choose from: ${known.join(", ")}.`),
 }));
 const version = consulOnPath() ?? refuse("Put a consul on the PATH.");
+
+// The agents are stopped when this process exits, which a signal would skip.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(130));
 
 for (const { name, compare } of chosen) {
   console.log(`## ${name}: ${version}, and Proconsul on ${runtime}`);
