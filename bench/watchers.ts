@@ -1,7 +1,9 @@
-// Measures what one change costs among many watchers of other names, and what clients cost after they have hung up.
+// Measures what one change costs among many watchers of other names, what Consul's wider indexes cost, and what
+// clients cost after they have hung up.
 //   node bench/watchers.ts [--agent "node agent.ts"] [--only intentions]
 // With `--agent consul --only watchers` it measures Consul. It needs Linux.
 import { readdirSync, readFileSync } from "node:fs";
+import { Agent, get } from "node:http";
 import { connect } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -87,6 +89,41 @@ async function matches(by: string): Promise<string> {
 const defaults = (at: number): Promise<unknown> =>
   ask("PUT", "config", { Kind: "service-defaults", Name: `s${at}`, MaxInboundConnections: ++turn });
 
+const moved = (at: number, Address: string): Promise<unknown> =>
+  ask("PUT", "catalog/register", { Node: `n${at}`, Address: "10.0.0.1", Service: { Service: `s${at}`, Address } });
+
+/** Watchers that ask again after each answer, beside 20 writes. Returns the CPU time and the answers of one write. */
+async function followed(path: string, write: (at: number) => Promise<unknown>): Promise<[ms: number, answers: number]> {
+  const agent = new Agent({ keepAlive: true });
+  let [answers, isOver] = [0, false];
+  const follow = (index: string): void =>
+    void get(`${server.base}/v1/${path}&index=${index}`, { agent }, (reply) => {
+      answers++;
+      reply.resume().on("end", () => isOver || follow(String(reply.headers["x-consul-index"])));
+    }).on("error", (error) => {
+      if (!isOver) throw error;
+    });
+  for (let at = 0; at < WATCHERS; at++) follow("0");
+  while (answers < WATCHERS) await sleep(100);
+  const beforeMs = await untilIdle();
+  for (let at = 0; at < 20; at++) {
+    await write(at);
+    await sleep(500);
+  }
+  const tookMs = (await untilIdle()) - beforeMs;
+  isOver = true;
+  agent.destroy();
+  return [tookMs / 20, (answers - WATCHERS) / 20];
+}
+
+/** Compares watchers that wait as with Consul to those that send `?quiet`, among 100 services. */
+async function beside(path: string, write: (at: number) => Promise<unknown>): Promise<string> {
+  await times(100, (at) => moved(at, "10.1.0.0"));
+  const [quiet, plain] = [await followed(`${path}quiet`, write), await followed(path, write)];
+  const shown = ([ms, answers]: [number, number]): string => `${ms.toFixed(1)} ms and ${Math.round(answers)} answers`;
+  return `${shown(plain)} a write; with ?quiet ${shown(quiet)}; ratio ${(plain[0] / quiet[0]).toFixed(1)}`;
+}
+
 const CASES: Record<string, () => Promise<string>> = {
   "1,000 watchers of intentions by destination": () => matches("destination"),
   "1,000 watchers of intentions by source": () => matches("source"),
@@ -106,6 +143,18 @@ const CASES: Record<string, () => Promise<string>> = {
       () => defaults(0),
     );
   },
+  "1,000 watchers of the names of services, and 20 new addresses": () =>
+    beside("catalog/services?", (at) => moved(at, `10.1.${++turn % 250}.1`)),
+  "1,000 watchers of the names of services, and 20 changes of a check": () =>
+    beside("catalog/services?", (at) =>
+      ask("PUT", "catalog/register", {
+        Node: `n${at}`,
+        Address: "10.0.0.1",
+        Check: { Name: "c", Output: `${++turn}` },
+      }),
+    ),
+  "1,000 watchers of a missing key, and 20 other keys": () =>
+    beside("kv/missing?", (at) => ask("PUT", `kv/other/${at}`, ++turn)),
   async "60 clients open the stream of changes and hang up"() {
     const set = (at: number) => ({ KV: { Verb: "set", Key: `k/${at}`, Value: btoa(String(turn++).repeat(20)) } });
     await times(200, () =>

@@ -58,6 +58,7 @@ const QUERY: Record<string, Parameter> = {
   prefix: [STRING, "Only rows whose key starts with this."],
   pretty: [FLAG, "Indents the JSON."],
   prune: [FLAG, "Also removes the member from the list."],
+  quiet: [FLAG, "With `index`, waits until what the query reads has changed. Not in Consul."],
   raw: [FLAG, "Returns only the value, as it was stored. As in Consul, an empty one is labelled as JSON."],
   reason: [STRING, "A note for the maintenance check."],
   recurse: [FLAG, "Treats the key as a prefix."],

@@ -213,6 +213,8 @@ function queryString(
     max_stale: maxStale,
     cached,
     index,
+    // Consul's indexes also move with changes that leave the answer as it is.
+    quiet: !!index,
     wait,
     at,
     filter,

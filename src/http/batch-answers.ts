@@ -45,9 +45,10 @@ export async function batchAnswers(
       const bytes = await bytesOf(body);
       if (bytes === null) return LEFT_OUT;
       const Headers = consulHeaders(headers);
-      // The index alone would not do: a change of rights changes the body, but no index.
-      const Tag = `${Headers["x-consul-index"] ?? 0}-${bytes.length}-${crc32c(bytes).toString(36)}`;
-      if (Tag === tags[at]) return { Status, Headers, Tag };
+      // The index does not decide: a change of rights changes only the body, and other writes only the index.
+      const content = `-${bytes.length}-${crc32c(bytes).toString(36)}`;
+      const Tag = `${Headers["x-consul-index"] ?? 0}${content}`;
+      if (tags[at]?.endsWith(content)) return { Status, Headers, Tag };
       if (bytes.length > roomBytes) return LEFT_OUT;
       roomBytes -= bytes.length;
       return { Status, Headers, Tag, Body: text(bytes) };

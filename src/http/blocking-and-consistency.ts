@@ -1,7 +1,7 @@
 // The parameters of a read: `index`, `wait` and the consistency mode.
 // https://developer.hashicorp.com/consul/api-docs/features/blocking
 import type { Agent } from "../agent/agent.ts";
-import type { QueryOptions } from "../rpc/answer.ts";
+import type { QueryOptions, WaitKind } from "../rpc/answer.ts";
 import { READ_NOW } from "../rpc/request.ts";
 import { OperationalError } from "../types/error.ts";
 import { nsPerMs, parseDuration } from "../util/duration.ts";
@@ -26,6 +26,15 @@ export function readOptionsOf({ agent, request, query }: Asked): QueryOptions {
   return index === 0
     ? { consistency, index, waitMs, ...bound }
     : { consistency, index, waitMs, ...bound, onGone: (gone) => request.onGone(gone) };
+}
+
+/** The header that answers `?held` with the index that would end such a wait. */
+export const WAIT_INDEX_HEADER = "X-Proconsul-Wait-Index";
+
+/** Our own client sends `?quiet`. A runtime sends `?held` to go on with a wait that it has slept through. */
+export function waitKindOf(query: QueryString): WaitKind {
+  if (query.text === "") return "arriving";
+  return query.has("quiet") ? "quiet" : query.has("held") ? "held" : "arriving";
 }
 
 /** The options of a blocking read of the agent's own data, which has no ordered index and no consistency modes. */

@@ -12,6 +12,7 @@ import {
   ANY_AGE,
   type Consistency,
   currentAnswer,
+  decidingIndex,
   type QueryOptions,
   type SharedRead,
   unshared,
@@ -35,7 +36,7 @@ import { asIs, type Encoding } from "./json-encoding.ts";
 import { inParts, isTooLarge, requireRoom } from "./large-value.ts";
 import { LongList } from "./long-list.ts";
 import type { QueryString } from "./query-string.ts";
-import { readOptionsOf } from "./blocking-and-consistency.ts";
+import { readOptionsOf, WAIT_INDEX_HEADER, waitKindOf } from "./blocking-and-consistency.ts";
 import {
   agedReply,
   bodyLength,
@@ -279,7 +280,7 @@ export class Context implements Origin {
 
   /** The query options, including cache use. @throws OperationalError with Consul's message. */
   #readOptions({ effectiveConsistency, cacheControl }: ReadOptions): QueryOptions {
-    const options = this.queryOptions();
+    const options = { ...this.queryOptions(), asConsul: waitKindOf(this.query) };
     if (effectiveConsistency !== true || !this.#isCached) return options;
     const use = cacheUse(this.request.header("cache-control"));
     return { ...options, cache: cacheControl === true ? use : ANY_AGE };
@@ -342,11 +343,14 @@ export class Context implements Origin {
     options: ReadOptions,
     wasAsked: boolean,
   ): Reply {
-    if (asked.cache === undefined) return this.#plain(answer, encoding, asked, options);
-    const reply = cachedReply(this.#plain(answer, encoding, asked, options), answer, wasAsked);
-    // Do not cache the reply, because its `Age` header changes.
+    const plain = this.#plain(answer, encoding, asked, options);
+    const isHeld = asked.asConsul !== "arriving" && this.query.has("held");
+    if (asked.cache === undefined && !isHeld) return plain;
+    // Do not cache the reply, because its `Age` header changes, and nobody asks for a held one twice.
     this.kept = null;
-    return reply;
+    if (asked.cache !== undefined) return cachedReply(plain, answer, wasAsked);
+    const index = String(decidingIndex(answer.shared.read, asked.asConsul));
+    return { status: plain.status, body: plain.body, headers: [...plain.headers, WAIT_INDEX_HEADER, index] };
   }
 
   #plain<R>(answer: Answer<R>, encoding: Encoding<R>, asked: QueryOptions, options: ReadOptions): Reply {

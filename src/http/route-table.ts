@@ -21,6 +21,7 @@ export interface RouteRow {
 export const PRESENT_PARAMS: readonly string[] = [
   "index",
   "wait",
+  "quiet",
   "stale",
   "consistent",
   "leader",

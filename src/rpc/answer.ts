@@ -1,17 +1,26 @@
 // The read options of a query, and the type of its answer.
 import type { Rights } from "../acl/rights.ts";
-import type { Read } from "../state/read-results.ts";
+import type { Read, WaitIndexes } from "../state/read-results.ts";
 import { listIn, withList } from "../util/list-in-answer.ts";
 import type { SharedWork } from "../util/interruptible-work.ts";
 
 /** https://developer.hashicorp.com/consul/api-docs/features/consistency */
 export type Consistency = "default" | "stale" | "consistent";
 
+/** The sorts of blocking query that `WaitIndexes` tells apart. */
+export type WaitKind = Exclude<keyof WaitIndexes, "topics">;
+
+/** The index that ends a blocking query of this sort. */
+export const decidingIndex = ({ index, waits }: Read<unknown>, kind: WaitKind | undefined): number =>
+  waits === undefined || kind === undefined ? index : waits[kind];
+
 /** The read options of a request. */
 export interface QueryOptions {
   readonly consistency: Consistency;
   /** Block until the answer's index is higher than this. With 0 the query does not block. */
   readonly index: number;
+  /** Asks for Consul's index, and says what ends the wait. Without it, only what the query has read counts. */
+  readonly asConsul?: WaitKind | undefined;
   /** The `fingerprint` of the previous answer. The query does not block if the asker's rights have changed since. */
   readonly fingerprint?: string | undefined;
   /** How long to block if nothing changes, before jitter. */

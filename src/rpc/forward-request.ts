@@ -78,7 +78,7 @@ export interface WireRequest {
   address?: unknown;
   agent?: unknown;
   /** The read options of a query. */
-  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at">;
+  options?: Pick<QueryOptions, "consistency" | "index" | "waitMs" | "fingerprint" | "at" | "asConsul">;
   /** The caller of a query can read a long list in pages. */
   pages?: Paging;
 }
@@ -87,6 +87,8 @@ export interface WireRequest {
 export interface WireReply {
   value: unknown;
   index?: number;
+  /** Set if `index` is Consul's. */
+  waits?: [quiet: number, held: number, arriving: number];
   knownLeader?: boolean;
   lastContactMs?: number;
   replaced?: boolean;
@@ -98,10 +100,11 @@ export interface WireReply {
 
 /** Has another server answer a query. @throws as `PeerClient.call`. */
 export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<A, R>): Promise<Answer<R>> {
-  const { consistency, index, waitMs, fingerprint, at } = request.read;
+  const { consistency, index, waitMs, fingerprint, at, asConsul } = request.read;
   const call = onWire(target, request);
   call.options =
     fingerprint === undefined ? { consistency, index, waitMs } : { consistency, index, waitMs, fingerprint };
+  if (asConsul !== undefined) call.options = { ...call.options, asConsul };
   const blockedMs = index === 0 ? 0 : waitMs * (1 + JITTER_SHARE);
   if (at !== undefined) {
     call.name += PAST_SUFFIX;
@@ -134,6 +137,9 @@ export async function callQuery<A, R>(target: CallTarget, request: QueryRequest<
       index: reply.index as number,
       topics: [],
       ...(rest && { rest }),
+      ...(reply.waits && {
+        waits: { quiet: reply.waits[0], held: reply.waits[1], arriving: reply.waits[2], topics: [] },
+      }),
     };
     let shared = unshared(read, reply.filtered === true);
     if (typeof reply.fingerprint === "string") shared = { ...shared, fingerprint: reply.fingerprint };

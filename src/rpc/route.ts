@@ -10,7 +10,7 @@ import { type ErrorCode, OperationalError } from "../types/error.ts";
 import { andThen } from "../util/and-then.ts";
 import type { Counter } from "../util/metric-instruments.ts";
 import { AnswerCache } from "./answer-cache.ts";
-import type { Answer, Consistency, SharedRead } from "./answer.ts";
+import { type Answer, type Consistency, decidingIndex, type SharedRead } from "./answer.ts";
 import type { Authority, Topology } from "./route-dependencies.ts";
 import { untilCaughtUp } from "./before-catch-up.ts";
 import { callAction, callCommand, callQuery, type CallTarget } from "./forward-request.ts";
@@ -176,7 +176,11 @@ export class Route {
         // The token may be local to another datacenter, so only the agent that answers can refuse it.
         if (rights === null) return question.ask(options);
         // Another agent has filtered the answer, so it is valid only for this asker with these rights.
-        return this.#cache.ask({ ...question, key: keyOf(asker, rights.fingerprint, question.key), datacenter }, read);
+        const key = keyOf(asker, rights.fingerprint, question.key);
+        if (read.asConsul === undefined) return this.#cache.ask({ ...question, key, datacenter }, read);
+        // All readers over HTTP share one entry, or one of them could get a lower index than it had.
+        const ask: Question<R>["ask"] = (given) => question.ask({ ...given, asConsul: "held" });
+        return this.#cache.ask({ ...question, key: `consul ${key}`, datacenter, ask }, read);
       });
     const stale = async (): Promise<Answer<R>> => {
       const answer = await question.ask({ ...options, consistency: "stale" });
@@ -234,7 +238,7 @@ export class Route {
     const { now } = this.#options;
     const { read } = request;
     const until = now() + read.waitMs;
-    let { fingerprint } = read;
+    let { fingerprint, asConsul } = read;
     let isGone = false;
     const forget = read.onGone?.(() => {
       isGone = true;
@@ -243,9 +247,14 @@ export class Route {
       for (;;) {
         const leftMs = Math.max(0, until - now());
         const waitMs = this.#server?.leading === true && !this.#isRemote(request) ? leftMs : Math.min(leftMs, SLICE_MS);
-        const answer = await this.#read({ ...request, read: { ...read, waitMs, fingerprint } });
+        const sliceEndMs = now() + waitMs;
+        const answer = await this.#read({ ...request, read: { ...read, waitMs, fingerprint, asConsul } });
         ({ fingerprint } = answer.shared);
-        if (isGone || answer.index > read.index || answer.shared.replaced === true || now() >= until) return answer;
+        // A query that has waited for a whole slice is no new arrival in the next.
+        if (asConsul === "arriving" && now() >= sliceEndMs) asConsul = "held";
+        const index =
+          answer.shared.read.waits === undefined ? answer.index : decidingIndex(answer.shared.read, asConsul);
+        if (isGone || index > read.index || answer.shared.replaced === true || now() >= until) return answer;
         answer.shared.read.rest?.close();
       }
     } catch (error) {

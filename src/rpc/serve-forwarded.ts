@@ -230,7 +230,8 @@ async function answerCall(
   if (shared.replaced === true) reply.replaced = true;
   if (shared.isFiltered === true) reply.filtered = true;
   if (shared.fingerprint !== undefined) reply.fingerprint = shared.fingerprint;
-  const { rest } = shared.read;
+  const { rest, waits } = shared.read;
+  if (waits !== undefined) reply.waits = [waits.quiet, waits.held, waits.arriving];
   if (rest instanceof PageReader) return host.answers.relay(reply, endpoint.list, reader, rest);
   return host.answers.reply(reply, endpoint.list, reader, call.pages ?? false);
 }
@@ -249,6 +250,8 @@ function requestOf({ endpoints, admits }: CallServer, call: WireRequest, onGone?
     if (options === undefined) throw new OperationalError("invalid-request", `${name} was called without options`);
     read = { consistency: options.consistency, index: options.index, waitMs: options.waitMs };
     if (typeof options.fingerprint === "string") read = { ...read, fingerprint: options.fingerprint };
+    const { asConsul } = options;
+    if (asConsul === "quiet" || asConsul === "held" || asConsul === "arriving") read = { ...read, asConsul };
     if (onGone !== undefined) read = { ...read, onGone };
     if (at !== undefined) read = { ...read, at };
     if (call.pages === "paced") read = { ...read, takesRest: "relayed" };

@@ -18,6 +18,20 @@ export interface Read<T> {
     /** A change to this topic may wake a few queries (`server/reads/wake-empty-prefix.ts`). */
     near: string | null;
   };
+  /** Set if `index` is Consul's, which follows more than `topics` (`endpoint/consul-indexes.ts`). */
+  waits?: WaitIndexes | undefined;
+}
+
+/** For each sort of blocking query, the index that ends it. They rise in this order, up to the one that is reported. */
+export interface WaitIndexes {
+  /** For a query that wants only changes to what it read. */
+  readonly quiet: number;
+  /** For a query that is already waiting. */
+  readonly held: number;
+  /** For a query that has just arrived. */
+  readonly arriving: number;
+  /** The topics that raise `held` above `quiet`. */
+  readonly topics: readonly string[];
 }
 
 /** A service instance with its node: a row of /v1/catalog/service/:service. */

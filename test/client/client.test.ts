@@ -124,7 +124,7 @@ const rows: Record<string, Row> = {
   },
   "health.service": {
     call: (c) => c.health.service("web", { passing: true, index: 9, wait: "10s" }),
-    line: "GET /v1/health/service/web?passing=&index=9&wait=10s",
+    line: "GET /v1/health/service/web?passing=&index=9&quiet=&wait=10s",
     answer: { body: [] },
   },
   "health.state": { call: (c) => c.health.state("any"), line: "GET /v1/health/state/any", answer: { body: [] } },

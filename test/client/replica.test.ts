@@ -51,7 +51,10 @@ test("client cache: the watch keeps the instances up to date", async () => {
   await until(() => web().lookup().value.length === 2);
   await held(consul, 1);
   assert.equal(consul.requests, 3);
-  assert.match(consul.agent.lines[2] ?? "", /^GET \/v1\/health\/service\/web\?passing=&stale=&index=11&wait=\d+ms$/);
+  assert.match(
+    consul.agent.lines[2] ?? "",
+    /^GET \/v1\/health\/service\/web\?passing=&stale=&index=11&quiet=&wait=\d+ms$/,
+  );
   await client.close();
 });
 

@@ -4,7 +4,7 @@
 import type { Reply, RunningAgent } from "../../../src/index.ts";
 import { type Lease, POLL_PATH, POLL_TARGET_CHARS_MAX, type PollHead, TARGET_HEADER } from "../object-protocol.ts";
 import type { ObjectSocket } from "../object-state.ts";
-import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
+import { indexOf, isEmptyList, sendAnswer, splitWaitIndex } from "./socket-answers.ts";
 import { clientOf, type SocketClient, SocketRequest } from "./socket-request.ts";
 import { attach, attachmentOf, hangUp, type SocketPurpose } from "./sockets.ts";
 import { leaseOf, rightsOf, whileRightsLast } from "./asker-rights.ts";
@@ -66,7 +66,8 @@ async function poll(socket: ObjectSocket, running: RunningAgent): Promise<void> 
       if (isHeld && fingerprint !== kept.fingerprint) return null;
       const changed = isHeld && !kept.isEmpty ? untilListChanges(agent.server, target, signal) : null;
       if (changed !== null) return changed;
-      let reply = ask(target, signal);
+      // A rise of the index that wakes nobody must not end the query after a sleep either.
+      let reply = ask(isHeld ? `${target}&held` : target, signal);
       // A query that already waits on an empty prefix goes on waiting, although its index has risen.
       if (kept.isEmpty && !(reply instanceof Promise) && isEmptyList(target, reply))
         reply = ask(target.replace(/([?&]index=)\d+/, `$1${indexOf(reply)}`), signal);
@@ -100,7 +101,8 @@ function withoutIndex(target: string): string {
 }
 
 /** @param lease the lease of an answer that the Worker should hold, or null for the final answer. */
-async function send(socket: ObjectSocket, { status, headers, body }: Reply, lease: Lease | null): Promise<void> {
+async function send(socket: ObjectSocket, reply: Reply, lease: Lease | null): Promise<void> {
+  const [{ status, body }, { headers }] = [reply, splitWaitIndex(reply)];
   // A socket cannot be paced. Without an answer from here, the Worker fetches the current one as a stream.
   if (body instanceof ReadableStream) return await body.cancel();
   const bytes = new Uint8Array(await new Response(body).arrayBuffer());

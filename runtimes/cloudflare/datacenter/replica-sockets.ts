@@ -14,7 +14,7 @@ import {
 } from "../replica/replica-protocol.ts";
 import { limitedBody } from "../limited-body.ts";
 import type { ObjectSocket } from "../object-state.ts";
-import { indexOf, isEmptyList, sendAnswer } from "./socket-answers.ts";
+import { indexOf, isEmptyList, sendAnswer, splitWaitIndex } from "./socket-answers.ts";
 import { SocketRequest } from "./socket-request.ts";
 import { hangUp, type SocketPurpose } from "./sockets.ts";
 import { equal } from "../../../src/util/bytes.ts";
@@ -87,7 +87,7 @@ async function tell(
   if (await lacksRequiredToken(agent, given ?? "")) return refuse();
   let rights = await rightsOf(agent, client.token);
   for (let seen = 0; !over.aborted;) {
-    const since = seen === 0 ? target : `${target}&index=${seen}`;
+    const since = seen === 0 ? `${target}&held` : `${target}&held&index=${seen}`;
     const reply = await whileRightsLast(rights, over, (signal) =>
       running.handle(new SocketRequest(since, client, signal)),
     );
@@ -106,11 +106,12 @@ async function tell(
     // After a restore, the same index may refer to different data.
     // A prefix that stays empty keeps its version, or each wake-up would answer all who wait at the replica.
     const emptySince = isEmptyList(target, reply) ? /^(\d+)\.0\b/.exec(version)?.[1] : undefined;
-    const first = Math.min(index, Number(emptySince ?? index));
+    const { waitIndex = index, headers: Headers } = splitWaitIndex(reply);
+    const first = Math.min(waitIndex, Number(emptySince ?? waitIndex));
     const now = `${first}.${crc32c(bytes)}${rights === null ? "" : `.${rights.fingerprint}`}`;
     const lease = leaseOf(agent, rights);
     if (now !== version) {
-      const told = { ...lease, ID: id, Status: reply.status, Version: now, Index: index, Headers: reply.headers };
+      const told = { ...lease, ID: id, Status: reply.status, Version: now, Index: index, Headers };
       const last = lastBodies.get(socket);
       if (last !== undefined && equal(last, bytes)) return say(socket, { ...told, IsRepeat: true });
       if (hasAcls && bytes.length > 0) lastBodies.set(socket, bytes);

@@ -1,4 +1,5 @@
 // What the sockets of blocking queries and of replicas share: how to read a reply's index, and how to send a body.
+import { WAIT_INDEX_HEADER } from "../../../src/http/blocking-and-consistency.ts";
 import type { Reply } from "../../../src/index.ts";
 import type { ObjectSocket } from "../object-state.ts";
 
@@ -13,6 +14,13 @@ export const isEmptyList = (target: string, { status }: Reply): boolean =>
 export function indexOf({ status, headers }: Reply): number {
   if (status !== 200 && status !== 404) return 0;
   return Number(headers[headers.indexOf("X-Consul-Index") + 1]) || 0;
+}
+
+/** Takes the index that ends a wait out of the headers of a reply to `?held`. It leaves out what wakes nobody. */
+export function splitWaitIndex({ headers }: Reply): { waitIndex: number | undefined; headers: readonly string[] } {
+  const at = headers.indexOf(WAIT_INDEX_HEADER);
+  if (at < 0) return { waitIndex: undefined, headers };
+  return { waitIndex: Number(headers[at + 1]), headers: headers.filter((_, each) => each !== at && each !== at + 1) };
 }
 
 /** Sends the head as JSON, with the number of frames that follow it, and then the body in those frames. */

@@ -4,7 +4,7 @@ import { kvPrefixTopic } from "../../../src/state/topic.ts";
 
 const KV_PATH = "/v1/kv/";
 /** A query with any other parameter may depend on more than its keys. */
-const PLAIN = new Set(["recurse", "keys", "separator", "index", "wait", "stale", "dc"]);
+const PLAIN = new Set(["recurse", "keys", "separator", "index", "wait", "quiet", "stale", "dc"]);
 
 /**
  * Resolves at the next change under the query's prefix, or when `signal` aborts.

@@ -6,7 +6,7 @@ import type { Timer, Timers } from "../../host/timers.ts";
 import { turnsOf } from "../../host/long-work-turns.ts";
 import { type Job, WorkQueue } from "../../host/work-queue.ts";
 import { weightOfRows } from "../../rpc/answer-weight.ts";
-import { type Answer, asReplaced, type SharedRead } from "../../rpc/answer.ts";
+import { type Answer, asReplaced, decidingIndex, type SharedRead } from "../../rpc/answer.ts";
 import { notLeader } from "../../rpc/errors.ts";
 import type { Gate, QueryRunner } from "../../rpc/acl-gate.ts";
 import { failsIfGone, onGoneOf, type QueryRequest } from "../../rpc/request.ts";
@@ -55,7 +55,8 @@ export class Blocking {
       run: (state, endpoint, args) => host.cache.run(state, endpoint, args),
       wide: (state, request, rights) => host.cache.wide(state, request, rights, turnsOf(host.timers)),
     };
-    this.#room = { host, waiting, woken, runner, neighbours: new Neighbours(host.watches) };
+    const consulRunner = asConsul(host.cache, runner);
+    this.#room = { host, waiting, woken, runner, consulRunner, neighbours: new Neighbours(host.watches) };
   }
 
   /** How many queries are waiting. */
@@ -69,7 +70,8 @@ export class Blocking {
     const { index, consistency, waitMs, fingerprint } = request.read;
     checkFence(host.state, request.endpoint, false);
     const shared = readNow(this.#room, request);
-    if (index === 0 || shared.read.index > index) return computed(host, request, shared, false);
+    if (index === 0 || decidingIndex(shared.read, request.read.asConsul) > index)
+      return computed(host, request, shared, false);
     if (fingerprint !== undefined && fingerprint !== shared.fingerprint) return computed(host, request, shared, true);
     const isForeign = index > host.state.lastIndex && (consistency !== "stale" || host.sure);
     return new Promise((resolve, reject) => {
@@ -105,14 +107,31 @@ export async function confirmAfterWait<A, R>(
 }
 
 /** On storage, keys are not counted first. A read is tried at once, and starts over as a wide one if it is long. */
-function readNow<A, R>({ host, runner }: WaitingRoom, request: QueryRequest<A, R>): SharedRead<R> {
+function readNow<A, R>(room: WaitingRoom, request: QueryRequest<A, R>): SharedRead<R> {
+  const { host } = room;
   const { gate, state } = host;
+  const isPlain = request.read.asConsul === undefined;
+  const runner = isPlain ? room.runner : room.consulRunner;
   if (request.endpoint.wide === undefined || !state.isStored) return gate.read(request, state, runner);
   const turns = turnsOf(host.timers);
-  return (
-    state.kvWithin(turns.rowsMax, () => gate.read(request, state, runner)) ??
-    gate.read(request, state, { ...runner, wide: (_state, asked, rights) => uncachedWide(state, asked, rights, turns) })
-  );
+  const short = state.kvWithin(turns.rowsMax, () => gate.read(request, state, runner));
+  if (short !== null) return short;
+  const long: QueryRunner = {
+    ...room.runner,
+    wide: (_state, asked, rights) => uncachedWide(state, asked, rights, turns),
+  };
+  return gate.read(request, state, isPlain ? long : asConsul(host.cache, long));
+}
+
+/** Gives the answers of a runner Consul's indexes. */
+function asConsul(cache: ReadCache, runner: QueryRunner): QueryRunner {
+  return {
+    run: (state, endpoint, args) => cache.asConsul(state, endpoint.name, args, runner.run(state, endpoint, args)),
+    wide(state, request, rights) {
+      const shared = runner.wide?.(state, request, rights) ?? null;
+      return shared && cache.asConsul(state, request.endpoint.name, request.args, shared);
+    },
+  };
 }
 
 /** Does the work of a wide read in turns. The answer remains that of the index at which it was taken. */
@@ -141,6 +160,7 @@ function computed<A, R>(
 
 interface WaitingRoom {
   readonly runner: QueryRunner;
+  readonly consulRunner: QueryRunner;
   readonly host: BlockingHost;
   readonly waiting: Set<Waiting>;
   readonly woken: WorkQueue;
@@ -187,7 +207,9 @@ class BlockedQuery<A, R> implements Waiting {
 
   wait(seen: SharedRead<R>): void {
     const { host, woken, neighbours } = this.#room;
-    const { topics, index, beside } = seen.read;
+    const { index, beside, waits } = seen.read;
+    const more = this.#request.read.asConsul === "quiet" ? undefined : waits?.topics;
+    const topics = more === undefined || more.length === 0 ? seen.read.topics : [...seen.read.topics, ...more];
     const wake = (): void => woken.runOrAdd(this);
     this.#unwatch();
     this.#watch = host.watches.add(topics, Math.max(this.#request.read.index, index), wake);
@@ -213,7 +235,8 @@ class BlockedQuery<A, R> implements Waiting {
     if (!this.#room.waiting.has(this)) return 0;
     const shared = this.#read();
     if (shared === null) return 1;
-    const isNews = shared.read.index > this.#request.read.index || shared.fingerprint !== this.#fingerprint;
+    const { index, asConsul: kind } = this.#request.read;
+    const isNews = decidingIndex(shared.read, kind) > index || shared.fingerprint !== this.#fingerprint;
     if (isNews) this.#answer(shared, false);
     else this.wait(shared);
     // An uncached answer is read and encoded for each client separately, which can use up the whole turn's budget.

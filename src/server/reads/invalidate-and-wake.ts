@@ -17,6 +17,10 @@ export class Answers implements ServerPart {
     this.#host.watches.notify(topics, index);
   }
 
+  applied(index: number): void {
+    this.#host.cache.applied(index);
+  }
+
   /** Cached answers can be out of date as soon as another server leads. */
   lost(): void {
     this.#host.cache.clear();

@@ -1,6 +1,7 @@
 // Caches the unfiltered answers of queries until their data changes. A thousand clients that watch one service cost one
 // query and one encoding for each change. `rpc/acl-gate.ts` filters the answers for each asker.
 import type { Rights } from "../../acl/rights.ts";
+import { CONSUL_INDEXES, widerIndexes } from "../../endpoint/consul-indexes.ts";
 import type { QueryEndpoint } from "../../endpoint/endpoint.ts";
 import type { Shown } from "../../endpoint/wide-reads.ts";
 import type { TurnScheduler } from "../../host/long-work-turns.ts";
@@ -23,6 +24,8 @@ import { inPages } from "./lazy-list-pages.ts";
 const KEY_CHARS_AN_ANSWER = 1024;
 /** The memory of an entry, its watch and its views, without its rows and encodings. */
 const ENTRY_BYTES = 4096;
+/** Stands for every entry of the log. The store does not know it. */
+const LOG_TOPICS = ["log"];
 
 class CachedRead<R> implements SharedRead<R> {
   readonly read: Read<R>;
@@ -34,6 +37,10 @@ class CachedRead<R> implements SharedRead<R> {
   grew: SharedRead<R>["grew"];
   countUse: SharedRead<R>["countUse"];
   handle: WatchHandle | null = null;
+  /** The key under which it is cached. */
+  key = "";
+  /** Consul would report the same index. */
+  isLikeConsul = false;
 
   constructor(read: Read<R>, weight: number, key: string) {
     this.read = read;
@@ -71,6 +78,32 @@ class CachedWideRead<R> extends CachedRead<R> {
   }
 }
 
+/** Another answer's value with Consul's index. It has its own encodings, because they include the index. */
+class WiderRead<R> extends CachedRead<R> {
+  readonly work: SharedRead<R>["work"];
+  readonly #base: SharedRead<R>;
+
+  constructor(base: SharedRead<R>, { index, waits }: Pick<Read<R>, "index" | "waits">) {
+    const { topics, rest } = base.read;
+    const read = {
+      index,
+      waits,
+      topics,
+      rest,
+      get value(): R {
+        return base.read.value;
+      },
+    };
+    super(read, base.weight ?? 1, "");
+    this.work = base.work;
+    this.#base = base;
+  }
+
+  get isFiltered(): boolean {
+    return this.#base.isFiltered ?? false;
+  }
+}
+
 /** A wide read for one request alone. If the caller takes pages, its rows are read only as they are sent. */
 export function uncachedWide<A, R>(
   state: StateStore,
@@ -104,6 +137,8 @@ export class ReadCache {
   /** Where memory is short, a weight is measured, and already allows for the encodings. */
   readonly #isMeasured: boolean;
   readonly #weigh: (value: unknown) => number;
+  /** Some answer may depend on `LOG_TOPICS`. */
+  #followsLog = false;
 
   /** @param answersMax how many answers it holds, however small they are. The least recently used are evicted first. */
   constructor(watches: Watches, answersMax: number, limits: CacheLimits = {}) {
@@ -149,10 +184,33 @@ export class ReadCache {
     return this.#keep(key, new CachedWideRead(wide.read(state, args, rights), weightOfRows(rows), key));
   }
 
-  #keep<R>(key: string, kept: CachedRead<R>): CachedRead<R> {
+  /** An answer that was just read, with the index that Consul would give it. The query does not run again. */
+  asConsul<R>(state: StateStore, name: string, args: unknown, base: SharedRead<R>): SharedRead<R> {
+    const rule = CONSUL_INDEXES.get(name);
+    const cached = base instanceof CachedRead && base.fresh ? base : null;
+    if (rule === undefined || cached?.isLikeConsul) return base;
+    const key = cached && `consul ${cached.key}`;
+    const found = key === null ? undefined : (this.#kept.get(key) as CachedRead<R> | undefined);
+    if (found?.fresh) return found;
+    const wider = rule(args as never, base.work === undefined ? base.read.value : undefined, state);
+    if (wider === null) {
+      if (cached !== null) cached.isLikeConsul = true;
+      return base;
+    }
+    const read = new WiderRead(base, widerIndexes(state, base.read, wider));
+    const { wakes = [], raises = [], shows = [], showsLog } = wider;
+    if (showsLog) this.#followsLog = true;
+    if (key !== null) return this.#keep(key, read, [...wakes, ...raises, ...shows, ...(showsLog ? LOG_TOPICS : [])]);
+    read.drop();
+    return read;
+  }
+
+  /** @param more further topics that raise its index. */
+  #keep<R>(key: string, kept: CachedRead<R>, more: readonly string[] = []): CachedRead<R> {
     const { topics, beside } = kept.read;
+    kept.key = key;
     // An answer must not outlive its index, or a client could get a lower one here than from another server.
-    const raising = beside === undefined ? [...new Set(topics.map(wholeOf))] : [beside.all];
+    const raising = beside === undefined ? [...new Set([...topics.map(wholeOf), ...more])] : [beside.all];
     kept.handle = this.#watches.onTouch(raising, () => this.#kept.delete(key));
     kept.bytes = Math.ceil(
       this.#isMeasured ? kept.weight * BYTES_AN_ANSWER : ENTRY_BYTES + (kept.weight - 1) * BYTES_AN_ANSWER,
@@ -161,6 +219,13 @@ export class ReadCache {
       kept.grew = (bytes) => void (kept.fresh && this.#kept.reweigh(key, () => (kept.bytes += bytes)));
     this.#kept.set(key, kept);
     return kept;
+  }
+
+  /** Drops the answers whose index is that of the log. */
+  applied(index: number): void {
+    if (!this.#followsLog) return;
+    this.#followsLog = false;
+    this.#watches.notify(LOG_TOPICS, index);
   }
 
   /** Drops all answers, because the store was replaced or leadership has changed. */

@@ -66,9 +66,11 @@ test("a Worker's replica gives the same stale read as the datacenter, and follow
   await until("/v1/kv/none?stale&raw", "some");
 });
 
-test("a replica's blocking query on an empty prefix ignores other keys, even across an eviction", async () => {
+test("a replica's blocking query on an empty prefix or a missing key ignores other keys, even across an eviction", async () => {
   const path = "/v1/kv/empty/?recurse&stale";
   const waiting = ask(`${path}&index=${(await ask(path)).index}&wait=60s`);
+  const key = "/v1/kv/empty/first?raw&stale";
+  const waitingForKey = ask(`${key}&index=${(await ask(key)).index}&wait=60s`);
   await worker.put("/v1/kv/elsewhere", "1");
   await until("/v1/kv/elsewhere?stale&raw", "1");
   await worker.evict();
@@ -76,6 +78,8 @@ test("a replica's blocking query on an empty prefix ignores other keys, even acr
   await until("/v1/kv/elsewhere?stale&raw", "2");
   await worker.put("/v1/kv/empty/first", "1");
   assert.equal((await waiting).status, 200);
+  const { body, headers } = await waitingForKey;
+  assert.deepEqual([body, headers.get("x-proconsul-wait-index")], ["1", null]);
   await worker.fetch("/v1/kv/empty/first", { method: "DELETE" });
   await until(path, "");
 });

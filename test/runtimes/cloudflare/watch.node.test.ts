@@ -80,7 +80,16 @@ test("a write to a sleeping Durable Object notifies each stream, WebSocket and b
   // A query on an empty prefix must outlast the writes to other keys, and the wake-ups.
   const emptyIndex = (await worker.fetch("/v1/kv/empty/?recurse")).headers.get("x-consul-index");
   const empty = worker.fetch(`/v1/kv/empty/?recurse&index=${emptyIndex}&wait=120s`);
-  await untilSockets(worker, 4);
+  // So must one on a missing key, and one on the names of services, which a new address ends.
+  const block = async (path: string) => {
+    const index = (await worker.fetch(path)).headers.get("x-consul-index");
+    return { reply: worker.fetch(`${path}?index=${index}&wait=120s`), index: Number(index) };
+  };
+  const register = (Address: string) =>
+    worker.put("/v1/catalog/register", { Node: "far", Address: "10.0.0.9", Service: { Service: "web", Address } });
+  await register("10.0.0.1");
+  const [missing, names] = [await block("/v1/kv/empty/first"), await block("/v1/catalog/services")];
+  await untilSockets(worker, 6);
   const made = await worker.json<number>("/test/instances");
   for (const round of [1, 2]) {
     await worker.letSleep();
@@ -97,6 +106,9 @@ test("a write to a sleeping Durable Object notifies each stream, WebSocket and b
   }
   await worker.put("/v1/kv/empty/first", "1");
   assert.equal((await empty).status, 200);
+  assert.equal((await missing.reply).status, 200);
+  await register("10.0.0.2");
+  assert.ok(Number((await names.reply).headers.get("x-consul-index")) > names.index);
   await worker.fetch("/v1/kv/app/a", { method: "DELETE" });
   assert.equal(await events.next(), "change delete app/a");
   assert.equal(shown(JSON.parse(await socket.next())), "change delete app/a");

@@ -231,10 +231,10 @@ export const historyUndo: CommandEndpoint<UndoArgs, boolean> = {
   needs: (range) => [toWriteRange(range)],
   prepare({ state }, args) {
     checkForm(undoForm(args) ?? (args.writes.every(({ key }) => inRange(args, key)) ? null : "writes"));
-    const { index } = args.recurse ? state.kvPrefixSnapshot(args.key) : state.kvGet(args.key);
-    // A read of an empty folder has a later index than the folder's last change.
-    let isEmpty = args.recurse;
-    if (isEmpty) state.visitKeys(args.key, args.key, () => (isEmpty = false));
+    const { index, value } = args.recurse ? state.kvPrefixSnapshot(args.key) : state.kvGet(args.key);
+    // A read of an empty folder or a missing key has a later index than its last change.
+    let isEmpty = args.recurse || value === null;
+    if (args.recurse) state.visitKeys(args.key, args.key, () => (isEmpty = false));
     if (args.cas < index || args.cas > (isEmpty ? state.lastIndex : index)) return { answer: false };
     if (args.writes.length === 0) return { answer: true };
     // Each operation compares again, because other entries may be on their way through the log.
