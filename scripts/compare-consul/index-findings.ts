@@ -17,6 +17,7 @@ const HELD = "DIFFERENT: only Consul's blocked request returns";
 const NEIGHBOUR =
   "Listed: Consul returns an unchanged answer, because it watches a branch of a tree that other names share";
 const REWRITE = "Listed: Consul counts a write that changes nothing";
+const VIRTUAL = "consul-virtual";
 const SKIPPED = "Not compared";
 
 /** The reads that look something up by name. Consul wakes them for other names, depending on the shape of its tree. */
@@ -26,7 +27,7 @@ const BY_NAME =
 /** The writes that Consul stores again if they change nothing. A server of ours may not: older ones would differ. */
 const REWRITTEN = /^(?:query|coordinate|named intention|proxy)$/;
 /** Consul renews these by itself, up to half a minute after the write. */
-const IN_BACKGROUND = /^\/v1\/agent\/(?:connect\/ca\/leaf|service)\//;
+const IN_BACKGROUND = /^\/v1\/agent\/(?:connect\/ca|service)\//;
 
 /** Whether the record behind an answer is as it was. Only these answers have a fixed order. */
 function isSame({ before, after }: Outcome, question: Question): boolean {
@@ -43,7 +44,7 @@ export class Findings {
   readonly #questions: readonly Question[];
   /** By heading and subject, the kinds of write with their first step. */
   readonly #found = new Map<string, Map<string, Map<string, number>>>();
-  /** The leaves and local services that we have renewed, and Consul has not yet. */
+  /** The certificates and local services that we have renewed, and Consul has not yet. */
   readonly #ahead = new Set<Question>();
   readonly #moved = new Set<string>();
   readonly #totals = { steps: 0, theirMoves: 0, ourMoves: 0, theirReturns: 0, ourReturns: 0 };
@@ -56,13 +57,13 @@ export class Findings {
     const obstacle = this.#obstacle(ours, consul);
     if (obstacle !== null) return this.#note(SKIPPED, obstacle, kind, step);
     this.#totals.steps++;
-    // Each agent updates its own coordinate when it sees fit.
-    const isOwnCoordinate = this.#changes(consul, "/v1/coordinate/node/n1");
     const isRewrite = REWRITTEN.test(kind) && this.#questions.every((each) => isSame(consul, each));
     for (const question of this.#questions) {
       const [was, is] = [consul.before.get(question)!, consul.after.get(question)!];
       if (was.target !== is.target || was.mark === "" || is.mark === "") continue;
-      if (isOwnCoordinate && question.route.includes("/coordinate/")) continue;
+      // Consul stores its own coordinate when it sees fit, and copies a virtual address into a local proxy.
+      if (question.route.includes("/coordinate/") && !/^(?:coordinate|delete node)$/.test(kind)) continue;
+      if (is.mark.startsWith("hash") && is.body.includes(VIRTUAL) && !was.body.includes(VIRTUAL)) continue;
       const subject = `${question.method} ${question.target}`;
       const [theyMove, weMove] = [
         was.mark !== is.mark,

@@ -57,13 +57,22 @@ function ofService({ service, connect, isMerged }: ServiceArgs, value: unknown, 
   const shows = [...(exists ? [] : CATALOG), ...(connect || isMerged ? [CONFIG_TOPIC] : [])];
   if (!connect) return { shows };
   // Consul keeps a link that `*` has made, even if the service joins the mesh. The links of all gateways count too.
-  const gateways = state.configEntriesWith("terminating-gateway", linkTerm("*")).value;
   return {
-    wakes: gateways.map(({ Name }) => serviceTopic(Name)),
+    wakes: withWildcard(state, "terminating-gateway"),
     raises: [serviceTopic(service)],
     shows: [...shows, INSTANCES_TOPIC],
   };
 }
+
+/** With `?tag`, Consul lists the service itself. Its `*` also covers a service of which there are only proxies. */
+const ofIngress = ({ service }: ServiceArgs, _value: unknown, state: StateStore): Wider => ({
+  wakes: [serviceTopic(service), INSTANCES_TOPIC, ...withWildcard(state, "ingress-gateway")],
+  shows: CATALOG_AND_CONFIG,
+});
+
+/** The topics of the gateways whose entry has `*`. */
+const withWildcard = (state: StateStore, kind: string): string[] =>
+  state.configEntriesWith(kind, linkTerm("*")).value.map(({ Name }) => serviceTopic(Name));
 
 function ofNode({ isMerged }: NodeServicesArgs, value: unknown): Wider | null {
   if (value !== null && !isMerged) return null;
@@ -86,10 +95,7 @@ export const CONSUL_INDEXES: ReadonlyMap<string, Rule> = new Map<string, Rule>([
   ["catalog.service", ofService],
   ["catalog.gateway-services", always({ wakes: [INSTANCES_TOPIC], shows: [CONFIG_TOPIC] })],
   ["health.service", ofService],
-  [
-    "health.ingress",
-    ({ service }: ServiceArgs) => ({ wakes: [serviceTopic(service), INSTANCES_TOPIC], shows: CATALOG_AND_CONFIG }),
-  ],
+  ["health.ingress", ofIngress],
   ["health.node", ofChecks],
   ["health.checks", ofChecks],
   ["health.state", ofChecks],

@@ -44,7 +44,7 @@ const SETUP: Record<string, Write> = {
   web: on("a", { Service: { Service: "web", Port: 80 }, Check: { Name: "c", ServiceID: "web", Status: "passing" } }),
   proxy: on("a", { Service: proxy }),
   db: on("b", { Service: { Service: "db", Port: 80 }, Check: { Name: "disk", Status: "warning" } }),
-  bare: on("c", {}),
+  ingress: on("c", { Service: { Kind: "ingress-gateway", Service: "entry", Port: 1 } }),
   key: ["PUT", "kv/there", "1"],
   defaults: entry("service-defaults", "web"),
   intention: ["POST", "connect/intentions", { SourceName: "web", DestinationName: "db", Action: "allow" }],
@@ -107,6 +107,12 @@ const CASES: [title: string, Write, Partial<Record<Effect, string[]>>, before?: 
     on("c", { Service: { Kind: "terminating-gateway", Service: "exit", Port: 1 } }),
     { wakes: ["catalog/connect/web", "health/connect/web"] },
     entry("terminating-gateway", "exit", { Services: [{ Name: "*" }] }),
+  ],
+  [
+    "the node of an ingress gateway with * gets a check",
+    on("c", { Check: { Name: "disk" } }),
+    { wakes: ["health/ingress/never"] },
+    entry("ingress-gateway", "entry", { Listeners: [{ Port: 80, Protocol: "http", Services: [{ Name: "*" }] }] }),
   ],
   ["another key is written", ["PUT", "kv/other", "1"], { raises: ["kv/missing"], none: ["kv/there", "kv/there?keys"] }],
   [
