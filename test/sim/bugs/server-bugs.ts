@@ -204,9 +204,7 @@ export const SERVER_BUGS: readonly Bug[] = [
   {
     name: "answers-kept-too-long",
     what: "a kept answer is given again after a change",
-    edits: [
-      edit("server/reads/read-cache.ts", "new Set(topics.map(wholeOf))", "new Set(topics.slice(1).map(wholeOf))"),
-    ],
+    edits: [edit("server/reads/read-cache.ts", "[...topics.map(wholeOf),", "[...topics.slice(1).map(wholeOf),")],
   },
   {
     name: "write-sent-twice",
@@ -266,6 +264,7 @@ export const SERVER_BUGS: readonly Bug[] = [
         "return Math.max(1, this.tombstones.get(key) ?? this.#floor.index);",
         "return this.tombstones.get(key) === undefined ? Math.max(1, this.#floor.index) : 1;",
       ),
+      edit("endpoint/consul-indexes.ts", "{ raises: [ALL_KEYS] }", "null"),
     ],
   },
   {
