@@ -289,6 +289,16 @@ test("the client's watch and a stream of the names of services get nothing for a
   await stream.cancel();
 });
 
+test("a key's deletion can be undone with the index of its read, while other keys change", async (t) => {
+  const { agent, send, write } = await start();
+  t.after(() => agent.stop());
+  const to = (await send("GET", "kv/there")).header("x-consul-index");
+  await write(["DELETE", "kv/there"]);
+  await write(["PUT", "kv/other", "1"]);
+  const cas = (await send("GET", "kv/there")).header("x-consul-index");
+  assert.equal((await write(["PUT", `history/undo/kv/there?to=${to}&cas=${cas}`])).json(), true);
+});
+
 test("a batch does not send a body again because its index has moved", async (t) => {
   const { agent, send, write } = await start();
   t.after(() => agent.stop());

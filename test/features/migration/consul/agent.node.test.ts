@@ -30,7 +30,8 @@ test("a restored Consul snapshot gives the same answers as Consul, and can be ex
     differences(recorded.answers, await answersOf(ask)).filter((line) => !expected.test(line)),
     [],
   );
-  assert.equal((await send("GET", "/v1/kv/gone/key")).header("x-consul-index"), "25");
+  // The tombstone has come along. `X-Consul-Index` is that of all keys.
+  assert.equal((await send("GET", "/v1/kv/gone/key?held")).header("x-proconsul-wait-index"), "25");
   assert.equal(await ask("PUT", "/v1/kv/app/color?cas=26", "new", APP_TOKEN), true);
   assert.equal((await send("PUT", "/v1/kv/other", "", APP_TOKEN)).status, 403);
   await send("PUT", "/v1/catalog/deregister", { Node: "Node-0", CheckID: "disk" });
