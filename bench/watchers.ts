@@ -8,6 +8,7 @@ import { connect } from "node:net";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
+import { eventually } from "../test/support/eventually.ts";
 import { startAgentProcess } from "../test/system/conformance/agent-process.ts";
 import { times } from "./cluster/fill.ts";
 
@@ -104,7 +105,7 @@ async function followed(path: string, write: (at: number) => Promise<unknown>): 
       if (!isOver) throw error;
     });
   for (let at = 0; at < WATCHERS; at++) follow("0");
-  while (answers < WATCHERS) await sleep(100);
+  await eventually("all have their first answer", () => answers >= WATCHERS, 60_000);
   const beforeMs = await untilIdle();
   for (let at = 0; at < 20; at++) {
     await write(at);
