@@ -42,11 +42,15 @@ const inTidySpelling = (asked: HttpProbeRequest, send: Send): Promise<HttpProbeA
 /** Sends the URL as Go does. If that fails and `URL` spells it differently, a server may depend on that spelling. */
 function inEitherSpelling(asked: HttpProbeRequest, send: Send): Promise<HttpProbeAnswer> {
   let differs = false;
-  const first = followRedirects(asked, async (next) => {
-    const [written, tidied] = [writtenTarget(next.url), tidiedTarget(next.url)];
-    if (written !== null && tidied !== null) differs ||= JSON.stringify(written) !== JSON.stringify(tidied);
-    return send(next, written ?? tidied);
-  });
+  const first = followRedirects(
+    asked,
+    async (next) => {
+      const [written, tidied] = [writtenTarget(next.url), tidiedTarget(next.url)];
+      if (written !== null && tidied !== null) differs ||= JSON.stringify(written) !== JSON.stringify(tidied);
+      return send(next, written ?? tidied);
+    },
+    true,
+  );
   return better(
     first,
     (answer) => (differs && !isHealthy(answer?.status ?? 0) ? inTidySpelling(asked, send) : null),

@@ -17,11 +17,13 @@ export interface Redirectable extends HttpProbeAnswer {
 
 /**
  * Sends a request and follows redirects if they are enabled.
+ * @param trustsDomain sends sensitive headers also to other ports and to subdomains of the first host, as Go does.
  * @throws Error on too many redirects; any error from `send`.
  */
 export async function followRedirects(
   asked: HttpProbeRequest,
   send: (asked: HttpProbeRequest) => Promise<Redirectable>,
+  trustsDomain: boolean = false,
 ): Promise<HttpProbeAnswer> {
   let next = asked;
   for (let left = REDIRECTS_MAX - 1; ; left--) {
@@ -31,7 +33,7 @@ export async function followRedirects(
     // Do not wait for the connection to close.
     void answer.body?.cancel().catch(() => {});
     if (left === 0) throw new Error(`stopped after ${REDIRECTS_MAX} redirects`);
-    next = redirected(asked, next, location, answer.status);
+    next = redirected(asked, next, location, answer.status, trustsDomain);
   }
 }
 
@@ -41,6 +43,7 @@ function redirected(
   asked: HttpProbeRequest,
   location: string,
   status: number,
+  trustsDomain: boolean,
 ): HttpProbeRequest {
   const [from, base] = parsed(asked.url);
   const [to, written] = parsed(location, from);
@@ -48,12 +51,12 @@ function redirected(
   const keeps = status === 307 || status === 308 || /^(get|head)$/i.test(asked.method);
   const isSameHost = to.host === from.host && place === base;
   const [origin, firstPlace] = parsed(first.url);
-  const isTrusted = place === firstPlace && `.${to.hostname}`.endsWith(`.${origin.hostname}`);
+  const isInDomain = place === firstPlace && `.${to.hostname}`.endsWith(`.${origin.hostname}`);
   const isReferer = (name: string): boolean => /^referer$/i.test(name);
   const hasOwnReferer = first.headers.some(([name]) => isReferer(name));
   const headers = asked.headers.filter(([name]) => {
     if (/^host$/i.test(name)) return isSameHost;
-    if (SECRET.test(name)) return isTrusted;
+    if (SECRET.test(name)) return isSameHost || (trustsDomain && isInDomain);
     return isReferer(name) ? hasOwnReferer : keeps || !OF_BODY.test(name);
   });
   // A watch handler's URL may itself be a secret.
