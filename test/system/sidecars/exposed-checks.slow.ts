@@ -79,3 +79,18 @@ test(
     await shows(direct);
   },
 );
+
+test("a configured service is exposed from the start, also by defaults that come later", async (t) => {
+  const [app, sidecar, exposed] = await freePorts(3);
+  const check = { id: "http", http: `http://127.0.0.1:${app}/health`, interval: "1s" };
+  const site = await Site.start({
+    config: {
+      ports: { expose_min_port: exposed, expose_max_port: exposed },
+      services: [{ name: "api", port: app, check, connect: { sidecar_service: { port: sidecar } } }],
+      config_entries: { bootstrap: [{ Kind: "proxy-defaults", Name: "global", Expose: { Checks: true } }] },
+    },
+  });
+  t.after(() => site.stop());
+  const isExposed = async () => (await site.ask("GET", "agent/checks")).http.ExposedPort === exposed;
+  await eventually("the check has its port", isExposed, 60_000);
+});
