@@ -11,7 +11,7 @@ import { BUILD, CONSUL_VERSION, levelsText } from "../../version.ts";
 
 /** The body of /v1/agent/self. */
 export function describeAgent(
-  { config, platform }: Pick<CountedAgent, "config" | "platform">,
+  { config, reloaded, platform }: Pick<CountedAgent, "config" | "platform"> & { readonly reloaded: AgentConfig },
   primaryDatacenter: string,
   coordinate: unknown,
   member: AgentMember,
@@ -44,7 +44,7 @@ export function describeAgent(
     Member: member,
     Stats: stats,
     Meta: toUserMap([
-      ...Object.entries(config.nodeMeta),
+      ...Object.entries(reloaded.nodeMeta),
       ["consul-network-segment", ""],
       ["consul-version", CONSUL_VERSION],
     ]),

@@ -51,3 +51,15 @@ test("a reload applies a new connection limit per client", { timeout: 120_000 },
     await agent.stop();
   }
 });
+
+test("the agent describes itself with the reloaded node_meta", { timeout: 120_000 }, async () => {
+  const agent = await startAgentProcess(toolCommand("node"), { config: { node_meta: { rack: "a" } } });
+  try {
+    writeFileSync(join(agent.dir, "agent.json"), JSON.stringify({ node_meta: { rack: "b" } }));
+    assert.equal((await fetch(`${agent.base}/v1/agent/reload`, { method: "PUT" })).status, 200);
+    const self = await (await fetch(`${agent.base}/v1/agent/self`)).text();
+    assert.equal(JSON.parse(self).Meta.rack, "b");
+  } finally {
+    await agent.stop();
+  }
+});
