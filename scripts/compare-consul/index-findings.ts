@@ -18,6 +18,7 @@ const NEIGHBOUR =
   "Listed: Consul returns an unchanged answer, because it watches a branch of a tree that other names share";
 const REWRITE = "Listed: Consul counts a write that changes nothing";
 const VIRTUAL = "consul-virtual";
+const IN_CHAIN = /"AutoVirtualIPs": ?\[\s*"/;
 const SKIPPED = "Not compared";
 
 /** The reads that look something up by name. Consul wakes them for other names, depending on the shape of its tree. */
@@ -54,7 +55,7 @@ export class Findings {
   }
 
   add(step: number, { kind }: Write, { ours, consul }: { ours: Outcome; consul: Outcome }): void {
-    const obstacle = this.#obstacle(ours, consul);
+    const obstacle = this.#obstacle(kind, ours, consul);
     if (obstacle !== null) return this.#note(SKIPPED, obstacle, kind, step);
     this.#totals.steps++;
     const isRewrite = REWRITTEN.test(kind) && this.#questions.every((each) => isSame(consul, each));
@@ -80,7 +81,10 @@ export class Findings {
       // The index of queries and coordinates moves even then.
       const isListed = isRewrite && (weMove || !/query|coordinate/.test(kind));
       const isNeighbour = was.body === is.body && BY_NAME.test(question.target);
-      if (isListed && (!weMove || (theyReturn && !weReturn))) this.#note(REWRITE, kind, question.route, step);
+      const hasNewAddress = question.route.includes("chain") && IN_CHAIN.test(is.body) !== IN_CHAIN.test(was.body);
+      if (hasNewAddress && weMove && !weReturn)
+        this.#note(SKIPPED, "Consul adds a virtual address to a chain", kind, step);
+      else if (isListed && (!weMove || (theyReturn && !weReturn))) this.#note(REWRITE, kind, question.route, step);
       else if (!weMove) this.#note(STILL, subject, kind, step);
       else if (theyReturn && !weReturn) this.#note(isNeighbour ? NEIGHBOUR : HELD, subject, kind, step);
     }
@@ -108,11 +112,14 @@ export class Findings {
   }
 
   /** Why the two agents have not stored the same thing, or null. */
-  #obstacle(ours: Outcome, consul: Outcome): string | null {
+  #obstacle(kind: string, ours: Outcome, consul: Outcome): string | null {
     if (ours.isAccepted !== consul.isAccepted) return `only ${ours.isAccepted ? "Proconsul" : "Consul"} accepts`;
     const gateway = "/v1/catalog/service/exit";
     if (this.#changes(consul, gateway) && !this.#changes(ours, gateway))
       return "Consul writes virtual addresses into a terminating gateway's instance";
+    const own = "/v1/catalog/node/n1";
+    if (kind.endsWith("config entry") && this.#changes(consul, own) && !this.#changes(ours, own))
+      return "Consul writes central defaults into the catalog's copy of a local proxy";
     return null;
   }
 
