@@ -51,8 +51,8 @@ export class HeldRequests {
       this.#add(address, -1);
       released?.();
     };
-    // The agent never answers an abandoned blocking query.
-    if (request.method === "GET") request.onGone(release);
+    // The agent never answers an abandoned blocking query. This is only a hint, so a half-closed client gets its reply.
+    if (request.method === "GET") request.onGone(release, true);
     const finish = (reply: Reply): Reply => {
       const { headers, body } = reply;
       if (body instanceof ReadableStream)

@@ -276,6 +276,7 @@ function serve(handle: Handle, message: IncomingMessage, response: ServerRespons
   const socket: ServedSocket = message.socket;
   // The connection was refused when it opened, so its requests must not run.
   if (socket.writableEnded) return;
+  if ("Deno" in globalThis) closeIfCutShort(message);
   const before = socket[TURNS];
   if (before !== undefined && before.served !== null) {
     before.queue(() => serve(handle, message, response));
@@ -292,6 +293,15 @@ function serve(handle: Handle, message: IncomingMessage, response: ServerRespons
     write(reply, message, response);
     turns.next();
   });
+}
+
+/** Deno's parser does not notice that the input has ended in the middle of a body, so the connection would stay. */
+function closeIfCutShort(message: IncomingMessage): void {
+  const { socket, headers } = message;
+  if (headers["content-length"] === undefined && headers["transfer-encoding"] === undefined) return;
+  const ended = (): void => void (message.complete || socket.destroy());
+  socket.once("end", ended);
+  message.once("close", () => socket.off("end", ended));
 }
 
 /** Reading pauses while this many requests are queued on one connection. */

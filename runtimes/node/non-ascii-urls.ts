@@ -1,11 +1,14 @@
 // Percent-encodes non-ASCII bytes in request lines before `node:http` sees them. curl and nginx send keys and filters
-// as typed; Go's server accepts that, but `node:http` returns 400. This parses just enough to find where each request
-// starts (RFC 9112, sections 6 and 7), and leaves the rest to `node:http`.
+// as typed; Go's server accepts that, but `node:http` returns 400. The same goes for a head whose lines end with a bare
+// LF, as from `printf | nc`, so those get their CR. This parses just enough to find where each request starts (RFC
+// 9112, sections 6 and 7), and leaves the rest to `node:http`.
 import type { Socket } from "node:net";
 
 // oxlint-disable-next-line no-control-regex -- all but ASCII
 const ABOVE_ASCII = /[^\u0000-\u007f]/g;
 const LINE_FEED = 10;
+const CARRIAGE_RETURN = 13;
+const BARE_LINE_FEED = /(?<!\r)\n/;
 const END_OF_HEAD = Buffer.from("\r\n\r\n");
 const PLAIN_LINE = /^[!-~][ -~]*(?:\r\n|$)/;
 /** Matches headers that determine the body's length, and folded header lines. */
@@ -40,6 +43,8 @@ export class TargetEncoder {
   #skip = 0;
   #bodyBytes = 0;
   #isChunked = false;
+  /** The last byte of the previous call. */
+  #lastByte: number | undefined;
 
   /** Encodes the next bytes. Returns the same buffer if nothing needs encoding. */
   encode(bytes: Buffer): Buffer {
@@ -60,9 +65,11 @@ export class TargetEncoder {
       }
       const feed = bytes.indexOf(LINE_FEED, at);
       const end = feed === -1 ? bytes.length : feed + 1;
-      if (this.#part === "request") {
+      const isBare = feed !== -1 && (bytes[feed - 1] ?? this.#lastByte) !== CARRIAGE_RETURN;
+      if (this.#part === "request" || (this.#part === "header" && isBare)) {
         const line = bytes.toString("latin1", at, end);
-        const encoded = percentEncoded(line);
+        const ended = isBare ? `${line.slice(0, -1)}\r\n` : line;
+        const encoded = this.#part === "request" ? percentEncoded(ended) : ended;
         if (encoded !== line) {
           pieces.push(bytes.subarray(copied, at), Buffer.from(encoded, "latin1"));
           copied = end;
@@ -75,6 +82,7 @@ export class TargetEncoder {
       this.#part = this.#after(this.#line.trimEnd());
       this.#line = "";
     }
+    this.#lastByte = bytes.at(-1) ?? this.#lastByte;
     return pieces.length === 0 ? bytes : Buffer.concat([...pieces, bytes.subarray(copied)]);
   }
 
@@ -83,7 +91,7 @@ export class TargetEncoder {
     const end = bytes.indexOf(END_OF_HEAD, at);
     if (end === -1) return 0;
     const head = bytes.toString("latin1", at, end);
-    if (!PLAIN_LINE.test(head)) return 0;
+    if (!PLAIN_LINE.test(head) || BARE_LINE_FEED.test(head)) return 0;
     const found = head.search(BODY_HEADERS);
     if (found !== -1) {
       const length = PLAIN_LENGTH.exec(head.slice(found));

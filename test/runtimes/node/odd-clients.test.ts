@@ -38,6 +38,8 @@ const PUTS = {
   "HTTP/1.0": "PUT /k HTTP/1.0\r\nContent-Length: 3\r\n\r\nabc",
   "HTTP/1.0 with keep-alive": "PUT /k HTTP/1.0\r\nConnection: keep-alive\r\nContent-Length: 3\r\n\r\nabc",
   "HTTP/1.1": "PUT /k HTTP/1.1\r\nHost: a\r\nContent-Length: 3\r\n\r\nabc",
+  "bare line feeds": "PUT /k HTTP/1.0\nContent-Length: 3\n\nabc",
+  "some bare line feeds": "PUT /k HTTP/1.1\r\nHost: a\nContent-Length: 3\r\n\r\nabc",
   chunks: "PUT /k HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n3\r\nabc\r\n0\r\n\r\n",
   Expect: "PUT /k HTTP/1.1\r\nHost: a\r\nExpect: 100-continue\r\nContent-Length: 3\r\n\r\nabc",
 };
@@ -51,6 +53,26 @@ for (const [name, listen] of Object.entries(LISTENERS)) {
         return reply(200, [], `stored ${Buffer.from(body)}`);
       });
       assert.match(await halfClosing(port, bytes), /HTTP\/1\.[01] 200 OK\r\n.*\r\n\r\nstored abc$/s);
+    });
+
+  for (const version of ["1.0", "1.1\r\nHost: a\r\nConnection: close", "1.1\r\nHost: a"])
+    test(`${name} sends a slow stream after a half-close: ${JSON.stringify(version)}`, LIMIT, async (t) => {
+      const port = await serve(t, listen, async () => {
+        await new Promise((resolve) => setTimeout(resolve, 50));
+        return reply(200, [], new Response("whole").body);
+      });
+      assert.match(await halfClosing(port, `GET / HTTP/${version}\r\n\r\n`), /^HTTP\/1\.[01] 200 OK\r\n.*whole/s);
+    });
+
+  for (const rest of ["Content-Length: 10\r\n\r\nabc", "Transfer-Encoding: chunked\r\n\r\n9\r\nabc", "Content-Le"])
+    test(`${name} closes a connection whose request is cut short: ${JSON.stringify(rest)}`, LIMIT, async (t) => {
+      const store: Handle = (request) =>
+        request.body(100).then(
+          () => reply(200, [], ""),
+          () => reply(400, [], ""),
+        );
+      const port = await serve(t, listen, store, { headersTimeoutMs: 60_000 });
+      assert.doesNotMatch(await halfClosing(port, `PUT / HTTP/1.1\r\nHost: a\r\n${rest}`), / 200 /);
     });
 
   test(`${name} keeps to a small limit on headers, with Go's slack`, LIMIT, async (t) => {
