@@ -9,8 +9,11 @@ import { sameData } from "../../state/deep-equal.ts";
 import type { NodeService } from "../../types/records.ts";
 import { formatIp, isUnspecified, joinHostPort, parseIp } from "../../util/ip-address.ts";
 import { quote } from "../../util/quote.ts";
+import { toUserMap } from "../../util/user-map.ts";
 import { configValue } from "./config-entry/opaque-config.ts";
+import { ExposedPorts, type Owner } from "./exposed-ports.ts";
 import { withLocalDefaults } from "./local-proxies.ts";
+import { MARK_HEADER, proxyMark } from "./xds/resources/proxy-mark.ts";
 import type { Proxy } from "./xds/resources/sidecar/registration.ts";
 import type { Exposure } from "./xds/resources/source.ts";
 
@@ -20,7 +23,14 @@ const PLAIN_URL = /^http:\/\/([^/?#]*@)?(?:\[[^\]]*\]|[^/?#:]*)(?::(\d*))?([/?#]
 /** Where a check goes in the application, and the same check at another address. */
 interface Target {
   readonly path: { readonly Path: string; readonly LocalPathPort: number; readonly Protocol: string };
-  at(address: string): CheckSpec;
+  at(address: string, mark: string): CheckSpec;
+}
+
+/** Where a check goes instead. */
+interface Detour {
+  readonly host: string;
+  readonly port: number;
+  readonly mark: string;
 }
 
 const isCandidate = ({ spec }: LocalCheck): boolean => spec?.kind === "http" || spec?.kind === "grpc";
@@ -36,7 +46,12 @@ function targetOf(spec: CheckSpec | null): Target | null {
   const [, user = "", port, rest = ""] = parts;
   const { pathname, search } = new URL(`http://host${rest}`);
   const path = { Path: pathname, LocalPathPort: Number(port || 80), Protocol: "http" };
-  return { path, at: (address) => ({ ...spec, url: `http://${user}${address}${pathname}${search}` }) };
+  const at: Target["at"] = (address, mark) => ({
+    ...spec,
+    url: `http://${user}${address}${pathname}${search}`,
+    headers: toUserMap([...Object.entries(spec.headers), [MARK_HEADER, [mark]]]),
+  });
+  return { path, at };
 }
 
 /** Where the agent reaches a proxy. */
@@ -51,6 +66,8 @@ interface Followed {
   readonly registered: NodeService;
   /** With its central defaults, once they are read. */
   merged: NodeService;
+  /** True until they are. */
+  isReading?: boolean;
   stop?: () => void;
 }
 
@@ -68,12 +85,14 @@ export class ExposedChecks {
   /** By the ID of the proxy. A value is replaced only if it changes. */
   #exposures = new Map<string, Exposure>();
   /** By the ID of the check. */
-  #detours = new Map<string, { host: string; port: number }>();
+  #detours = new Map<string, Detour>();
+  readonly #ports: ExposedPorts;
   #isDue = false;
   #isStopped = false;
 
   constructor(agent: Agent) {
     this.#agent = agent;
+    this.#ports = new ExposedPorts(agent);
     exposedChecksOf.set(agent, this);
     const { local } = agent;
     const note = (id: string): void => {
@@ -87,7 +106,7 @@ export class ExposedChecks {
     });
     local.detour = (id, spec) => {
       const via = this.#detours.get(id);
-      return (via && targetOf(spec)?.at(joinHostPort(via.host, via.port))) ?? spec;
+      return (via && targetOf(spec)?.at(joinHostPort(via.host, via.port), via.mark)) ?? spec;
     };
     this.#changed();
   }
@@ -103,18 +122,20 @@ export class ExposedChecks {
     return () => this.#listeners.delete(changed);
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     this.#isStopped = true;
     this.#unsubscribe();
     for (const each of this.#followed.values()) each.stop?.();
     this.#followed.clear();
+    return this.#ports.saved;
   }
 
   /** A registration or a reload makes many changes in a row. */
   #changed(): void {
     if (this.#isDue || this.#proxies.size + this.#followed.size === 0) return;
     this.#isDue = true;
-    Promise.resolve()
+    this.#ports
+      .load()
       .then(() => {
         this.#isDue = false;
         if (this.#isStopped) return;
@@ -152,43 +173,53 @@ export class ExposedChecks {
     this.#followed.set(ID, followed);
     const amended = withLocalDefaults(this.#agent, record);
     if (amended === null) return void (followed.merged = record.service);
+    followed.isReading ??= true;
     amended
       .then(({ service, watch }) => {
         if (this.#followed.get(ID) !== followed) return;
         followed.merged = service;
+        followed.isReading = false;
         followed.stop = watch(() => this.#follow(record, followed));
         this.#changed();
       })
       .catch((error: unknown) => this.#agent.log.warn("failed to apply a proxy's defaults", { service: ID, error }));
   }
 
-  /** Yields the ports of the range that no check, service or exposed path has. */
-  *#freePorts(): Generator<number, undefined> {
-    const { config, local } = this.#agent;
-    const services = [...local.state.services.values()].map(({ service }) => service);
-    const taken = new Set([...this.#detours.values()].map(({ port }) => port));
+  /** The ports of services and exposed paths. */
+  #takenPorts(): Set<number> {
+    const services = [...this.#agent.local.state.services.values()].map(({ service }) => service);
+    const taken = new Set<number>();
     for (const { Port, Proxy } of [...services, ...[...this.#followed.values()].map(({ merged }) => merged)]) {
       taken.add(Port);
       for (const { ListenerPort = 0 } of (Proxy as Proxy).Expose?.Paths ?? []) taken.add(ListenerPort);
     }
-    for (let port = Math.max(config.ports.exposeMin, 1); port <= config.ports.exposeMax; port++)
-      if (!taken.has(port)) yield port;
+    return taken;
   }
 
   #assign(): void {
     const { state } = this.#agent.local;
-    const [detours, exposures] = [new Map<string, { host: string; port: number }>(), new Map<string, Exposure>()];
-    const free = this.#freePorts();
-    for (const [proxyId, { merged }] of this.#followed) {
-      if ((merged.Proxy as Proxy).Expose?.Checks !== true) continue;
+    const [detours, exposures] = [new Map<string, Detour>(), new Map<string, Exposure>()];
+    const exposing = [...this.#followed].filter(([, { merged }]) => (merged.Proxy as Proxy).Expose?.Checks === true);
+    // Of several sidecars of a service, the same one must get its checks after a restart.
+    exposing.sort(([a], [b]) => (a < b ? -1 : 1));
+    const owners = new Map<string, Owner>();
+    for (const [proxyId, { merged }] of exposing)
+      for (const { check, spec } of this.#checksOf(merged))
+        if (!owners.has(check.CheckID) && targetOf(spec)) owners.set(check.CheckID, [proxyId, check.CheckID]);
+    const dealt = this.#ports.deal(
+      [...owners.values()],
+      this.#takenPorts(),
+      ([proxyId]) => this.#followed.get(proxyId)?.isReading === true,
+    );
+    const ports = new Map(Array.from(owners.keys(), (id, at) => [id, dealt[at]]));
+    for (const [proxyId, { merged }] of exposing) {
       const exposure = { host: hostOf(merged), paths: [] as Exposure["paths"][number][], direct: [] as string[] };
       for (const { check, spec } of this.#checksOf(merged)) {
-        const [id, target] = [check.CheckID, targetOf(spec)];
+        const [id, target, port] = [check.CheckID, targetOf(spec), ports.get(check.CheckID)];
         // Another sidecar of the service has it.
         if (detours.has(id)) continue;
-        const port = target && (this.#detours.get(id)?.port ?? free.next().value);
         if (target && port) {
-          detours.set(id, { host: exposure.host, port });
+          detours.set(id, { host: exposure.host, port, mark: proxyMark(proxyId) });
           exposure.paths.push({ ...target.path, ListenerPort: port });
         } else {
           const why = target ? "no port up to ports.expose_max_port is free" : "it uses TLS, or has no valid address";

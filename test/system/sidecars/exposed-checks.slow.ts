@@ -1,11 +1,13 @@
 // `Expose.Checks` with a real Envoy. The checks name a host that does not listen, so only the sidecar can pass them.
 import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http2";
 import { connect } from "node:net";
+import { join } from "node:path";
 import { test } from "node:test";
 import type { HealthCheck } from "../../../src/types/records.ts";
 import { envoyUnavailable } from "../../support/envoy.ts";
-import { eventually } from "../../support/eventually.ts";
+import { eventually, temporaryDir } from "../../support/eventually.ts";
 import { freePorts } from "../../support/ports.ts";
 import { call, firstBytes, httpApp, rawRequest, Site, speaks, statusIn } from "./mesh.ts";
 
@@ -18,11 +20,11 @@ const grpcApp = () =>
     stream.end(Buffer.from([0, 0, 0, 0, 2, 8, 1]));
   });
 
-/** Two free ports in a row. */
-async function portRange(): Promise<number> {
+/** Free ports in a row. */
+async function portRange(count = 2): Promise<number> {
   for (;;) {
     const ports = await freePorts(8);
-    const first = ports.find((port) => ports.includes(port + 1));
+    const first = ports.find((port) => Array.from({ length: count }).every((_, at) => ports.includes(port + at)));
     if (first !== undefined) return first;
   }
 }
@@ -56,6 +58,7 @@ test(
     const { port } = await site.sidecar(service, { Expose: { Checks: true } });
     await shows(exposed);
     assert.match((await site.ask("GET", "agent/checks")).http.Output, /"url":"\/health\?deep=1"/);
+    assert.doesNotMatch((await site.ask("GET", "agent/checks")).http.Output, /x-proconsul-sidecar/);
     assert.equal((await call(first, "/admin")).status, 404);
     const from = async (localAddress: string) =>
       statusIn(await firstBytes(connect({ host: "127.0.0.1", port: first, localAddress }), rawRequest("/health")));
@@ -94,3 +97,58 @@ test("a configured service is exposed from the start, also by defaults that come
   const isExposed = async () => (await site.ask("GET", "agent/checks")).http.ExposedPort === exposed;
   await eventually("the check has its port", isExposed, 60_000);
 });
+
+test("checks keep their ports over a restart, and a port that was in use is the last to be given out", async (t) => {
+  const first = await portRange(3);
+  const dir = temporaryDir();
+  const config = { ports: { expose_min_port: first, expose_max_port: first + 2 } };
+  const site = await Site.start({ config, args: [`-data-dir=${dir.path}`] });
+  t.after(() => site.stop().finally(dir.remove));
+  const Port = await site.serve(httpApp("any"));
+  const portOf = (id: string) =>
+    eventually(`${id} has a port`, async () => (await site.ask("GET", "agent/checks"))[id]?.ExposedPort, 60_000);
+  const add = async (Name: string) => {
+    const Check = { CheckID: Name, HTTP: `http://127.0.0.1:${Port}/health`, Interval: "1h" };
+    await site.register({ Name, Port, Check }, { Expose: { Checks: true } });
+    return (await portOf(Name)) - first;
+  };
+  assert.deepEqual([await add("old"), await add("shop")], [0, 1]);
+  await site.ask("PUT", "agent/service/deregister/old");
+  assert.deepEqual([await add("web"), await add("api")], [2, 0]);
+  const file = join(dir.path, "exposed-ports.json");
+  await eventually("it is saved", () => existsSync(file) && readFileSync(file, "utf8").includes(`"api"`));
+  await site.agent.kill!();
+  await site.startAgain();
+  assert.deepEqual([await portOf("api"), await portOf("shop"), await portOf("web")], [first, first + 1, first + 2]);
+});
+
+test(
+  "a sidecar that still has a port does not pass another service's check",
+  { skip: envoyUnavailable() },
+  async (t) => {
+    const [port] = await freePorts(1);
+    const config = { ports: { expose_min_port: port, expose_max_port: port } };
+    // The sidecar of a second agent is as deaf to this one as a sidecar that is cut off.
+    const sites: Site[] = [];
+    t.after(() => Promise.all(sites.map((site) => site.stop())));
+    for (const [Name, expected] of [
+      ["api", /^passing/],
+      ["shop", /^critical .*sidecar of another service/s],
+    ] as const) {
+      const site = await Site.start({ config });
+      sites.push(site);
+      const Port = await site.serve(httpApp(Name));
+      const service = {
+        Name,
+        Port,
+        Check: { CheckID: "http", HTTP: `http://127.0.0.3:${Port}/health`, Interval: "1s" },
+      };
+      await site[Name === "api" ? "sidecar" : "register"](service, { Expose: { Checks: true } });
+      const shows = async () => {
+        const { Status, Output } = (await site.ask("GET", "agent/checks")).http;
+        return expected.test(`${Status} ${Output}`);
+      };
+      await eventually(`the check of ${Name} is ${expected}`, shows, 60_000);
+    }
+  },
+);

@@ -2,6 +2,7 @@
 import type { Work } from "../../../../../util/interruptible-work.ts";
 import { formatIp, isUnspecified, parseIp } from "../../../../../util/ip-address.ts";
 import { quote } from "../../../../../util/quote.ts";
+import { MARK_HEADER, proxyMark } from "../proxy-mark.ts";
 import type { EnvoyJson } from "../source.ts";
 import { type Destination, intentionsSource, RBAC_FILTERS } from "./intentions.ts";
 import { addressOf, filter, http2Options, isHttp2, routeTable } from "./listeners.ts";
@@ -108,10 +109,15 @@ function httpFields({ config, tracing, meshEntry: { HTTP = {} } }: Sidecar, prot
 
 /** Each path gets a listener without TLS or intentions, for health checks and metrics. */
 function* addExposedPaths(sidecar: Sidecar, host: string): Work<void> {
-  const { proxy, report, listeners, resources, exposure } = sidecar;
+  const { instance, proxy, report, listeners, resources, exposure } = sidecar;
   const listed = proxy.Expose?.Paths ?? [];
   const ofChecks = (exposure?.paths ?? []).map((path) => ({ ...path, ParsedFromCheck: true }));
   const onlyAgent = { filter_chain_match: { source_prefix_ranges: agentRanges(sidecar, host) } };
+  const notOwn = { name: MARK_HEADER, string_match: { exact: proxyMark(instance.ID ?? "") }, invert_match: true };
+  const ofOthers = {
+    match: { prefix: "/", headers: [{ name: MARK_HEADER, present_match: true }, notOwn] },
+    direct_response: { status: 503, body: { inline_string: "The sidecar of another service still has this port" } },
+  };
   for (const check of exposure?.direct ?? []) report.warn("Expose.Checks", `leaves out ${check}. It runs directly`);
   for (const [at, exposed] of [...listed, ...ofChecks].entries()) {
     const { Path: path = "", ListenerPort: port = 0, LocalPathPort = 0, Protocol = "http" } = exposed;
@@ -123,7 +129,9 @@ function* addExposedPaths(sidecar: Sidecar, host: string): Work<void> {
       if (protocol !== "http" && protocol !== "http2") return `has the Protocol ${quote(Protocol)}`;
       // A check has its own time limit, which may be longer than Envoy's.
       const route = { cluster, ...(exposed.ParsedFromCheck && { timeout: "0s" }) };
-      const route_config = routeTable(label, [{ match: { path }, route }]);
+      const own = { match: { path }, route };
+      const routes = exposed.ParsedFromCheck ? [ofOthers, { ...own, request_headers_to_remove: [MARK_HEADER] }] : [own];
+      const route_config = routeTable(label, routes);
       const filters = [listeners.httpProxy(`${label}_${port}`, protocol, { route_config })];
       const fault = addApp(sidecar, cluster, LocalPathPort, protocol === "http2" ? http2Options(false) : {});
       if (fault !== null) resources.delete(`cluster ${cluster}`);
