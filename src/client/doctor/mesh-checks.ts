@@ -37,9 +37,10 @@ export function meshRules({ mesh = new Unknown("Not asked") }: Facts): Verdict {
   const rest = rows.filter((row) => !shown.includes(row));
   if (rest.length === 0) return shown.map(findingOf);
   const kinds = [...new Set(rest.map(({ Kind }) => Kind))].join(", ");
+  const what = `${shown.length > 0 ? "more " : ""}${rest.length === 1 ? "entry or proxy" : "entries or proxies"}`;
   const others: Finding = {
     Severity: severityOf(rest),
-    Problem: `Sidecars do not obey all of ${rest.length} ${shown.length > 0 ? "more " : ""}of these: ${kinds}.`,
+    Problem: `Sidecars do not obey ${rest.length} ${what} as written. Kinds: ${kinds}.`,
     Remedy: "GET /v1/xds/unobeyed names them, for a token that may read them.",
     Commands: [],
   };

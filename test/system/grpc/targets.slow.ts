@@ -37,7 +37,8 @@ test("each spelling of a target reaches the service, and the status names one th
   const wide = await api.callers(t, LIBRARIES, "-wide", address);
 
   const targets = `greeter xds:greeter greeter:50051 GREETER greeter.service.consul greeter.service.consul.:50051
-    Greeter.Virtual.Consul:80 greeter.service.dc1.consul greeter.virtual.default.ns.dc1.dc.consul
+    Greeter.Virtual.Consul:80 greeter.connect.consul
+    greeter.service.dc1.consul greeter.virtual.default.ns.dc1.dc.consul
     greeter.service.shop.test xds://consul/greeter xds://proconsul/greeter.service.consul:50051
     xds://127.0.0.1:${grpc}/greeter xds://localhost:${grpc}/greeter:50051`.split(/\s+/);
   for (const target of targets) await t.test(target, () => reach([...narrow, ...wide], "new", target));

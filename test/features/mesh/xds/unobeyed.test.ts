@@ -44,7 +44,10 @@ test("a Lua guard in an entry is named when it is written, and by `doctor` until
     assert.match(JSON.stringify(server.platform.logs), LUA);
     assert.match(await findings(server), /^warning service-defaults\/vault: EnvoyExtensions "builtin\/lua"/);
     const { secret } = await newToken(server, `${READ_AGENT} operator = "read"`);
-    assert.match(await findings(server, secret), /^warning [^"]*: service-defaults\.$/);
+    assert.equal(
+      await findings(server, secret),
+      "warning Sidecars do not obey 1 entry or proxy as written. Kinds: service-defaults.",
+    );
     await write({ EnvoyExtensions: [{ ...EnvoyExtensions[0], Required: true }] });
     assert.match(await findings(server), /^critical .* all traffic is denied/);
     assert.deepEqual([(await write({ Protocol: "http" })).err, await findings(server)], ["", ""]);
@@ -65,6 +68,8 @@ test("an entry is judged without the entries that it relies on", () => {
     unobeyedInEntry(readConfigEntry({ Name: "web", ...entry }))
       .map(({ message }) => message)
       .join();
+  const Destination = { Addresses: ["db.example.com"], Port: 5432 };
+  assert.match(said({ Kind: "service-defaults", Destination }), /^Destination .* no gateways.*docs\/way-in\.md/);
   const to = { Service: "api", ServiceSubset: "v2" };
   const router = (PathRegex: string) => ({
     Kind: "service-router",

@@ -5,7 +5,7 @@ import type { Mesh } from "./source.ts";
 /** What a client asks for if its target has an authority. */
 const WITH_AUTHORITY = /^xdstp:\/\/[^/]*\/envoy\.config\.listener\.v3\.Listener\/([^?]+)$/;
 /** A name in DNS without its domain. Both ways to name a datacenter are Consul's. */
-const LOOKUP = /^(.+?)\.(?:service|virtual)(?:\.default\.(?:ns|ap))*(?:\.([\w-]+)(?:\.dc)?)?$/i;
+const LOOKUP = /^(.+?)\.(?:service|virtual|connect)(?:\.default\.(?:ns|ap))*(?:\.([\w-]+)(?:\.dc)?)?$/i;
 /** Longer than a name in DNS with a port. */
 const TARGET_CHARS_MAX = 300;
 

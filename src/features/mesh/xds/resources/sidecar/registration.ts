@@ -1,6 +1,7 @@
 // A sidecar's registration with its central defaults, and the fields of it that are not supported.
 // https://developer.hashicorp.com/consul/docs/reference/proxy/connect-proxy
 import type { ProxyDefinition, UpstreamDefinition } from "../../../../../config/definitions/proxy-definition.ts";
+import { NO_GATEWAYS } from "../../../../../types/no-gateways.ts";
 import type { NodeService } from "../../../../../types/records.ts";
 import { quote } from "../../../../../util/quote.ts";
 import type { EnvoyJson, Exposure, Mesh, Resource, Source } from "../source.ts";
@@ -111,7 +112,8 @@ export function warnOfUnsupported(
     if (isUsed(proxy[field])) report.warn(field, NO_EFFECT);
   for (const field of ["TransparentProxy", "AllowEnablingPermissiveMutualTLS", "ValidateClusters", "Peering"] as const)
     if (isUsed(meshEntry[field])) meshReport.warn(field, NO_EFFECT);
-  for (const field of ["RateLimits", "Destination"]) if (isUsed(defaults[field])) own.warn(field, NO_EFFECT);
+  if (isUsed(defaults["RateLimits"])) own.warn("RateLimits", NO_EFFECT);
+  if (isUsed(defaults["Destination"])) own.warn("Destination", `${NO_EFFECT}, because ${NO_GATEWAYS}`);
 }
 
 /** True if traffic to other datacenters should pass a mesh gateway. */
