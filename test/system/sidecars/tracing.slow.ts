@@ -146,4 +146,35 @@ describe("tracing", { skip: envoyUnavailable() }, () => {
     assert.equal((await register(SecretID, hidden))[0], "/bootstrap");
     assert.equal((await fetch(`${site.agent.base}/v1/agent/xds/raw-json/web-sidecar-proxy`)).status, 403);
   });
+
+  test("tracing that only Envoy can refuse is left out, also for a sidecar that starts with it", async () => {
+    const changed = (fields: object) => {
+      const { name, typed_config } = zipkin("/wrong");
+      return { name, typed_config: { ...typed_config, ...fields } };
+    };
+    const unknown = changed({ collector_cluster: "nope" });
+    const listeners = (fields: object) => ({ envoy_listener_tracing_json: ofListeners(fields) });
+    const cases: [object, RegExp][] = [
+      [{ Envoy_Tracing_JSON: JSON.stringify({ http: unknown }) }, /with envoy_tracing_json: .*unknown cluster 'nope'/],
+      [listeners({ provider: unknown }), /with envoy_listener_tracing_json.*unknown cluster 'nope'/],
+      [listeners({ provider: changed({ collector_endpoint_version: undefined }) }), /collector_endpoint_version/],
+      [listeners({ provider: zipkin("/wrong"), random_sampling: { value: 1000 } }), /RandomSampling.*\[0, 100\]/],
+    ];
+    const ports: number[] = [];
+    for (const [at, [config, reason]] of cases.entries()) {
+      await defaults(config);
+      const [Name, LocalBindPort] = [`late${at}`, await freePort()];
+      ports.push(LocalBindPort);
+      await site.write(intentions("api", { web: "allow", [Name]: "allow" }));
+      await site.sidecar({ Name }, { Upstreams: [{ DestinationName: "api", LocalBindPort }] });
+      await site.reports(Name, "warning", new RegExp(`^Tracing is left out, because .*${reason.source}`));
+      await eventually("calls pass", async () => (await call(LocalBindPort)).status === 200, 60_000);
+    }
+    await site.settled();
+    await site.write(intentions("api", { web: "allow" }));
+    await eventually("a deny still applies", async () => (await call(ports.at(-1)!)).status === 403, 60_000);
+    await defaults(listeners({ provider: zipkin("/mended") }));
+    await arrives("/mended", ['"serviceName":"web"', '"serviceName":"api"']);
+    assert.deepEqual((await site.status("api"))!.Problems, []);
+  });
 });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { request } from "node:https";
 import { isIP } from "node:net";
 import { join } from "node:path";
@@ -45,6 +46,16 @@ test("a sidecar with a router by host is a way in, with TLS", { skip: envoyUnava
   const [defaults, router, edge] = blocks("hcl") as [string, string, string];
   const [reload, allow, start] = blocks("sh")[0]!.split("\n") as [string, string, string];
   run("proconsul config write -", defaults);
+  // The edge has clusters of its own, and must keep the collector of this entry.
+  const manual = readFileSync(new URL("../../../docs/operating/connect-envoy.md", import.meta.url), "utf8");
+  let spans = "";
+  const collector = createServer((request, reply) => {
+    request.on("data", (chunk) => (spans += chunk)).on("end", () => reply.writeHead(202).end());
+  });
+  run(
+    "proconsul config write -",
+    /```hcl\n([^]*?)```/.exec(manual)![1]!.replace("9411", `${await site.serve(collector)}`),
+  );
   for (const Name of ["shop", "api"]) await site.sidecar({ Name, Port: await site.serve(httpApp(Name)) });
   assert.equal(run("proconsul config write -", router), "");
   const authority = await testAuthority(dir.path);
@@ -73,6 +84,8 @@ test("a sidecar with a router by host is a way in, with TLS", { skip: envoyUnava
   // For a caller on loopback, Envoy gives the machine's address.
   assert.notEqual(isIP(headers["x-forwarded-for"]), 0);
   assert.match(headers["x-forwarded-client-cert"], /^By=.*\/svc\/edge$/);
+  assert.equal((await get("SHOP")).name, "shop");
+  await eventually("the edge sends spans", () => spans.includes('"serviceName":"edge"'), 60_000);
   assert.equal((await get("other")).status, 503);
   await eventually("the API denies", async () => (await get("api")).status === 403, 60_000);
   run(allow.replace("shop", "api"));

@@ -13,7 +13,7 @@ import type { XdsRawJson } from "../../../types/xds.ts";
 import { toUserMap } from "../../../util/user-map.ts";
 import { configValue, foldedKey } from "../config-entry/opaque-config.ts";
 import { withLocalDefaults } from "../local-proxies.ts";
-import { RAW_KEYS, type RawKey } from "../xds/resources/raw-json.ts";
+import { EXTRA_CLUSTERS, RAW_KEYS, type RawKey, withNamedClusters } from "../xds/resources/raw-json.ts";
 
 const FOLDED: ReadonlySet<string> = new Set(RAW_KEYS.map(foldedKey));
 
@@ -56,8 +56,14 @@ export const proxyRawJson: AgentAction<string, XdsRawJson & { Service: string }>
     const own = rawKeysIn(record.service);
     const Ignored = own.length === 0 || (await isTrusted(agent, record)) ? [] : own;
     const service = Ignored.length === 0 ? record.service : withoutRawJson(record.service);
-    const { Proxy } = (await withLocalDefaults(agent, { ...record, service }))?.service ?? service;
-    const values = RAW_KEYS.map((key) => [key, configValue(Proxy.Config, key)] as const);
+    const merged = async (service: NodeService): Promise<unknown> =>
+      ((await withLocalDefaults(agent, { ...record, service }))?.service ?? service).Proxy.Config;
+    const mayReplace = Ignored.length === 0 && own.includes(EXTRA_CLUSTERS);
+    const [config, defaults] = await Promise.all([merged(service), mayReplace ? merged(withoutRawJson(service)) : {}]);
+    const clusters = withNamedClusters(config, defaults);
+    const values = RAW_KEYS.map(
+      (key) => [key, (key === EXTRA_CLUSTERS && clusters) || configValue(config, key)] as const,
+    );
     return { Service: service.Service, Config: toUserMap(values.filter(([, value]) => value)), Ignored };
   },
 };

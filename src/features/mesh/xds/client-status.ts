@@ -83,7 +83,7 @@ async function latestIndexes({ timers }: Agent, readings: LiveReading<unknown>[]
 
 /** The status of a stream whose first request has come. */
 function statusOf(agent: Agent, session: Session): XdsClient {
-  const { Name, Kind, UserAgent, feed, token } = session.client!;
+  const { Name, Kind, UserAgent, feed, token, tracing } = session.client!;
   const { subscriptions } = session.machine;
   const sources = [...feed.sources];
   const Resources = KINDS.filter((kind) => subscriptions[kind].isOpen).map((kind) => {
@@ -110,6 +110,7 @@ function statusOf(agent: Agent, session: Session): XdsClient {
     ...(token.rights === null ? [UNCHECKED] : []),
     ...(session.droppedNames > 0 ? [droppedNames(session.droppedNames)] : []),
     ...(feed.isClosed ? [CLOSED] : []),
+    ...tracing.problems,
     ...(Kind === "envoy" && (subscriptions.cluster.isWildcard || subscriptions.listener.isWildcard)
       ? [NO_WILDCARD]
       : []),

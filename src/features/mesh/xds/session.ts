@@ -22,6 +22,7 @@ import {
   StreamMachine,
   type StreamRequest,
 } from "./stream-machine.ts";
+import { TracingFallback } from "./tracing-fallback.ts";
 import type { ClientNode, Wire } from "./wire/messages.ts";
 
 const NAME_CHARS_MAX = 1024;
@@ -51,6 +52,7 @@ export interface Client extends Pick<XdsClientSummary, "Name" | "Kind" | "UserAg
   readonly token: TokenFeed;
   readonly usesDefaultToken: boolean;
   readonly feed: ClientFeed;
+  readonly tracing: TracingFallback;
 }
 
 /** One stream. */
@@ -120,7 +122,7 @@ export class Session implements GrpcHandler {
 
   #take(message: Uint8Array): void {
     const { kind, names, version, nonce, error: rejection } = this.#host.wire.decodeRequest(message);
-    const { Kind, token } = this.client!;
+    const { Kind, token, tracing } = this.client!;
     if (this.#names.size === 0 && token.streams.size > USELESS_MAX && !token.rights!.meets(ANY_SERVICE))
       return this.end("permissionDenied", token.rights!.refusal(ANY_SERVICE).message);
     // A client may ask for other types on the same stream, and copes without an answer.
@@ -134,6 +136,11 @@ export class Session implements GrpcHandler {
       if (this.offer !== null) this.#step({ type: "offer", offer: { ...this.offer, whole: "loading" } });
       this.changed();
     }
+    const { listener } = this.machine.subscriptions;
+    const isOfLast =
+      kind === "listener" && Kind === "sidecar" && listener.unanswered !== null && nonce === listener.nonce;
+    // Before the step, which may send other listeners.
+    if (isOfLast && rejection !== null && tracing.rejected(listener.sent.values(), rejection)) this.changed();
     this.#step({ type: "request", ...request });
     if (this.#drain?.isDue === true) this.changed();
   }
@@ -230,11 +237,11 @@ export class Session implements GrpcHandler {
   }
 
   *#makeOffer(): Work<void> {
-    const [{ feed, token }, { subscriptions }] = [this.client!, this.machine];
+    const [{ feed, token, tracing }, { subscriptions }] = [this.client!, this.machine];
     this.#needsOffer = false;
-    const made = yield* feed.offer(subscriptions);
-    const drain = this.#drain;
     const encode: Feed["encode"] = (resource, last) => this.#host.feed.encode(resource, last);
+    const made = yield* tracing.apply(yield* feed.offer(subscriptions), encode);
+    const drain = this.#drain;
     this.offer = drain === null ? made : yield* drain.apply(made, feed.admitted, subscriptions, encode);
     if (feed.proxy?.state === "denied") return this.end("permissionDenied", feed.proxy.fault);
     this.#host.kept.replace(token, feed);
@@ -279,6 +286,7 @@ export class Session implements GrpcHandler {
       token,
       usesDefaultToken: given === "",
       feed: new ClientFeed(feed, token, this, isSidecar ? id : null),
+      tracing: new TracingFallback(metadata.get("proconsul.tracer") === true),
     };
   }
 

@@ -89,8 +89,10 @@ export function envoyBootstrap(input: BootstrapInput): { bootstrap: EnvoyJson; w
   const fromAgent = { ads: {}, resource_api_version: "V3", initial_fetch_timeout: "0s" };
   const initial_metadata = token === "" ? [] : [{ key: "x-consul-token", value: token }];
   const fileLog = typed("extensions.access_loggers.file.v3.FileAccessLog", { path: adminLogPath });
+  const [tracing] = rawObjects(config, "envoy_tracing_json");
+  const metadata = { "proconsul.sidecar": true, ...(tracing && { "proconsul.tracer": true }) };
   const bootstrap = {
-    node: { id: input.proxyId, cluster: input.service, metadata: { "proconsul.sidecar": true } },
+    node: { id: input.proxyId, cluster: input.service, metadata },
     admin: {
       address: addressOf(admin),
       access_log: adminLogPath === "" ? [] : [{ name: "envoy.access_loggers.file", typed_config: fileLog }],
@@ -101,7 +103,7 @@ export function envoyBootstrap(input: BootstrapInput): { bootstrap: EnvoyJson; w
       clusters: withExtra(clusters, config, "envoy_extra_static_clusters_json"),
       listeners: withExtra(listeners, config, "envoy_extra_static_listeners_json"),
     },
-    tracing: rawObjects(config, "envoy_tracing_json")[0],
+    tracing,
     dynamic_resources: {
       lds_config: fromAgent,
       cds_config: fromAgent,

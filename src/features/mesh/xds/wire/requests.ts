@@ -135,9 +135,16 @@ export function decodeRequest(message: Uint8Array): DiscoveryRequest {
   return { kind: KINDS.get(typeUrl) ?? null, typeUrl, version, nonce, names, error, node };
 }
 
+/** Envoy may put a long dump before what is wrong, so the end is kept too. */
+function shortened(reason: Uint8Array): string {
+  if (reason.length <= REASON_BYTES_MAX) return text(reason);
+  const half = REASON_BYTES_MAX / 2;
+  return `${text(reason.subarray(0, half))}...${text(reason.subarray(3 - half))}`;
+}
+
 function reasonOf(status: ProtobufFields): string {
   let reason = "";
-  while (status.next()) if (status.number === 2) reason = status.text(REASON_BYTES_MAX);
+  while (status.next()) if (status.number === 2) reason = shortened(status.bytes());
   return reason || "the client gave no reason";
 }
 

@@ -26,6 +26,9 @@ interface Role {
 /** The shortest limit of the systems that run Envoy. */
 const SOCKET_PATH_BYTES_MAX = 103;
 
+/** A sidecar continues the traces of its service, and starts none. */
+export const USUAL_TRACING: EnvoyJson = { random_sampling: { value: 0 } };
+
 /** An extension's configuration. `type` is its name below `envoy.extensions`. */
 const typed = (type: string, fields: EnvoyJson = {}): EnvoyJson => ({
   "@type": `type.googleapis.com/envoy.extensions.${type}`,
@@ -123,8 +126,7 @@ export class Listeners {
       stat_prefix,
       // The guards come first, so that a denied client cannot fill the statistics with methods that it invents.
       http_filters: [...guards, ...(protocol === "grpc" ? ofGrpc : []), filter("http.router", "Router")],
-      // A sidecar continues the traces of its service, and starts none.
-      tracing: { random_sampling: { value: 0 } },
+      tracing: USUAL_TRACING,
       upgrade_configs: [{ upgrade_type: "websocket" }],
       max_request_headers_kb: this.#headersKb,
       access_log: this.#logs,
