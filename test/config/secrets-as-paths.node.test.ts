@@ -17,6 +17,7 @@ import { connectionFlags } from "../../src/cli/agent-address-and-token.ts";
 import { configKeys } from "../../src/config/schema.ts";
 import { startTestAgent, testConfig } from "../support/agent.ts";
 import { commandTable, runCli } from "../support/commands.ts";
+import { formatRecovery } from "../../src/features/setup/rebuild/recovery-file.ts";
 import { eventually, temporaryDir } from "../support/eventually.ts";
 import { freePorts } from "../support/ports.ts";
 import { launchAgent } from "../support/process.ts";
@@ -143,6 +144,28 @@ for (const path of SETTINGS)
     }).catch((error: Error) => assert.fail(`${error.message}\n${started.log()}`));
   });
 
+const recovery = join(dir, "dc1.recovery");
+writeFileSync(
+  recovery,
+  formatRecovery({
+    datacenter: "dc1",
+    primaryDatacenter: "dc1",
+    domain: "consul",
+    savedMs: 0,
+    foundedMs: 0,
+    authority: "",
+    rotation: null,
+    gossipKey: "",
+    caSecrets: [],
+    hasMesh: false,
+    grpcPort: 0,
+    replicationToken: "",
+    gossipPorts: [],
+    joinWan: [],
+    backup: { settings: { to: "file:///archive", every: "", snapshot_every: "", keep: "", verify: "" }, keys: ["key"] },
+  }),
+);
+
 /** What a command needs before it opens the file. */
 const WORDS: Record<string, string[]> = {
   login: ["-method=web", "-token-sink-file=sink", `-bearer-token-file=${jwt}`],
@@ -155,6 +178,8 @@ const WORDS: Record<string, string[]> = {
   "authority replace": ["-stolen=n2"],
   history: [`-archive=file://${dir}/archive`],
 };
+
+const OPERANDS: Record<string, string[]> = { "kv get": ["a"], "recovery-file backup": [recovery] };
 
 /** Their files are not opened here, but named in a bootstrap for another program. */
 const PASSED_ON = /^(?:connect envoy -(?:prometheus|grpc-client)-|xds bootstrap -grpc-ca-file)/;
@@ -174,7 +199,7 @@ const FLAGS = [
 
 for (const [name, flag] of FLAGS)
   test(`a secret in \`${name} -${flag}\` is not shown`, async () => {
-    const operands = name === "kv get" ? ["a"] : name.startsWith("backup") ? [`file://${dir}/archive`] : [];
+    const operands = OPERANDS[name] ?? (name.startsWith("backup") ? [`file://${dir}/archive`] : []);
     // A snapshot may be at a URL, so that is no mistake.
     for (const secret of secretsFor(flag).filter((each) => name !== "migrate check" || !each.startsWith("https:"))) {
       const output = await errorsOf([...name.split(" "), ...(WORDS[name] ?? []), `-${flag}=${secret}`, ...operands]);
