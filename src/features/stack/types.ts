@@ -1,0 +1,128 @@
+// What a stack is made of: records, and a plan of changes to them.
+import type { Transport } from "../../client/transport.ts";
+
+/**
+ * The kinds of records, with their names and bodies. A body is JSON, with the API's spelling of its fields.
+ *
+ * | kind | name | body |
+ * | --- | --- | --- |
+ * | key | the key | `Value` in base64, and `Flags` unless it is 0 |
+ * | config | `KIND/NAME` | the entry |
+ * | node | the node | `Address`, `TaggedAddresses`, `NodeMeta`, and its own `Checks` |
+ * | service | `NODE/ID` | `Node`, `Service` with its `ID`, and `Checks`, each with its `CheckID` |
+ * | url | the instance's ID | `Name`, `URL`, `CheckPath`, `Interval`, `Timeout`, `Tags`, `Meta` |
+ * | policy | its name | `Rules`, `Description`, `Datacenters` |
+ * | role | its name | `Description`, `Policies` as `{ Name }`, the identities, `TemplatedPolicies` |
+ * | auth-method, query | its name | the route's body, without `Name` |
+ * | binding-rule | `bindingRuleName(body)` | the route's body, without `ID` |
+ */
+export const KINDS = [
+  "policy",
+  "role",
+  "auth-method",
+  "binding-rule",
+  "key",
+  "node",
+  "service",
+  "url",
+  "config",
+  "query",
+] as const;
+
+/** One of `KINDS`. */
+export type Kind = (typeof KINDS)[number];
+/** A record's content. Integers above 2^53 are bigints. */
+export type Body = Readonly<Record<string, unknown>>;
+
+/** What tells records apart. */
+export interface Named {
+  readonly kind: Kind;
+  readonly name: string;
+}
+
+/** A line of a file, from 1. It is 0 if the whole file is meant. */
+export interface Place {
+  readonly path: string;
+  readonly line: number;
+}
+
+/** A string in a body that comes from an environment variable. */
+export interface Secret {
+  readonly path: readonly (string | number)[];
+  readonly variable: string;
+}
+
+/** A record with its content. */
+export interface StackRecord extends Named {
+  /** It has the values of its secrets. */
+  readonly body: Body;
+  /** A key that is created once, and then left alone. */
+  readonly isSeed?: boolean;
+  readonly secrets?: readonly Secret[];
+}
+
+/** A record of a folder. */
+export interface Wanted extends StackRecord {
+  readonly place: Place;
+}
+
+/** What is wrong with a file, and what is expected. */
+export interface Problem extends Place {
+  readonly message: string;
+}
+
+/** A folder, as one environment sees it. */
+export interface Stack {
+  readonly name: string;
+  /** "" for none. */
+  readonly env: string;
+  readonly records: readonly Wanted[];
+}
+
+/** What a plan does to one record. Both bodies are as a server reads them back. */
+export interface Change extends Named {
+  /** `keep` writes nothing. The record is adopted as it is, or it leaves the stack but stays. */
+  readonly action: "add" | "change" | "delete" | "keep";
+  readonly before: Body | null;
+  readonly after: Body | null;
+  /** One of its values comes or came from the environment. Neither body may be shown. */
+  readonly isSecret: boolean;
+  /** It exists, and has had no owner. */
+  readonly isAdopted: boolean;
+  /** Somebody has changed or deleted it since the last `apply`. */
+  readonly isChangedByHand: boolean;
+  /** What a reviewer should know, such as what would break. They contain users' text. */
+  readonly notes: string[];
+}
+
+/** What `apply` would do. */
+export interface Plan {
+  readonly stack: string;
+  readonly env: string;
+  readonly datacenter: string;
+  /** In the order of `KINDS`, and then by name. */
+  readonly changes: readonly Change[];
+  /** The notes that belong to no single change. */
+  readonly notes: string[];
+  /** Why `apply` would stop, each with what to do. */
+  readonly stops: string[];
+}
+
+/** An agent in memory that calls nobody. */
+export interface MemoryAgent {
+  /** It sends a management token. */
+  readonly transport: Transport;
+  close(): Promise<void>;
+}
+
+/** The prefix of the keys in which stacks list what they own. No folder may have a key below it. */
+export const RESERVED_PREFIX = "proconsul/stacks/";
+
+/** A record's identity, as one string. */
+export const idOf = ({ kind, name }: Named): string => `${kind} ${name}`;
+
+/** A binding rule has no name, so what it binds serves as one. */
+export function bindingRuleName({ AuthMethod, BindType, BindName, BindVars, Selector }: Body): string {
+  const variable = (BindVars as { Name?: string } | null | undefined)?.Name;
+  return `${AuthMethod}: ${BindType} ${BindName}${variable ? `(${variable})` : ""}${Selector ? ` if ${Selector}` : ""}`;
+}
