@@ -106,6 +106,8 @@ function unexported(exported: ReadonlySet<ts.Node>): Declared[] {
   const visit = (node: ts.Node): void => {
     if (ts.isBlock(node) || (ts.isPropertyDeclaration(node) && ts.isPrivateIdentifier(node.name))) return;
     const name = ts.isTypeReferenceNode(node) ? node.typeName.getText() : "";
+    // The fields of all config entries would fill the page.
+    if (name === "EntryOfKind") return;
     const nodes = resolve(node.getSourceFile(), name).filter((each) => !seen.has(each));
     if (nodes.length > 0) found.push({ name, nodes });
     for (const each of nodes) seen.add(each);

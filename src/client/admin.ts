@@ -17,7 +17,7 @@ export type { IntentionArea, IntentionInput, IntentionPair } from "./intention.t
 export type { Intention } from "../types/intention.ts";
 export type { HistoryArea, HistoryOptions } from "./history.ts";
 export type { KeyringOptions, OperatorArea } from "./operator.ts";
-export type { QueryAdminArea, QueryDefinition } from "./prepared-query-admin.ts";
+export type { QueryAdminArea } from "./prepared-query-admin.ts";
 export type { PreparedQuery } from "../types/records.ts";
 export { acquireSemaphore, semaphoreFlags } from "./semaphore.ts";
 export type { SnapshotArea } from "./snapshot.ts";

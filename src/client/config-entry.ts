@@ -1,5 +1,6 @@
 // Configuration entries: https://developer.hashicorp.com/consul/api-docs/config
 import type { ConfigEntry, Uint64 } from "../types/records.ts";
+import type { ConfigEntryDefinition } from "./definitions.ts";
 import { type Read, type ReadOptions, type RequestOptions, segment, type Transport } from "./transport.ts";
 
 /** Options for a check-and-set write. */
@@ -19,8 +20,14 @@ export interface ConfigArea {
   /** Null when there is no such entry. */
   get(kind: string, name: string, options?: ReadOptions): Promise<Read<ConfigEntry | null>>;
   list(kind: string, options?: ReadOptions): Promise<Read<ConfigEntry[]>>;
-  /** Returns false if the `cas` check fails. */
-  set(entry: { Kind: string; [field: string]: unknown }, options?: CasOptions): Promise<boolean>;
+  /**
+   * Returns false if the `cas` check fails. It takes any kind and field. To have them checked, write
+   * `satisfies ConfigEntryDefinition` after the entry.
+   */
+  set(
+    entry: (ConfigEntryDefinition | { Kind: string & {} }) & Record<string, unknown>,
+    options?: CasOptions,
+  ): Promise<boolean>;
   /** Returns false if the `cas` check fails. */
   delete(kind: string, name: string, options?: CasOptions): Promise<boolean>;
   /** The services in the `exported-services` entry, with "*" expanded. */

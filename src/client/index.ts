@@ -7,6 +7,7 @@ export type { Clock, Sleep } from "./clock.ts";
 export { TimeoutError } from "./clock.ts";
 export type { Codec } from "./kv-codec.ts";
 export { bytes, json, text } from "./kv-codec.ts";
+export type * from "./definitions.ts";
 export type { Discovery, DiscoverOptions, ServiceRequest } from "./discovery.ts";
 export { NoInstanceError } from "./discovery.ts";
 export type { HealthArea } from "./health.ts";

@@ -1,12 +1,8 @@
 // Manages prepared queries: https://developer.hashicorp.com/consul/api-docs/query
 import type { PreparedQuery } from "../types/records.ts";
+import type { QueryDefinition } from "./definitions.ts";
 import type { Read, ReadOptions, RequestOptions, Transport } from "./transport.ts";
 import { segment } from "./transport.ts";
-
-/** A prepared query definition. Only the service name is required. */
-export type QueryDefinition = { Service: { Service: string } & Partial<PreparedQuery["Service"]> } & Partial<
-  Omit<PreparedQuery, "Service" | "ID" | "CreateIndex" | "ModifyIndex">
->;
 
 /** Methods for managing prepared queries. */
 export interface QueryAdminArea {

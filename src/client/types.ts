@@ -13,6 +13,7 @@ import type {
   UserMap,
   Weights,
 } from "../types/records.ts";
+import type { TxnCatalogVerb, TxnKVVerb } from "../types/txn-verbs.ts";
 
 export type {
   AutopilotConfig,
@@ -246,12 +247,22 @@ export interface SessionRequest {
   ServiceChecks?: { ID: string; Namespace?: string }[];
 }
 
+/** Takes any string, but an editor offers these. */
+type Offering<Word> = Word | (string & {});
+
 /** A transaction operation. Set exactly one field. https://developer.hashicorp.com/consul/api-docs/txn */
 export interface TxnOperation {
-  KV?: { Verb: string; Key: string; Value?: string | Uint8Array; Flags?: Uint64; Index?: Uint64; Session?: string };
-  Node?: { Verb: string; Node: UserMap<unknown> };
-  Service?: { Verb: string; Node: string; Service: UserMap<unknown> };
-  Check?: { Verb: string; Check: UserMap<unknown> };
+  KV?: {
+    Verb: Offering<TxnKVVerb>;
+    Key: string;
+    Value?: string | Uint8Array;
+    Flags?: Uint64;
+    Index?: Uint64;
+    Session?: string;
+  };
+  Node?: { Verb: Offering<TxnCatalogVerb>; Node: UserMap<unknown> };
+  Service?: { Verb: Offering<TxnCatalogVerb>; Node: string; Service: UserMap<unknown> };
+  Check?: { Verb: Offering<TxnCatalogVerb>; Check: UserMap<unknown> };
 }
 export interface TxnResult {
   KV?: KeyValue;

@@ -2,6 +2,7 @@
 // (https://developer.hashicorp.com/consul/api-docs/txn). After a failure the remaining operations still run, so that
 // every error is reported. Then everything is rolled back.
 
+import type { TxnCatalogVerb, TxnKVVerb } from "../types/txn-verbs.ts";
 import type { HealthCheck, Indexed, KVEntry, Node, NodeService, Uint64, Unindexed } from "../types/records.ts";
 import { list, oneOf, text, uint64 } from "../util/shape-check.ts";
 import { checkDelete, ensureCheck, ensureNode, ensureService, nodeDelete, serviceDelete } from "./catalog.ts";
@@ -27,23 +28,7 @@ import { nodeForm } from "./tables/nodes.ts";
 import { serviceForm } from "./tables/services.ts";
 import type { Transaction } from "./command-in-progress.ts";
 
-export type TxnKVVerb =
-  | "set"
-  | "cas"
-  | "lock"
-  | "unlock"
-  | "get"
-  | "get-or-empty"
-  | "get-tree"
-  | "check-index"
-  | "check-session"
-  | "check-not-exists"
-  | "delete"
-  | "delete-tree"
-  | "delete-cas";
-
-/** The verbs of nodes, services and checks. */
-export type TxnCatalogVerb = "set" | "cas" | "get" | "delete" | "delete-cas";
+export type { TxnCatalogVerb, TxnKVVerb };
 
 /** An unknown verb may reach the log. The store reports it with Consul's error text. */
 export type TxnOperation =

@@ -7,6 +7,7 @@ import { test } from "node:test";
 import { type Declarations, declarationsIn, recordedTypes } from "../upgrades/recorded-types.ts";
 import { type BuiltPackage, runProgram } from "./built-package.ts";
 import { root } from "./console-examples.ts";
+import { looseProgram, strictProgram } from "./typed-programs.ts";
 
 /** A program only passes these from one of our functions to another. */
 const OPAQUE = /^(?:declare class|interface) (Agent|AgentConfig|AgentFlags|StateStore) .*\{$/gm;
@@ -47,7 +48,7 @@ export const released: Omit<typeof Released, "Discovery"> = current;
 
 /** Declares the test. @param built the installed package, once the tests run */
 export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void {
-  test("the package's types are compatible with those of each release", async () => {
+  test("the package's types are compatible with those of each release, and definitions catch mistakes", async () => {
     const folder = join(built().dir, "released-types");
     write(join(folder, "current"), declarationsIn(join(built().dir, "node_modules/proconsul/dist")));
     const files = ["0.1.0", "0.2.0", "fbef0ca0"].flatMap((version) => {
@@ -62,6 +63,13 @@ export function releasedTypesTest(built: () => Pick<BuiltPackage, "dir">): void 
         });
     });
     assert.equal(files.length, 31);
+    const programs = {
+      "loose-released.ts": looseProgram("./fbef0ca0"),
+      "loose-current.ts": looseProgram("./current"),
+      "strict.ts": strictProgram("./current"),
+    };
+    for (const [file, text] of Object.entries(programs)) writeFileSync(join(folder, file), text);
+    files.push(...Object.keys(programs));
     const compilerOptions = { strict: true, noEmit: true, skipLibCheck: true, module: "Preserve", types: ["node"] };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
     const { code, out } = await runProgram([join(root, "node_modules/.bin/tsc"), "-p", folder], folder);
