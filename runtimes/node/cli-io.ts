@@ -32,6 +32,7 @@ export function nodeCliIo(args: readonly string[], version: VersionInfo, runAgen
     version,
     stdout: (chunk) => write(process.stdout, chunk),
     stderr: (text) => write(process.stderr, text),
+    isTerminal: (stream) => process[stream].isTTY === true,
     drain,
     stdin: readStdin,
     async prompt(question, isWhole) {

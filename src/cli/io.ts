@@ -29,6 +29,8 @@ export interface CliIo {
   /** Writes in order and never throws. The caller of `runCli` drains both streams before the process ends. */
   stdout(chunk: string | Uint8Array): void;
   stderr(text: string): void;
+  /** Whether a stream goes to a terminal. Absent if none does. */
+  isTerminal?(stream: "stdout" | "stderr"): boolean;
   /** Resolves when the output so far has been taken. Absent if output never queues up. */
   drain?(): Promise<void>;
   /** Reads standard input to the end. */
