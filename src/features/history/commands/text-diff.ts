@@ -23,10 +23,18 @@ export function recordLines(record: object, path = ""): string[] {
 }
 
 /** The removed lines with "- " and the added ones with "+ ", by their longest common subsequence. */
-export function changedLines(before: readonly string[], after: readonly string[]): string[] {
+export const changedLines = (before: readonly string[], after: readonly string[]): string[] =>
+  alignedLines(before, after).filter((line) => !line.startsWith(" "));
+
+/** Like `changedLines`, but the common lines are there too, after two spaces. */
+export function alignedLines(before: readonly string[], after: readonly string[]): string[] {
   const [start, end] = commonEnds(before, after);
-  const old = before.slice(start, before.length - end);
-  const next = after.slice(start, after.length - end);
+  const kept = (from: number, to?: number): string[] => before.slice(from, to).map((line) => `  ${line}`);
+  const middle = aligned(before.slice(start, before.length - end), after.slice(start, after.length - end));
+  return [...kept(0, start), ...middle, ...kept(before.length - end)];
+}
+
+function aligned(old: readonly string[], next: readonly string[]): string[] {
   if (old.length * next.length > PAIRS_MAX)
     return [...old.map((line) => `- ${line}`), ...next.map((line) => `+ ${line}`)];
   const width = next.length + 1;
@@ -39,7 +47,7 @@ export function changedLines(before: readonly string[], after: readonly string[]
   const lines: string[] = [];
   for (let i = 0, j = 0; i < old.length || j < next.length;) {
     if (old[i] === next[j]) {
-      i++;
+      lines.push(`  ${old[i++]}`);
       j++;
     } else if (j === next.length || (i < old.length && common(i + 1, j) >= common(i, j + 1)))
       lines.push(`- ${old[i++]}`);
