@@ -17,6 +17,7 @@ const QUERY: Record<string, Parameter> = {
   accessor: [STRING, "The token to explain. Default: the request's token."],
   acquire: [STRING, "Locks the key for this session."],
   address: [STRING, "The server's address and port. Give this or `id`."],
+  "assume-dc": [STRINGS, "Counts these datacenters as known, so that routes to them are not checked."],
   at: [STRING, "Answers for an earlier moment: an index, an RFC 3339 time, or an age such as 10m."],
   authmethod: [STRING, "Only those of this auth method."],
   by: [wordsOf("source", "destination"), "The side of an intention that must match.", "required"],

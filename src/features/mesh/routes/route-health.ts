@@ -25,15 +25,21 @@ async function argsOf(c: Context): Promise<RouteHealthArgs> {
   return { ...federation, isEnabled, service };
 }
 
+/** The agent in which `plan` rehearses has joined nobody, so it is told which other datacenters exist. */
+const withAssumed = (args: RouteHealthArgs, names: readonly string[]): RouteHealthArgs => ({
+  ...args,
+  datacenters: [...new Set([...args.datacenters, ...names.map((name) => name.toLowerCase())])],
+});
+
 /** The route. */
 export const routeHealthRoute: RouteRow = {
   method: "GET",
   path: "/v1/routes/health",
-  params: ["service", ...PRESENT_PARAMS],
+  params: ["service", "assume-dc", ...PRESENT_PARAMS],
   summary: "Lists the routes, splits and failovers that lead to no healthy instance; not in Consul",
   handle: (c) =>
     argsOf(c)
-      .then((args) => c.readJson(routeHealth, args))
+      .then((args) => c.readJson(routeHealth, withAssumed(args, c.query.all("assume-dc"))))
       .catch(orTooOld),
 };
 
