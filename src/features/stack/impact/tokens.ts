@@ -1,0 +1,136 @@
+// What tokens gain and lose once the whole plan is applied, and whether that locks anybody out.
+import { parsePolicy } from "../../../acl/policy.ts";
+import { RuleSet } from "../../../acl/rule-set.ts";
+import { ruleSources } from "../../../acl/rule-sources.ts";
+import { count, someOf } from "../../../causes/words.ts";
+import type { Transport } from "../../../client/transport.ts";
+import { fold } from "../../../state/row-key.ts";
+import type { AclToken } from "../../../types/acl.ts";
+import { finish } from "../../../util/interruptible-work.ts";
+import { effectOf, type Grants, type Proposal, type Records } from "../../page/access/effect.ts";
+import { type Change, idOf, type Plan, RESERVED_PREFIX } from "../types.ts";
+import { type Access, readAccess } from "./access.ts";
+import { addTo } from "./requests.ts";
+import { phrasesOf, sentenceOf } from "./token-words.ts";
+
+const NOTES_MAX = 6;
+/** Once rules of this many characters have been compared, further tokens are only checked for a lock-out. */
+const COMPARED_CHARS_MAX = 20_000_000;
+
+/** Deleting an auth method deletes the tokens of its logins. */
+const isRelevant = ({ kind, action }: Change): boolean =>
+  kind === "auth-method" ? action === "delete" : (kind === "policy" || kind === "role") && action !== "keep";
+
+/** Adds notes to the changes of policies and roles, and stops to the plan. */
+export async function addTokenImpact(plan: Plan, live: Transport, memory: Transport): Promise<void> {
+  const changes = plan.changes.filter(isRelevant);
+  // No token has a record that is new.
+  if (changes.every(({ action }) => action === "add")) return;
+  const access = await readAccess(changes, plan.datacenter, live, memory);
+  if (access === null)
+    return void plan.notes.push('Not checked: what tokens gain and lose. This token needs acl = "read" for that.');
+  const { tokens, yours, before, after, place } = access;
+  const changed = new Map(changes.map((change) => [fold(idOf(change)), change]));
+  const methodOf = ({ AuthMethod }: AclToken): Change | undefined =>
+    changed.get(fold(`auth-method ${AuthMethod ?? ""}`));
+  const causesOf = (token: AclToken): Change[] => {
+    const policies = [before, after].flatMap((records) => linksOf(token, records).policies);
+    const ids = [...policies.map(({ ID }) => `policy ${ID}`), ...token.Roles!.map(({ ID }) => `role ${ID}`)];
+    return [...new Set([...ids.map((id) => changed.get(id)), methodOf(token)])].filter((each) => each !== undefined);
+  };
+  const alike = new Map<string, AclToken[]>();
+  for (const token of tokens) {
+    const { Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod } = token;
+    addTo(
+      alike,
+      JSON.stringify([Policies, Roles, ServiceIdentities, NodeIdentities, TemplatedPolicies, AuthMethod]),
+      token,
+    );
+  }
+  const groups = [...alike.values()]
+    .map((users) => ({ users, causes: causesOf(users[0]!) }))
+    .filter(({ causes }) => causes.length > 0);
+  const concerned = new Set(groups.flatMap(({ users }) => users));
+  const proposal: Proposal = {
+    before,
+    after,
+    concerns: (token) => concerned.has(token),
+    grantsAfter: (token) => (methodOf(token) === undefined ? token : null),
+    standIn: null,
+  };
+  addNotes(groups, proposal, access);
+
+  const lost = yours && concerned.has(yours) ? lostRights(yours, proposal, access, plan.stack) : [];
+  if (lost.length > 0)
+    plan.stops.push(
+      `The token of this run would lose ${lost.join(" and ")} through ${namesOf(causesOf(yours!))}, so apply could not finish. ` +
+        "Keep that right, or apply with another token. To rename a policy or a role, first add the new one and give it to the token.",
+    );
+  if (finish(effectOf(proposal, tokens, "", place)).RemovesLastManager)
+    plan.stops.push(
+      'No global token without an expiry would have acl = "write" any more, so nobody could manage ACLs. ' +
+        "Keep that right, or first create a token with the policy global-management.",
+    );
+}
+
+const namesOf = (changes: readonly Change[]): string => someOf(changes.map(idOf), "records");
+
+function linksOf(token: Grants, records: Records): Parameters<typeof ruleSources>[0] {
+  const roles = (token.Roles ?? []).flatMap(({ ID }) => records.roles.get(ID) ?? []);
+  const links = [token, ...roles].flatMap(({ Policies = [] }) => Policies);
+  return { token, roles, policies: links.flatMap(({ ID }) => records.policies.get(ID) ?? []) };
+}
+
+/** Each group of tokens is compared once, and every change that reaches it gets the result. */
+function addNotes(
+  groups: readonly { users: AclToken[]; causes: Change[] }[],
+  proposal: Proposal,
+  access: Access,
+): void {
+  const tallies = new Map<Change, Map<string, number>>();
+  let chars = 0;
+  for (const { users, causes } of groups) {
+    const token = users[0]!;
+    let phrases = ["use it, and what that changes was not checked: there are too many rules to compare"];
+    if (chars <= COMPARED_CHARS_MAX) {
+      for (const records of [access.before, access.after])
+        for (const { Rules } of linksOf(token, records).policies) chars += Rules.length;
+      const [effect] = finish(effectOf(proposal, [token], "", access.place)).Groups;
+      if (effect === undefined) continue;
+      const together = causes.length > 1 ? ` (through ${namesOf(causes)})` : "";
+      if (proposal.grantsAfter(token) === null) phrases = ["get deleted with the auth method of the login"];
+      else if (causes.some(({ isSecret }) => isSecret)) phrases = ["get other rights, which are secret"];
+      else phrases = phrasesOf(effect).map((phrase) => phrase + together);
+    }
+    for (const cause of causes) {
+      const tally = tallies.get(cause) ?? new Map<string, number>();
+      tallies.set(cause, tally);
+      for (const phrase of phrases) tally.set(phrase, (tally.get(phrase) ?? 0) + users.length);
+    }
+  }
+  const rank = (phrase: string): number => ["use", "los"].indexOf(phrase.slice(0, 3)) >>> 0;
+  for (const [{ notes }, tally] of tallies) {
+    const all = [...tally].sort(([a, some], [b, others]) => rank(a) - rank(b) || others - some);
+    for (const [phrase, tokens] of all.slice(0, NOTES_MAX)) notes.push(sentenceOf(tokens, phrase));
+    if (all.length > NOTES_MAX)
+      notes.push(`Not listed: ${count(all.length - NOTES_MAX, "more gain or loss", "more gains or losses")}`);
+  }
+}
+
+/** The rights that `apply` needs for itself, and that the token has only before the plan. */
+function lostRights(token: AclToken, proposal: Proposal, { place }: Access, stack: string): string[] {
+  const rulesOf = (grants: Grants, records: Records): RuleSet =>
+    new RuleSet(
+      ruleSources(linksOf(grants, records), place.datacenter).map(({ rules }) => parsePolicy(rules)),
+      place,
+    );
+  const grants = proposal.grantsAfter(token);
+  const [old, next] = [rulesOf(token, proposal.before), grants && rulesOf(grants, proposal.after)];
+  const loses = (resource: "acl" | "key", name: string): boolean =>
+    old.allows(resource, name, "write") && next?.allows(resource, name, "write") !== true;
+  const prefix = ["", stack, `${stack}/`].map((end) => RESERVED_PREFIX + end).find((name) => loses("key", name));
+  return [
+    ...(loses("acl", "") ? ["acl write"] : []),
+    ...(prefix === undefined ? [] : [`key_prefix "${prefix}" write`]),
+  ];
+}
